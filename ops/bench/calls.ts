@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process';
 import { createServer } from 'node:net';
-import { pathOf, readRequests } from '../faults/plain-request.ts';
+import { pathOf, readRequests } from '../faults/http-parser.ts';
 
 /**
  * The target of all callbacks, in a separate process. A callback's path is its due time, so that lateness is measured

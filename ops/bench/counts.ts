@@ -1,4 +1,4 @@
-import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/node/counted-cluster.ts';
+import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/support/cluster-costs.ts';
 
 /**
  * Prints the cost of a creation and of a run as machine-independent counts. The `counts` check enforces their limits.

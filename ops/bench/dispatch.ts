@@ -2,8 +2,8 @@ import { fork } from 'node:child_process';
 import { createServer } from 'node:http';
 import { Pool } from 'undici';
 import { systemClock } from '../../src/clock.ts';
-import { createSsrfGuard, parseCidrs } from '../../src/dispatch/address-guard.ts';
-import { createSender } from '../../src/dispatch/sender.ts';
+import { createSender } from '../../src/delivery/http/sender.ts';
+import { createSsrfGuard, parseCidrs } from '../../src/delivery/http/ssrf-guard.ts';
 
 /**
  * Compares xcron's sender with plain undici: POSTs per second to a receiver in a child process over 64 connections, as

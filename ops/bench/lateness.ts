@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { BACKUP_FILES_MAX } from '../../src/node/limits.ts';
+import { BACKUP_FILES_MAX } from '../../src/recovery/limits.ts';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../scripts/system-tools.ts';
 import { type BenchTarget, startTarget } from './calls.ts';
 import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';

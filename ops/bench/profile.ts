@@ -19,30 +19,29 @@ const LEAD_MS = 6_000;
 const SAMPLE_US = 200;
 
 /**
- * A sample belongs to the innermost stack frame that matches a subsystem. The patterns also cover the directory names
- * of earlier versions.
+ * A sample belongs to the innermost stack frame that matches a subsystem.
  */
 const SUBSYSTEMS: readonly (readonly [part: string, files: RegExp])[] = [
   ['', /bench\/profile|stepped-clock|memory-cluster|memory-network|src\/sim\/|src\/clock/],
   ['consensus', /src\/raft|machines\/|xstate/],
-  ['messages', /src\/transport|node\/members|node\/log\/peer-notes|node\/peers|node\/batches/],
+  ['messages', /src\/(transport|cluster|rpc)/],
   ['decisions and events', /src\/tasks|immer/],
-  ['claims and results', /node\/(due|sending|firing|claiming|targets|senders|reporting|telling)/],
-  ['turns, requests, log and state', /src\/(node|store)/],
+  ['claims and results', /src\/(scheduler|delivery|leader)/],
+  ['turns, requests, log and state', /src\/(node|replication|service|observability|store)/],
 ];
 
 const folder = pathToFileURL(`${resolve(process.argv[2] ?? '.')}/`);
 const load = (path: string): Promise<unknown> => import(new URL(path, folder).href);
 const { draft } = (await load('test/tasks/scenario.ts')) as typeof import('../../test/tasks/scenario.ts');
 const { by, leaderOf } = (await load(
-  'test/node/cluster-steps.ts',
-)) as typeof import('../../test/node/cluster-steps.ts');
+  'test/support/cluster-actions.ts',
+)) as typeof import('../../test/support/cluster-actions.ts');
 const { startMemoryCluster } = (await load(
-  'test/node/memory-cluster.ts',
-)) as typeof import('../../test/node/memory-cluster.ts');
+  'test/support/memory-cluster.ts',
+)) as typeof import('../../test/support/memory-cluster.ts');
 const { createSteppedClock } = (await load(
-  'test/node/stepped-clock.ts',
-)) as typeof import('../../test/node/stepped-clock.ts');
+  'test/support/stepped-clock.ts',
+)) as typeof import('../../test/support/stepped-clock.ts');
 
 const clock = createSteppedClock(Date.UTC(2027, 0, 1));
 const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock);

@@ -1,4 +1,4 @@
-import { TRACE_WATCH_MS_MAX } from '../../src/node/limits.ts';
+import { TRACE_WATCH_MS_MAX } from '../../src/observability/limits.ts';
 import { median, type RunningServer, runHttpLoad } from './measuring.ts';
 import { createTempDir, startNodeIn } from './own-servers.ts';
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type Browser, errors } from 'playwright-core';
-import { assertAccessible } from '../../test/ui/accessible.ts';
+import { createTask, readJson } from '../../test/e2e/client.ts';
+import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
+import { until } from '../../test/e2e/node-process.ts';
+import { openSink, type Sink } from '../../test/e2e/sink.ts';
+import { assertAccessible } from '../../test/ui/accessibility.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
-import { createTask, readJson } from '../../test/whole/client.ts';
-import { type NatsCluster, openNatsCluster } from '../../test/whole/nats-cluster.ts';
-import { until } from '../../test/whole/serving.ts';
-import { openSink, type Sink } from '../../test/whole/sink.ts';
 
 /** Tests the dashboard of a cluster of real processes in Chromium. */
 

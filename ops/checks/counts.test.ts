@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/node/counted-cluster.ts';
+import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/support/cluster-costs.ts';
 
 /**
  * The maximum cost of one creation and one run. These are counts rather than times, so they are the same on every

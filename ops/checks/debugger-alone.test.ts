@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { runCliInProcess } from '../../test/cli/running.ts';
+import { runCliInProcess } from '../../test/cli/cli-harness.ts';
 import { simulate } from '../../test/sim/simulate.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';

@@ -6,13 +6,13 @@ import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import type { StepLine, TraceLine } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
+import { createTask } from '../../test/e2e/client.ts';
+import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
+import { startNodeProcess } from '../../test/e2e/node-process.ts';
+import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { simulate } from '../../test/sim/simulate.ts';
-import { assertAccessible } from '../../test/ui/accessible.ts';
+import { assertAccessible } from '../../test/ui/accessibility.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
-import { createTask } from '../../test/whole/client.ts';
-import { type NatsCluster, openNatsCluster } from '../../test/whole/nats-cluster.ts';
-import { startNodeProcess } from '../../test/whole/serving.ts';
-import { openSink, type Sink } from '../../test/whole/sink.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**

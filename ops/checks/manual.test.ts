@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { createTask, YEARLY_TASK } from '../../test/whole/client.ts';
-import { extractShellBlocks, type ShellBlock } from '../../test/whole/page-commands.ts';
+import { createTask, YEARLY_TASK } from '../../test/e2e/client.ts';
+import { extractShellBlocks, type ShellBlock } from '../../test/e2e/docs-commands.ts';
 import {
   COMPILE_CACHE_DIR,
   captureChildOutput,
   type NodeProcess,
   startNodeProcess,
   until,
-} from '../../test/whole/serving.ts';
-import { openSink, type Sink } from '../../test/whole/sink.ts';
+} from '../../test/e2e/node-process.ts';
+import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
@@ -115,7 +115,7 @@ function writeCommandStubs(bin: string): void {
     // `xcron serve` would wait forever for servers that do not exist, so only its settings are checked.
     xcron: `[ "\${1-}" = serve ] && set -- "$@" --print-config\n${run(commandLine(ROOT))} "$@"`,
     npm: `[ "$1 $2 $3" = "run sim --" ] || exit 2\nshift 3\n${run(join(ROOT, 'ops/scripts/sim.ts'))} "$@"`,
-    nats: `${run(join(ROOT, 'test', 'whole', 'nats-process.ts'))} "$@"`,
+    nats: `${run(join(ROOT, 'test', 'e2e', 'nats-process.ts'))} "$@"`,
     crontab: `printf '%s\\n' '# mine' '*/5 * * * * /usr/bin/backup --all' '@daily report'`,
   };
   mkdirSync(bin, { recursive: true });

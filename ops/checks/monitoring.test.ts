@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { stringify } from 'yaml';
-import { dashboardExpressions, substituteGrafanaVariables } from '../../test/ops/dashboard.ts';
+import { dashboardExpressions, substituteGrafanaVariables } from '../../test/ops/grafana-dashboard.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { findPromtool } from './promtool.ts';
 

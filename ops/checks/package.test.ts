@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { createTask } from '../../test/whole/client.ts';
-import { captureChildOutput, until } from '../../test/whole/serving.ts';
-import { openSink } from '../../test/whole/sink.ts';
+import { createTask } from '../../test/e2e/client.ts';
+import { captureChildOutput, until } from '../../test/e2e/node-process.ts';
+import { openSink } from '../../test/e2e/sink.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { cleanEnvironment } from './stranger.ts';
+import { cleanEnvironment } from './clean-environment.ts';
 
 /** Tests the published package: the real npm installs it into an empty directory, where it must work. */
 const ROOT = join(import.meta.dirname, '..', '..');

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { assertAccessible } from '../../test/ui/accessible.ts';
+import { createTask, YEARLY_TASK } from '../../test/e2e/client.ts';
+import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
+import { openSink, type Sink } from '../../test/e2e/sink.ts';
+import { assertAccessible } from '../../test/ui/accessibility.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
-import { createTask, YEARLY_TASK } from '../../test/whole/client.ts';
-import { type NatsCluster, openNatsCluster } from '../../test/whole/nats-cluster.ts';
-import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
-import { openSink, type Sink } from '../../test/whole/sink.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../../test/whole/serving.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../../test/e2e/node-process.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**

@@ -4,8 +4,8 @@ import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { runClientTestSuite } from '../../test/client/with-node.ts';
-import { captureChildOutput, startNodeProcess, until } from '../../test/whole/serving.ts';
+import { runClientTestSuite } from '../../test/client/client-suite-runner.ts';
+import { captureChildOutput, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { findFreePort } from '../scripts/free-port.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { hasGo } from './go.ts';

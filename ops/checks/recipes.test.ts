@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { connect, type Execution, type Task, type Xcron } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { findFreePort } from '../scripts/free-port.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { findProgram } from '../scripts/system-tools.ts';

@@ -8,9 +8,9 @@ import { commandLine } from '../../src/cli/launch/build.mjs';
 import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';
-import { assertDowngradeRejected, assertRestoreRejected } from './released/going-back.ts';
-import { checkMixedClusterState } from './released/sharing-state.ts';
-import { upgradeUnderLoad } from './released/upgrading.ts';
+import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
+import { checkMixedClusterState } from './released/mixed-cluster.ts';
+import { upgradeUnderLoad } from './released/rolling-upgrade.ts';
 
 const CURRENT = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
 

@@ -4,7 +4,7 @@ import { join as pathOf } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
-import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
 import { createFakeMachine, type FakeMachine } from './runbook/machine.ts';
 import { parseRunbookSections, type RunbookSection } from './runbook/sections.ts';

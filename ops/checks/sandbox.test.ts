@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
-import { PRESET_SCENARIOS } from '../../src/ui/sandbox/ready-stories.ts';
-import { runCliInProcess } from '../../test/cli/running.ts';
-import { assertAccessible } from '../../test/ui/accessible.ts';
+import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
+import { runCliInProcess } from '../../test/cli/cli-harness.ts';
+import { type NodeProcess, startNodeProcess } from '../../test/e2e/node-process.ts';
+import { assertAccessible } from '../../test/ui/accessibility.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
-import { type NodeProcess, startNodeProcess } from '../../test/whole/serving.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /** Browser tests of the sandbox from a newcomer's point of view, both served by a node and opened as a file. */

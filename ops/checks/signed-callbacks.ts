@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
-import { createSecrets } from '../../src/dispatch/secrets.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/dispatch/sending.ts';
-import { until } from '../../test/whole/serving.ts';
+import { createSecrets } from '../../src/delivery/http/secrets.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/delivery/http/sender-fixture.ts';
+import { until } from '../../test/e2e/node-process.ts';
 
 /** The signing secret of all receivers in these checks. */
 export const SECRET = Buffer.alloc(32, 5).toString('base64');

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { SENDER_LIMITS } from '../../src/dispatch/limits.ts';
-import { killOnExit, untrackChild } from './leaving-nothing.ts';
+import { SENDER_LIMITS } from '../../src/delivery/http/limits.ts';
+import { killOnExit, untrackChild } from './child-cleanup.ts';
 import { openSink } from './sink.ts';
 
 const SENDER = fileURLToPath(new URL('bare-sender.ts', import.meta.url));

@@ -4,9 +4,9 @@
  * starts it with four arguments: the sink URL, requests per second, connections and seconds.
  */
 import { Client, type Dispatcher } from 'undici';
-import type { CallbackRequest } from '../../src/dispatch/callback.ts';
-import { buildRequestHeaders } from '../../src/dispatch/callback-headers.ts';
-import { sleep } from './waiting.ts';
+import type { CallbackRequest } from '../../src/delivery/http/callback.ts';
+import { buildRequestHeaders } from '../../src/delivery/http/callback-headers.ts';
+import { sleep } from './wait.ts';
 
 const [url = '', requests = 0, connections = 0, seconds = 0] = process.argv
   .slice(2)

@@ -1,5 +1,5 @@
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
-import { killOnExit, untrackChild } from './leaving-nothing.ts';
+import { killOnExit, untrackChild } from './child-cleanup.ts';
 
 /** A nats-server that can be killed, frozen, and restarted on the same port. */
 export interface Broker {

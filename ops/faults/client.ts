@@ -2,7 +2,7 @@ import type { OperationOutcome } from '../../test/sim/checks/linearizability.ts'
 import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
 import { type CallOptions, type CallResult, call } from './call.ts';
 import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
-import { sleepUnless } from './waiting.ts';
+import { sleepUnless } from './wait.ts';
 
 /** The task operations of a chaos test client. Each call goes to a random node and is recorded in the ledger. */
 export interface ChaosClient {

@@ -2,7 +2,7 @@ import type { Random } from '../../src/sim/random.ts';
 import { type ChaosClient, type ChaosClientOptions, createChaosClient } from './client.ts';
 import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
 import type { Sink } from './sink.ts';
-import { sleepUnless } from './waiting.ts';
+import { sleepUnless } from './wait.ts';
 
 /**
  * The workload of the chaos test: several kinds of rate-limited clients that run concurrently until they are stopped.

@@ -6,7 +6,7 @@ import { faketimeEnvironment } from './clock-shift.ts';
 import { freePorts } from './free-ports.ts';
 import { createNodeProcess, type NodeProcess } from './node-process.ts';
 import { openTcpProxy, type TcpProxy } from './tcp-proxy.ts';
-import { until } from './waiting.ts';
+import { until } from './wait.ts';
 
 /** A cluster of real node processes, started as users start them. Each node reaches its broker over its own link. */
 export interface ChaosCluster {

@@ -1,10 +1,10 @@
-import { fetchTaskList } from './asking.ts';
+import { type CheckResult, checkGuarantees, type Evidence } from './checker.ts';
 import type { ChaosCluster } from './cluster.ts';
-import { type CheckResult, checkGuarantees, type Evidence } from './judging.ts';
 import { type Ledger, taskIdOf } from './ledger.ts';
 import type { Sink } from './sink.ts';
 import type { SkipTracker } from './skips.ts';
-import { sleep } from './waiting.ts';
+import { fetchTaskList } from './task-lists.ts';
+import { sleep } from './wait.ts';
 
 /**
  * Far longer than any node needs to send a callback, so that a late callback on a CPU-starved machine does not count as

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import { killOnExit, untrackChild } from './leaving-nothing.ts';
+import { killOnExit, untrackChild } from './child-cleanup.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Preloaded into the node, so that it exits when this process is gone, even if this process was killed. */

@@ -1,4 +1,4 @@
-import { describeLateCallback, type Finding, INCONCLUSIVE_MESSAGE, isInconclusive } from './judging.ts';
+import { describeLateCallback, type Finding, INCONCLUSIVE_MESSAGE, isInconclusive } from './checker.ts';
 import type { SoakReport } from './soak.ts';
 
 /** Formats the result of a soak test for people to read. */

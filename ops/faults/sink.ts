@@ -1,7 +1,7 @@
 import { createServer, type Socket } from 'node:net';
 import type { Random } from '../../src/sim/random.ts';
 import { portOf } from './free-ports.ts';
-import { headerOf, pathOf, readRequests } from './plain-request.ts';
+import { headerOf, pathOf, readRequests } from './http-parser.ts';
 
 /**
  * The target of all callbacks. It records every request, and like a real target sometimes responds with an error or

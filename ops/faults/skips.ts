@@ -1,9 +1,9 @@
-import { fetchTaskList } from './asking.ts';
+import type { Skip } from './checker.ts';
 import type { ChaosCluster } from './cluster.ts';
-import type { Skip } from './judging.ts';
 import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
 import type { Sink } from './sink.ts';
-import { sleepUnless } from './waiting.ts';
+import { fetchTaskList } from './task-lists.ts';
+import { sleepUnless } from './wait.ts';
 
 /**
  * Collects the due times that a misfire policy skipped, from the tasks' events. A task retains only its latest 50

@@ -1,4 +1,5 @@
 import { createRandom } from '../../src/sim/random.ts';
+import type { CheckResult } from './checker.ts';
 import { startWorkload } from './clients.ts';
 import { type ChaosCluster, openCluster } from './cluster.ts';
 import { runFinalCheck } from './evidence.ts';
@@ -11,13 +12,12 @@ import {
   OVERLAP_CHANCE,
   type PlannedFault,
 } from './fault-plan.ts';
-import { createFaultInjector } from './inflicting.ts';
-import type { CheckResult } from './judging.ts';
+import { createFaultInjector } from './injector.ts';
 import { createLedger, type Ledger, type TimeSpan } from './ledger.ts';
 import { openSink } from './sink.ts';
 import { trackSkips } from './skips.ts';
 import { checkStates } from './state-check.ts';
-import { sleep } from './waiting.ts';
+import { sleep } from './wait.ts';
 
 /**
  * The soak test: runs a cluster under load for a given time, with faults drawn from a seed. It then reverts all faults

@@ -1,4 +1,4 @@
-import { verifyState } from '../../src/node/state/verify-state.ts';
+import { verifyState } from '../../src/recovery/verify-state.ts';
 import type { ChaosCluster } from './cluster.ts';
 import { createLogAgreement, entriesThrough } from './log-agreement.ts';
 

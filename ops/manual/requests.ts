@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { memberSchema } from '../../src/control/reading-verbs.ts';
-import * as answers from '../../src/http/answers/answer-schema.ts';
-import type { ApiRoute } from '../../src/http/operation.ts';
-import { requiredRole } from '../../src/http/permissions.ts';
+import { memberSchema } from '../../src/admin/read-operations.ts';
+import { requiredRole } from '../../src/http/auth/authorize.ts';
 import { createTaskBody } from '../../src/http/requests/task-schema.ts';
-import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
-import { statisticsCountsSchema } from '../../src/http/routes/statistics-operation.ts';
+import * as answers from '../../src/http/responses/schemas.ts';
+import type { ApiRoute } from '../../src/http/route.ts';
+import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
+import { statisticsCountsSchema } from '../../src/http/routes/statistics.ts';
 import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 

@@ -3,7 +3,7 @@ import type { SpawnOptions } from 'node:child_process';
 import { globSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { runChild } from '../../src/cli/launch/child.mjs';
-import type { ProjectManifest } from './published.ts';
+import type { ProjectManifest } from './published-manifest.ts';
 import { ROOT, readJson, STAGE_DIR, stagePackage } from './stage.ts';
 
 const DIST = join(ROOT, 'dist');

@@ -15,7 +15,7 @@ import {
   createShrinkwrap,
   type Lockfile,
   type ProjectManifest,
-} from './published.ts';
+} from './published-manifest.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const STAGE_DIR = join(ROOT, 'dist', 'package');

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { BUNDLE, STAMP_FILE, stampOf } from '../../src/cli/launch/build.mjs';
-import { buildAndReplaceDirectory } from './put-in-place.ts';
+import { buildAndReplaceDirectory } from './replace-directory.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 

@@ -8,9 +8,9 @@ import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'vite';
 import { PAGES, STAMP_FILE, stampOf } from '../../src/cli/launch/build.mjs';
 import { drawAllCharts } from '../statecharts/all.ts';
-import { buildStandalonePage } from './page-alone.ts';
-import { buildAndReplaceDirectory } from './put-in-place.ts';
 import { removeOwn } from './remove-own.mjs';
+import { buildAndReplaceDirectory } from './replace-directory.ts';
+import { buildStandalonePage } from './standalone-page.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const SOURCES = join(ROOT, 'src/ui');

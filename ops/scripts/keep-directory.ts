@@ -10,9 +10,9 @@ import { gzipSync } from 'node:zlib';
 import { openStateFileReadOnly } from '../../src/store/state/projection-file.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { runCliInProcess } from '../../test/cli/running.ts';
-import { createTask, readJson } from '../../test/whole/client.ts';
-import { type NodeProcess, startNodeProcess, until } from '../../test/whole/serving.ts';
+import { runCliInProcess } from '../../test/cli/cli-harness.ts';
+import { createTask, readJson } from '../../test/e2e/client.ts';
+import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { startNatsServer } from './nats-server.ts';
 import { removeOwn } from './remove-own.mjs';
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { runNode } from '../../src/cli/launch/child.mjs';
-import { shardTestFiles } from './shared-processes.ts';
+import { shardTestFiles } from './shard-tests.ts';
 import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from './system-tools.ts';
 
 /**
@@ -22,7 +22,7 @@ const TEST_FILE_MS_MAX = 600_000;
 /** The timeout of all files of one process together. */
 const PROCESS_MS_MAX = 3_600_000;
 /** Tests of the tools that build and check xcron. `npm run verify` runs them. */
-const TOOL_TESTS = /^test\/(?:house|ops|faults)\//;
+const TOOL_TESTS = /^test\/(?:lint|ops|faults)\//;
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 1;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));

@@ -20,7 +20,7 @@ interface Check {
 const node = process.execPath;
 const bin = (name: string) => join('node_modules', '.bin', name);
 const tests = (...files: readonly string[]) => ['--test', '--test-reporter=dot', ...files];
-const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/house/${name}.test.ts`));
+const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/lint/${name}.test.ts`));
 
 /** Tests with random cases, or with more cases under `verify`. */
 const propertyTests = globSync('test/**/*.test.ts').filter((file) =>

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from './action.ts';
-import { readTextFileWithLimit } from './bounded-text.ts';
 import type { ApiRequest } from './client/api-client.ts';
 import { addTaskServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
-import { getField, getText, readPage } from './client/task-answer.ts';
+import { getField, getText, readPage } from './client/task-responses.ts';
+import { readTextFileWithLimit } from './read-text-file.ts';
 import { formatTable, toPrintable } from './terminal.ts';
 
 /** The maximum size of a calendar file that a node accepts. */

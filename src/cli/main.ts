@@ -1,5 +1,5 @@
 import { EXIT } from './action.ts';
-import { scheduleForcedExit } from './end-process.ts';
+import { scheduleForcedExit } from './process-exit.ts';
 import { runCommandLine } from './program.ts';
 import { openProcessTerminal } from './terminal.ts';
 

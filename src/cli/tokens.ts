@@ -3,7 +3,7 @@ import { ROLES } from '../tasks/grant.ts';
 import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from './action.ts';
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
-import { getField, getText } from './client/task-answer.ts';
+import { getField, getText } from './client/task-responses.ts';
 import { formatTable, toPrintable } from './terminal.ts';
 
 export function addTokenCommands(program: Command, run: ActionRunner): void {

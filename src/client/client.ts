@@ -1,7 +1,7 @@
-import { type ClientRequest, createRequestSender } from './calling.ts';
+import { createTaskBatcher, splitIntoBatches } from './batching.ts';
 import { XcronError } from './errors.ts';
-import { createTaskBatcher, splitIntoBatches } from './gathering.ts';
-import { createNodePool, parseNodeUrls } from './nodes.ts';
+import { createNodePool, parseNodeUrls } from './node-pool.ts';
+import { type ClientRequest, createRequestSender } from './retry.ts';
 import type {
   AcceptedRun,
   Acted,

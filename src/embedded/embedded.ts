@@ -5,7 +5,7 @@ export type * from './types.ts';
 
 /** Starts an embedded node. The node's code is loaded lazily, on the first call. */
 export const startNode: StartNode = async (options = {}) => {
-  const { runEmbeddedNode } = await import('./run-inside.ts');
+  const { runEmbeddedNode } = await import('./run.ts');
   return runEmbeddedNode(options);
 };
 

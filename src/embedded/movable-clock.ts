@@ -1,7 +1,7 @@
 import { type Clock, systemClock } from '../clock.ts';
 import { parseDuration } from '../duration.ts';
 import { parseRfc3339 } from '../http/requests/task-draft.ts';
-import { CLOCK_MS_MAX, CLOCK_MS_MIN } from '../node/limits.ts';
+import { CLOCK_MS_MAX, CLOCK_MS_MIN } from '../replication/limits.ts';
 import type { MovableClock } from './types.ts';
 
 /** The part of a node that a movable clock drives. */

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { didYouMean } from '../cli/did-you-mean.ts';
 import {
   loadConfiguration,
   loadPeeringSettings,
@@ -6,7 +7,7 @@ import {
   readSmallTextFile,
 } from '../cli/serve/configuration.ts';
 import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
-import { findPathMistake } from '../cli/serve/new-node.ts';
+import { findPathMistake } from '../cli/serve/new-node-checks.ts';
 import {
   envVariableOf,
   SETTING_NAMES,
@@ -14,12 +15,11 @@ import {
   type SettingValues,
   tomlKeyOf,
 } from '../cli/serve/settings.ts';
-import { didYouMean } from '../cli/spelling.ts';
+import { secretEnvVarOf } from '../delivery/validate-callback.ts';
 import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
-import { RECEIVER_NAME } from '../http/connections/receiving.ts';
+import { RECEIVER_NAME } from '../http/connections/receiver-upgrade.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
-import { secretEnvVarOf } from '../node/sending/callback-guard.ts';
 import { getClockInternals } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
 

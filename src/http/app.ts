@@ -5,23 +5,16 @@ import type { Writable } from 'node:stream';
 import type { SecureContextOptions } from 'node:tls';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
-import { detectEncoding } from '../decoded-text.ts';
 import { invariant } from '../invariant.ts';
-import { ANONYMOUS_CALLER, type Authenticator, type AuthResult, type Caller } from './admission.ts';
-import {
-  type ErrorFormat,
-  errorResponse,
-  type HandlerDeps,
-  handleRequest,
-  reportInternalError,
-} from './answers/answering.ts';
-import { type ApiError, apiError, backpressureError } from './answers/api-error.ts';
+import { detectEncoding } from '../text-encoding.ts';
+import { ANONYMOUS_CALLER, type Authenticator, type AuthResult, type Caller } from './auth/authenticate.ts';
+import { authorize } from './auth/authorize.ts';
+import type { ResponseBudget } from './connections/backpressure.ts';
 import { httpsServerFactory } from './connections/certificates.ts';
 import { compress, createCompressedStream, shouldCompress } from './connections/compression.ts';
-import { type FastRoute, isFastPathRoute } from './connections/direct-connections.ts';
-import type { ResponseBudget } from './connections/held-answers.ts';
+import { handleExpectAndConnect } from './connections/expect-and-connect.ts';
+import { type FastRoute, isFastPathRoute } from './connections/fast-path.ts';
 import { createMalformedRequestHandler } from './connections/malformed.ts';
-import { handleExpectAndConnect } from './connections/special-requests.ts';
 import {
   BULK_BODY_BYTES_MAX,
   CONNECTION_CHECK_INTERVAL_MS,
@@ -31,6 +24,20 @@ import {
   REQUEST_BODY_BYTES_MAX,
   URL_CHARS_MAX,
 } from './limits.ts';
+import { createPathTable } from './path-table.ts';
+import { type JsonBody, parseJsonBody } from './requests/json-body.ts';
+import { parseOriginalBody } from './requests/original-body.ts';
+import { applyIfNoneMatch } from './requests/preconditions.ts';
+import { lazyValidatorCompiler, type SchemaViolation, toFieldErrors } from './requests/schema-validation.ts';
+import { formatFieldErrors } from './requests/task-draft.ts';
+import { type ApiError, apiError, backpressureError } from './responses/api-error.ts';
+import {
+  type ErrorFormat,
+  errorResponse,
+  type HandlerDeps,
+  handleRequest,
+  reportInternalError,
+} from './responses/respond.ts';
 import {
   type ApiRequest,
   type ApiResponse,
@@ -39,14 +46,7 @@ import {
   JSON_CONTENT_TYPE,
   type ResponseStream,
   type StreamingResponse,
-} from './operation.ts';
-import { createPathTable } from './path-table.ts';
-import { authorize } from './permissions.ts';
-import { applyIfNoneMatch } from './requests/conditions.ts';
-import { type JsonBody, parseJsonBody } from './requests/json-body.ts';
-import { parseOriginalBody } from './requests/original-body.ts';
-import { lazyValidatorCompiler, type SchemaViolation, toFieldErrors } from './requests/schema-checks.ts';
-import { formatFieldErrors } from './requests/task-draft.ts';
+} from './route.ts';
 import { ORIGINAL_API_PREFIX } from './routes/original-api.ts';
 import { serveUi, type UiFiles } from './routes/ui-files.ts';
 

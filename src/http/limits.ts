@@ -33,7 +33,7 @@ export const JSON_MEMBERS_MAX = 64;
 /** Maximum combined size of the request line and headers. node:http enforces it, and the response is a 431. */
 export const HEAD_BYTES_MAX = 16 * 1_024;
 export const HEADERS_MAX = 100;
-/** Maximum size of a request head on the fast path (`direct-connections.ts`). Longer heads go to node:http. */
+/** Maximum size of a request head on the fast path (`fast-path.ts`). Longer heads go to node:http. */
 export const FAST_PATH_HEAD_BYTES_MAX = 2_048;
 export const URL_CHARS_MAX = 4_096;
 

@@ -1,5 +1,6 @@
 import type { TSchema } from 'typebox';
-import { clusterStatusSchema } from '../control/reading-verbs.ts';
+import { clusterStatusSchema } from '../admin/read-operations.ts';
+import { createTaskBody, updateTaskBody } from './requests/task-schema.ts';
 import {
   deadLetterSchema,
   executionSchema,
@@ -13,9 +14,8 @@ import {
   taskPageSchema,
   taskRecordSchema,
   taskSchema,
-} from './answers/answer-schema.ts';
-import type { ApiRoute } from './operation.ts';
-import { createTaskBody, updateTaskBody } from './requests/task-schema.ts';
+} from './responses/schemas.ts';
+import type { ApiRoute } from './route.ts';
 
 /**
  * Component names for the schemas in /openapi.json, so that generated clients get one type `Task` instead of the same

@@ -1,4 +1,4 @@
-import type { ApiRoute } from './operation.ts';
+import type { ApiRoute } from './route.ts';
 
 /**
  * The format of a namespace name. Each namespace has its own tasks and keys. The namespace is part of the path, so that

@@ -1,10 +1,10 @@
 import { type TSchema, Type } from 'typebox';
 import { TASK_NAME_PATTERN } from '../tasks/task-name.ts';
-import { ERROR_CATALOGUE, type ErrorCode } from './answers/error-catalogue.ts';
+import { requiredRole } from './auth/authorize.ts';
 import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
-import type { ApiRoute } from './operation.ts';
-import { requiredRole } from './permissions.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from './responses/error-catalogue.ts';
+import type { ApiRoute } from './route.ts';
 import { ORIGINAL_API_PREFIX } from './routes/original-api.ts';
 
 /**

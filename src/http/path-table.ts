@@ -1,4 +1,4 @@
-import type { ApiRoute } from './operation.ts';
+import type { ApiRoute } from './route.ts';
 
 type RouteKey = Pick<ApiRoute, 'path' | 'method'>;
 

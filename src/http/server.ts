@@ -3,19 +3,19 @@ import type { Server as TlsServer } from 'node:tls';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from 'pino';
 import { Type } from 'typebox';
+import type { HostControls } from '../admin/operation.ts';
 import type { Clock, Timer } from '../clock.ts';
-import type { HostControls } from '../control/verb.ts';
+import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import type { CallbackRules } from '../node/sending/callback-guard.ts';
-import { createAuthenticator } from './admission.ts';
-import { apiError } from './answers/api-error.ts';
 import { createApp } from './app.ts';
+import { createAuthenticator } from './auth/authenticate.ts';
+import { createHandlerDepsProvider } from './auth/authorize.ts';
+import { createResponseBudget } from './connections/backpressure.ts';
 import { type Certificate, watchCertificate } from './connections/certificates.ts';
-import { createFastPath, createResponseSerializer } from './connections/direct-connections.ts';
-import { createResponseBudget } from './connections/held-answers.ts';
+import { createFastPath, createResponseSerializer } from './connections/fast-path.ts';
 import { closeWithError } from './connections/malformed.ts';
-import { createWriteBatcher, findConnectionToEvict } from './connections/new-connections.ts';
-import { handleReceiverUpgrades, type ReceiverConnections } from './connections/receiving.ts';
+import { handleReceiverUpgrades, type ReceiverConnections } from './connections/receiver-upgrade.ts';
+import { createWriteBatcher, findConnectionToEvict } from './connections/write-batcher.ts';
 import {
   CONNECTION_CHECK_INTERVAL_MS,
   CONNECTION_LIMITS,
@@ -23,10 +23,10 @@ import {
   SHUTDOWN_POLL_INTERVAL_MS,
 } from './limits.ts';
 import { buildOpenApiDocument } from './openapi.ts';
-import type { ApiRoute } from './operation.ts';
-import { createHandlerDepsProvider } from './permissions.ts';
 import type { TaskDefaults } from './requests/task-draft.ts';
-import { API_ROUTES } from './routes/api-operations.ts';
+import { apiError } from './responses/api-error.ts';
+import type { ApiRoute } from './route.ts';
+import { API_ROUTES } from './routes/api-routes.ts';
 import { createMetricsRegistry, createMetricsRoute } from './routes/metrics.ts';
 import { readUiFiles } from './routes/ui-files.ts';
 
@@ -36,7 +36,7 @@ export interface HttpServerOptions {
   readonly callbackRules: CallbackRules;
   /**
    * The API token, or null if none is required. Without a token, the Host header must name this machine
-   * (`admission.ts`).
+   * (`authenticate.ts`).
    */
   readonly token: string | null;
   /** The TLS certificate, or null for unencrypted HTTP. */

@@ -1,8 +1,15 @@
-import type { TargetRequestStats } from '../dispatch/busiest-targets.ts';
+import type { TargetRequestStats } from '../delivery/http/busiest-targets.ts';
+import type { Histogram } from '../histogram.ts';
+import type { EventFeed, FeedCounters } from '../observability/events/event-feed.ts';
+import type { StatisticsReport, StatisticsWindow } from '../observability/statistics.ts';
+import type { Tracer } from '../observability/tracer.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
+import type { BackupInfo } from '../recovery/online-backup.ts';
 import type { Result } from '../result.ts';
 import type { Calendars } from '../schedule/types.ts';
+import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type {
   DeadLetter,
   DuePosition,
@@ -24,13 +31,8 @@ import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationReco
 import type { TaskField } from '../tasks/put.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
+import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
 import type { TransportCounts } from '../transport/counts.ts';
-import type { QueueStats } from './due/queue-stats.ts';
-import type { EventFeed, FeedCounters } from './events/event-feed.ts';
-import type { TraceCursor, TracePage, Tracer, TraceSpan } from './log/tracing.ts';
-import type { BackupInfo } from './state/online-backup.ts';
-import type { TokenVerifier } from './token-checks.ts';
-import type { StatisticsReport, StatisticsWindow } from './watching/statistics.ts';
 
 export type { DeadLetter, DuePosition, FailingTask, MissedCursor, ProjectionPage, RunFailure, TaskFilter };
 
@@ -445,10 +447,4 @@ export interface NodeMetrics {
 
 export interface QueueMetrics extends QueueStats {
   readonly oldestAgeMs: number;
-}
-
-export interface Histogram {
-  readonly buckets: readonly { readonly le: number; readonly count: number }[];
-  readonly sum: number;
-  readonly count: number;
 }

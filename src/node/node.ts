@@ -1,45 +1,49 @@
 import { createActor } from 'xstate';
 import { nodeMachine } from '../../machines/node.ts';
+import { buildClusterStatus } from '../cluster/status.ts';
+import {
+  createNotificationAppender,
+  createOutcomeDecider,
+  createTaskIdGenerator,
+} from '../delivery/outcome-deciders.ts';
 import { isBug } from '../invariant.ts';
+import { ClockMonitor } from '../leader/clock-monitor.ts';
+import { Housekeeper } from '../leader/retention.ts';
+import type { EventFeed } from '../observability/events/event-feed.ts';
+import { collectMetrics } from '../observability/metrics.ts';
+import { selectQueueMetrics } from '../observability/queue-metrics.ts';
+import { Tracer } from '../observability/tracer.ts';
 import { createRaftCore } from '../raft/core.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import { isSoleVoter, quorumNeedsAllVoters } from '../raft/quorum.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { MemberId, NodeId } from '../raft/types.ts';
+import { StateRepair } from '../recovery/online-repair.ts';
+import { createClusterClock } from '../replication/cluster-clock.ts';
+import { Leadership, ReadinessMonitor } from '../replication/leadership.ts';
+import { RAFT_TIMINGS, readRaftStart } from '../replication/raft-start.ts';
+import { Replica, type ReplicaListener } from '../replication/replica.ts';
+import { LeaderClient } from '../rpc/leader-rpc.ts';
+import { withSize } from '../rpc/messages.ts';
+import { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import { ReceiverCapacity } from '../scheduler/limits/receiver-capacity.ts';
+import { createCalendarPlanner } from '../scheduler/schedule-planner.ts';
+import { TokenAuthenticator, type TokenVerifier } from '../service/token-authenticator.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, QueueMetrics, SchedulerNode } from './api.ts';
-import { createNotificationAppender, createOutcomeDecider, createTaskIdGenerator } from './deciding-ends.ts';
-import { createScheduler, type SchedulerModule } from './due/create-due.ts';
-import { ReceiverCapacity } from './due/receiving-places.ts';
-import { createCalendarPlanner } from './due/schedule-planner.ts';
-import { TargetHealth } from './due/target-health.ts';
-import type { EventFeed } from './events/event-feed.ts';
-import { LeaderClient } from './log/asking.ts';
-import { Leadership, ReadinessMonitor } from './log/leadership.ts';
-import { withSize } from './log/peer-notes.ts';
-import { RAFT_TIMINGS, readRaftStart } from './log/raft-start.ts';
-import { Replica, type ReplicaListener } from './log/replica.ts';
-import { Tracer } from './log/tracing.ts';
-import { buildClusterStatus } from './members/cluster-status.ts';
-import { createMembers, type Members, type NonMembershipMessage } from './members/create-members.ts';
-import { buildHealth, describeRecoveryWait, readUnavailableReason, writeUnavailableReason } from './node-health.ts';
-import type { NodeDeps } from './node-parts.ts';
-import { gracefulShutdown } from './orderly-stop.ts';
-import { RequestServices } from './requests/requests.ts';
-import { createDelivery, type Delivery } from './sending/sending.ts';
-import { IdleWaiter } from './settling.ts';
-import type { SharedDeps } from './shared-parts.ts';
-import { Housekeeper } from './state/housekeeping.ts';
-import { StateRepair } from './state/mending.ts';
-import { createClusterClock } from './time/cluster-time.ts';
-import { ClockMonitor } from './time/keeping-time.ts';
-import { TokenAuthenticator, type TokenVerifier } from './token-checks.ts';
+import type { SharedDeps } from './context.ts';
+import { createDelivery, type Delivery } from './create-delivery.ts';
+import { createMembers, type Members, type NonMembershipMessage } from './create-membership.ts';
+import { Observability } from './create-observers.ts';
+import { createScheduler, type SchedulerModule } from './create-scheduler.ts';
+import { RequestServices } from './create-service.ts';
+import type { NodeDeps } from './dependencies.ts';
+import { buildHealth, describeRecoveryWait, readUnavailableReason, writeUnavailableReason } from './health.ts';
+import { gracefulShutdown } from './shutdown.ts';
 import { type TurnDeps, takeTurn } from './turn.ts';
-import { collectMetrics } from './watching/node-metrics.ts';
-import { Observability } from './watching/observing.ts';
-import { selectQueueMetrics } from './watching/queue-metrics.ts';
+import { IdleWaiter } from './wait-until-idle.ts';
 
 const SCHEDULING_PAUSED_WARNING = 'all scheduling is paused, so no task is called: "xcron cluster resume" ends that';
 

@@ -1,16 +1,16 @@
+import { isUrgentEntry } from '../cluster/peers.ts';
+import type { ClockMonitor } from '../leader/clock-monitor.ts';
+import type { Housekeeper } from '../leader/retention.ts';
 import type { Input } from '../raft/ports.ts';
-import type { SchedulerModule } from './due/create-due.ts';
-import type { ReceiverCapacity } from './due/receiving-places.ts';
-import type { AppliedEntry } from './log/applying.ts';
-import type { Replica } from './log/replica.ts';
-import type { Members } from './members/create-members.ts';
-import { isUrgentEntry } from './members/peers.ts';
-import type { RequestServices } from './requests/requests.ts';
-import type { Delivery } from './sending/sending.ts';
-import type { Housekeeper } from './state/housekeeping.ts';
-import type { ClusterClock } from './time/cluster-time.ts';
-import type { ClockMonitor } from './time/keeping-time.ts';
-import type { Observability } from './watching/observing.ts';
+import type { AppliedEntry } from '../replication/applier.ts';
+import type { ClusterClock } from '../replication/cluster-clock.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { ReceiverCapacity } from '../scheduler/limits/receiver-capacity.ts';
+import type { Delivery } from './create-delivery.ts';
+import type { Members } from './create-membership.ts';
+import type { Observability } from './create-observers.ts';
+import type { SchedulerModule } from './create-scheduler.ts';
+import type { RequestServices } from './create-service.ts';
 
 /** The subsystems that take part in a turn. */
 export interface TurnDeps {
@@ -30,7 +30,7 @@ export interface TurnDeps {
 
 /**
  * Runs one turn of the node's main loop. All input since the previous turn shares one entry and one fsync (group
- * commit), so decisions get cheaper under load. `log/replica.ts` starts a turn as soon as there is work.
+ * commit), so decisions get cheaper under load. `replication/replica.ts` starts a turn as soon as there is work.
  */
 export function takeTurn(node: TurnDeps, time: Input): void {
   const { clock, replica, due, callbacks, requests, members, observability } = node;

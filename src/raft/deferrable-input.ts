@@ -1,8 +1,8 @@
 import type { LeaderState, RaftCore } from './core.ts';
+import { committableIndex } from './leader.ts';
 import type { Message } from './messages.ts';
 import type { Input } from './ports.ts';
 import { mayAppend } from './progress.ts';
-import { committableIndex } from './replicating.ts';
 
 /**
  * Whether an input can be deferred to the next turn, which starts no later than the next tick. Many of a leader's
@@ -54,7 +54,7 @@ function areRedundantHeartbeatResponses(
       progress?.recoveryIndex === null &&
       progress.featureLevel === message.featureLevel &&
       // A response to a client may be waiting for this peer's applied index to advance (see
-      // `src/node/requests/acknowledging.ts`).
+      // `src/service/change-barrier.ts`).
       progress.appliedIndex === message.appliedIndex &&
       message.appliedIndex === log.lastIndex &&
       message.durableIndex === log.lastIndex

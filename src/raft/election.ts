@@ -1,9 +1,9 @@
 import type { RaftCore } from './core.ts';
+import type { StepEffects } from './effects.ts';
+import { schedulePreVoteRetry } from './leader-probe.ts';
 import { DRAINING_TIMEOUT_FACTOR } from './limits.ts';
 import type { MessageOf } from './messages.ts';
-import { schedulePreVoteRetry } from './missing-leader.ts';
 import { allVoters, countVotes, isSoleVoter } from './quorum.ts';
-import type { StepEffects } from './turn.ts';
 import type { LogIndex, MemberId, Term } from './types.ts';
 
 /**

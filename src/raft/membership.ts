@@ -6,7 +6,7 @@ import { isVoter, memberIdOf, voterSetsOf } from './quorum.ts';
 import type { Configuration, IndexedConfiguration, LogIndex, Member, MemberId } from './types.ts';
 
 /**
- * Computes the configuration that results from a membership change (paper §6). `changing-members.ts` decides when a
+ * Computes the configuration that results from a membership change (paper §6). `conf-change.ts` decides when a
  * change may start.
  */
 

@@ -1,5 +1,5 @@
 import type { RaftCore } from './core.ts';
-import { nextLeaderProbeAtMs } from './missing-leader.ts';
+import { nextLeaderProbeAtMs } from './leader-probe.ts';
 
 /**
  * The deadline for the next tick if no other input arrives first. Ticks are the most frequent wakeup of an idle node,

@@ -1,8 +1,9 @@
 import type { RaftRoleAction } from '../../machines/raft-role.ts';
 import { invariant, unreachable } from '../invariant.ts';
-import { abandonChange, changeMembers, tickMembers } from './changing-members.ts';
-import { advanceCommit } from './committing.ts';
+import { advanceCommit } from './commit.ts';
+import { abandonChange, changeMembers, tickMembers } from './conf-change.ts';
 import type { RaftCore } from './core.ts';
+import { StepEffects } from './effects.ts';
 import {
   countOwnVote,
   hasLiveLeader,
@@ -17,12 +18,27 @@ import {
   startDraining,
   tickElection,
 } from './election.ts';
-import { finishRecovery, onAppend, onHeartbeat, onLeaderMessage, recordLeaderContact } from './following.ts';
+import { finishRecovery, onAppend, onHeartbeat, onLeaderMessage, recordLeaderContact } from './follower.ts';
+import {
+  onAppendAccepted,
+  onAppendRejected,
+  onHeartbeatResponse,
+  onUnreachable,
+  sendAppends,
+  startLeaderTerm,
+  tickLeader,
+} from './leader.ts';
+import { onPeerAbsent, tickLeaderProbe } from './leader-probe.ts';
+import {
+  maybeSendTimeoutNow,
+  rejectTransfer,
+  startTransfer,
+  tickTransfer,
+  transferOnRemoval,
+} from './leadership-transfer.ts';
 import { STALL_THRESHOLD_HEARTBEATS } from './limits.ts';
 import { configurationAt } from './membership.ts';
-import { validateMessage } from './message-check.ts';
 import { isFromLeader, type Message } from './messages.ts';
-import { onPeerAbsent, tickLeaderProbe } from './missing-leader.ts';
 import { nextTickAtMs } from './next-tick.ts';
 import type { Effect, Input, Proposal } from './ports.ts';
 import { discardThrough, termAt, trimRecent } from './raft-log.ts';
@@ -36,20 +52,10 @@ import {
   rejectForwardedReads,
   requestReadIndex,
   tickReads,
-} from './reading.ts';
-import { onSnapshotChunk, onSnapshotInstalled, onSnapshotRejected, onSnapshotWritten } from './receiving-snapshots.ts';
-import {
-  onAppendAccepted,
-  onAppendRejected,
-  onHeartbeatResponse,
-  onUnreachable,
-  sendAppends,
-  startLeaderTerm,
-  tickLeader,
-} from './replicating.ts';
-import { onSnapshotCreated, onSnapshotRead, onSnapshotReceived } from './sending-snapshots.ts';
-import { maybeSendTimeoutNow, rejectTransfer, startTransfer, tickTransfer, transferOnRemoval } from './transferring.ts';
-import { StepEffects } from './turn.ts';
+} from './read-index.ts';
+import { onSnapshotChunk, onSnapshotInstalled, onSnapshotRejected, onSnapshotWritten } from './snapshot-receiver.ts';
+import { onSnapshotCreated, onSnapshotRead, onSnapshotReceived } from './snapshot-sender.ts';
+import { validateMessage } from './validate-message.ts';
 
 /**
  * Runs one step of the Raft core: processes all pending inputs and returns their effects, which include at most one

@@ -1,6 +1,6 @@
-import { createLruMap } from './bounded-map.ts';
-import { MERGED_CALENDARS_MAX } from './bounds.ts';
 import { mergeDaySpans } from './days-off.ts';
+import { MERGED_CALENDARS_MAX } from './limits.ts';
+import { createLruMap } from './lru-map.ts';
 import type { Calendars, DaySpan, DaysOff, Schedule } from './types.ts';
 
 const DAY_MS = 86_400_000;

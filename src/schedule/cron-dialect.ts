@@ -1,8 +1,8 @@
 import { ok } from '../result.ts';
+import { type NormalizedCron, normalizeCron, type ScheduleToken } from './cron-expression.ts';
 import { DAY_OF_WEEK, expandCronField, WEEKDAYS } from './cron-fields.ts';
-import { type NormalizedCron, normalizeCron, type ScheduleToken } from './cron-line.ts';
-import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
-import { toConsecutiveRanges } from './words.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
+import { toConsecutiveRanges } from './format-values.ts';
 
 /**
  * Recognises the cron dialects of other schedulers. The same six fields can have different meanings:

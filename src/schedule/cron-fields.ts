@@ -1,6 +1,6 @@
 import { CronExpressionParser } from 'cron-parser';
-import { createLruMap } from './bounded-map.ts';
-import { EXPANDED_ITEMS_MAX } from './bounds.ts';
+import { EXPANDED_ITEMS_MAX } from './limits.ts';
+import { createLruMap } from './lru-map.ts';
 
 /** The rules for one of the six cron fields. A five-field expression starts with the minute and fires at second 0. */
 export interface CronFieldRule {

@@ -1,6 +1,6 @@
-import { CONSECUTIVE_DST_GAPS_MAX, FIRES_THROUGH_MS, REAL_TIME_WINDOWS_MAX } from './bounds.ts';
-import type { CompiledCron } from './compiled-line.ts';
+import type { CompiledCron } from './compiled-cron.ts';
 import { daysInMonth } from './gregorian.ts';
+import { CONSECUTIVE_DST_GAPS_MAX, FIRES_THROUGH_MS, REAL_TIME_WINDOWS_MAX } from './limits.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
 import type { DstPolicy } from './types.ts';
 

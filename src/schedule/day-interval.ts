@@ -1,5 +1,5 @@
-import type { CompiledCron } from './compiled-line.ts';
-import type { ScheduleToken } from './cron-line.ts';
+import type { CompiledCron } from './compiled-cron.ts';
+import type { ScheduleToken } from './cron-expression.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
 import type { IntervalSchedule, Schedule } from './types.ts';
 

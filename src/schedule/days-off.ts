@@ -1,7 +1,7 @@
-import { createLruMap } from './bounded-map.ts';
-import { MOVED_DAYS_MAX, MOVED_MONTHS_MAX } from './bounds.ts';
-import type { CompiledCron } from './compiled-line.ts';
+import type { CompiledCron } from './compiled-cron.ts';
 import { firesOnDay, localToInstantSec, weekdayOf } from './cron-fires.ts';
+import { MOVED_DAYS_MAX, MOVED_MONTHS_MAX } from './limits.ts';
+import { createLruMap } from './lru-map.ts';
 import { DAY_SEC, findZone, type Zone } from './time-zone.ts';
 import type { DaySpan, ScheduleRestrictions } from './types.ts';
 

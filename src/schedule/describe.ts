@@ -1,10 +1,7 @@
-import type { CompiledCron, DaySets, SpecialDate, SpecialWeekday } from './compiled-line.ts';
+import type { CompiledCron, DaySets, SpecialDate, SpecialWeekday } from './compiled-cron.ts';
 import { weekdayOf } from './cron-fires.ts';
 import { type DayInterval, isDayInterval } from './day-interval.ts';
 import { localDayAt } from './days-off.ts';
-import { maxDaysInMonth } from './gregorian.ts';
-import { getZonedCron } from './next-fire.ts';
-import type { CronSchedule, Schedule } from './types.ts';
 import {
   evenStepOf,
   formatList,
@@ -14,7 +11,10 @@ import {
   strideOf,
   toConsecutiveRanges,
   WEEKDAY_NAMES,
-} from './words.ts';
+} from './format-values.ts';
+import { maxDaysInMonth } from './gregorian.ts';
+import { getZonedCron } from './next-fire.ts';
+import type { CronSchedule, Schedule } from './types.ts';
 
 /** Returns a human-readable description of a schedule. A preview shows it below the expression. */
 export function describeSchedule(schedule: Schedule): string {

@@ -1,7 +1,7 @@
 import { ok } from '../result.ts';
-import type { ScheduleToken } from './cron-line.ts';
-import { addZoneOffset, normalizeInstant } from './instant-forms.ts';
-import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
+import type { ScheduleToken } from './cron-expression.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
+import { addZoneOffset, normalizeInstant } from './instant-formats.ts';
 import type { TextReplacement } from './types.ts';
 
 const EXAMPLE = 'write it as 2027-03-14T07:00:00Z, or as 2027-03-14T09:00:00+02:00';

@@ -1,7 +1,7 @@
 import { ok } from '../result.ts';
-import { INTERVAL_MAX_MS, INTERVAL_MIN_MS } from './bounds.ts';
-import type { ScheduleToken } from './cron-line.ts';
-import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
+import type { ScheduleToken } from './cron-expression.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
+import { INTERVAL_MAX_MS, INTERVAL_MIN_MS } from './limits.ts';
 import type { TextReplacement } from './types.ts';
 
 const UNITS: readonly (readonly [RegExp, number])[] = [

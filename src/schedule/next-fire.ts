@@ -1,13 +1,13 @@
-import { createLruMap } from './bounded-map.ts';
-import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX, FIRES_FROM_MS, FIRES_THROUGH_MS } from './bounds.ts';
-import { type CompiledCron, compileCron } from './compiled-line.ts';
+import { type CompiledCron, compileCron } from './compiled-cron.ts';
 import { nextFireSec } from './cron-fires.ts';
 import { compileDayInterval, type DayInterval, isDayInterval } from './day-interval.ts';
 import { applyWorkdayMoves, endOfDaysOffMs, localDayAt, originalDayOf } from './days-off.ts';
 import { lastFireMs } from './last-fire.ts';
+import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX, FIRES_FROM_MS, FIRES_THROUGH_MS } from './limits.ts';
+import { createLruMap } from './lru-map.ts';
+import { addJitterMs, latestRestrictedFireMs, nextRestrictedFireMs, removeJitterMs } from './restricted-fires.ts';
 import { findZone, getZoneData, type Zone, type ZoneData } from './time-zone.ts';
 import type { CronSchedule, DaySpan, DstPolicy, IntervalSchedule, Schedule } from './types.ts';
-import { addJitterMs, latestRestrictedFireMs, nextRestrictedFireMs, removeJitterMs } from './within.ts';
 
 const NO_DAYS: readonly DaySpan[] = [];
 

@@ -1,19 +1,21 @@
 import { ok, refused } from '../result.ts';
-import { SCHEDULE_CHARS_MAX } from './bounds.ts';
-import { hasAnyDay } from './compiled-line.ts';
+import { hasAnyDay } from './compiled-cron.ts';
 import { parseCronDialect } from './cron-dialect.ts';
-import { refuseNoDay, type ScheduleToken, SINGLE_TIME_HINT, tokenize } from './cron-line.ts';
+import { refuseNoDay, type ScheduleToken, SINGLE_TIME_HINT, tokenize } from './cron-expression.ts';
 import { isWrittenInDays } from './day-interval.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { looksLikeInstant, parseInstant, parseIsoUtcFast } from './instant.ts';
-import { addZoneOffset, normalizeInstant } from './instant-forms.ts';
+import { addZoneOffset, normalizeInstant } from './instant-formats.ts';
 import { parseDuration } from './interval.ts';
+import { SCHEDULE_CHARS_MAX } from './limits.ts';
 import { getZonedCron, nextFireMs } from './next-fire.ts';
-import { normalizeScheduleText } from './plain-text.ts';
+import { normalizeScheduleText } from './normalize-text.ts';
+import { describeUnknownZone, parseZoneName, suggestZone } from './parse-zone.ts';
 import { previewFires } from './preview.ts';
-import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
 import { isRelativeSchedule, parseRelative } from './relative.ts';
 import { applyRestrictions } from './restrict.ts';
 import { findZone, type Zone } from './time-zone.ts';
+import { findTrailingZone } from './trailing-zone.ts';
 import {
   type CronSchedule,
   DST_POLICIES,
@@ -23,8 +25,6 @@ import {
   type ScheduleContext,
   type ScheduleRefusal,
 } from './types.ts';
-import { findTrailingZone } from './zone-at-end.ts';
-import { describeUnknownZone, parseZoneName, suggestZone } from './zone-reading.ts';
 
 /**
  * Parses any schedule, and is the only way to construct one. An accepted schedule fires at least once more. An instant

@@ -1,9 +1,10 @@
-import { PREVIEW_COUNT_MAX } from './bounds.ts';
 import { formatDaySpan, stripCalendarNamespace } from './calendars.ts';
 import { firesOnDay, localToInstantSec, matchesLocalTime, nextLocalSec } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
 import { daysMovedTo, isDayOff, localDayAt, replacementWorkdayOf } from './days-off.ts';
+import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './format-values.ts';
 import { lastFireMs } from './last-fire.ts';
+import { PREVIEW_COUNT_MAX } from './limits.ts';
 import {
   compileWithMoves,
   getZonedCron,
@@ -12,10 +13,9 @@ import {
   nextUnrestrictedMs,
   type ZonedCron,
 } from './next-fire.ts';
+import { jitterMaxMs, removeJitterMs } from './restricted-fires.ts';
 import { DAY_SEC, findZone, type OffsetPeriod, type Zone } from './time-zone.ts';
 import type { CronSchedule, IntervalSchedule, PreviewFire, Schedule, ScheduleRestrictions } from './types.ts';
-import { jitterMaxMs, removeJitterMs } from './within.ts';
-import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './words.ts';
 
 /**
  * When DST skips a fire, the next fire gets a note about it, but only if it follows within this time. A later note

@@ -1,9 +1,9 @@
 import { ok } from '../result.ts';
+import type { ScheduleToken } from './cron-expression.ts';
 import { localToInstantSec } from './cron-fires.ts';
-import type { ScheduleToken } from './cron-line.ts';
 import { isWrittenInDays } from './day-interval.ts';
+import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { parseDuration } from './interval.ts';
-import { quoteInput, refuseSchedule, type ScheduleParseResult } from './refusal.ts';
 import { findZone } from './time-zone.ts';
 import type { OnceSchedule, ScheduleContext } from './types.ts';
 

@@ -1,10 +1,11 @@
 import { ok, refused } from '../result.ts';
-import { EXCEPT_MAX, JITTER_MAX_MS } from './bounds.ts';
 import { findCalendar, inlineCalendars, stripCalendarNamespace } from './calendars.ts';
 import { isDayInterval } from './day-interval.ts';
 import { mergeDaySpans } from './days-off.ts';
+import type { ScheduleParseResult } from './errors.ts';
+import { EXCEPT_MAX, JITTER_MAX_MS } from './limits.ts';
 import { nextFireMs } from './next-fire.ts';
-import type { ScheduleParseResult } from './refusal.ts';
+import { parseZoneName } from './parse-zone.ts';
 import type {
   DaysOff,
   RequestedRestrictions,
@@ -13,7 +14,6 @@ import type {
   ScheduleRefusal,
   ScheduleRestrictions,
 } from './types.ts';
-import { parseZoneName } from './zone-reading.ts';
 
 /** Adds a start, an end, days off or jitter to a parsed schedule. The result must still fire at least once. */
 export function applyRestrictions(schedule: Schedule, context: ScheduleContext): ScheduleParseResult<Schedule> {

@@ -1,5 +1,5 @@
-import { createLruMap } from './bounded-map.ts';
-import { UNKNOWN_ZONE_NAMES_MAX, ZONE_NAME_CHARS_MAX, ZONE_SAMPLES_MAX, ZONES_MAX } from './bounds.ts';
+import { UNKNOWN_ZONE_NAMES_MAX, ZONE_NAME_CHARS_MAX, ZONE_SAMPLES_MAX, ZONES_MAX } from './limits.ts';
+import { createLruMap } from './lru-map.ts';
 import type { OffsetSecAt } from './zone-file.ts';
 
 /**

@@ -11,7 +11,7 @@ import {
   type TraceHeader,
   type TransitionLine,
 } from '../trace/format.ts';
-import { sanitizeTraceLine, stripEntryData } from '../trace/public-line.ts';
+import { sanitizeTraceLine, stripEntryData } from '../trace/sanitize-line.ts';
 import { isIdleStep, type ObservedStep, toStepLine } from '../trace/step-line.ts';
 
 /** A source of trace lines, such as the tracer of a full node. */

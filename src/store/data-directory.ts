@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ClusterId, Configuration, Incarnation, InstanceId, NodeId } from '../raft/types.ts';
+import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from './checksummed-json.ts';
 import { makeDirectoryDurably, writeFileDurably } from './durable-file.ts';
 import { checkAccess, lockDirectory } from './exclusive-lock.ts';
 import { StorageRefused } from './log/log-store.ts';
-import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from './sealed-json.ts';
 import { newerFormatError, STORE_FORMAT, storeFormatFor } from './store-format.ts';
 import { groupPaths, identityPaths } from './store-layout.ts';
 

@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { StorageRefused } from './log/log-store.ts';
-import { incompatibleBinaryError } from './sqlite-here.ts';
+import { incompatibleBinaryError } from './sqlite-support.ts';
 import { lockPath } from './store-layout.ts';
 
 interface DirectoryLock {

@@ -1,7 +1,7 @@
-import { wasWithdrawnUnsent } from './ahead.ts';
 import type { SchedulePlanner } from './due-times.ts';
 import type { BackfillPlan, Execution } from './execution.ts';
 import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX } from './limits.ts';
+import { wasWithdrawnUnsent } from './preclaim.ts';
 import type { DueSpan, Task } from './task.ts';
 
 /**

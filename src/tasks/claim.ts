@@ -1,7 +1,5 @@
 import { ok, type Result, refused } from '../result.ts';
-import { mayBePreclaimed, unsentReasonOf } from './ahead.ts';
 import { mustBackfillRunWait, nextBackfillRun, startedOpenRuns } from './backfill.ts';
-import { createBackfillRunEvent } from './by-hand.ts';
 import { firstUnexpiredDueMs, latestDueMs, nextDueMs, nextPollAtMs, type SchedulePlanner } from './due-times.ts';
 import type { StateMeta } from './entities.ts';
 import type { LogDecision, Precondition } from './entry.ts';
@@ -9,6 +7,8 @@ import { PRECLAIM_STATE_LEVEL } from './entry-version.ts';
 import type { ClaimHolder, ExecutionClaimed, TaskEvent } from './event.ts';
 import { type Attempt, type Execution, scheduledExecutionId } from './execution.ts';
 import { MISFIRE_AFTER_MS, MISFIRE_MAX_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MAX_MS } from './limits.ts';
+import { createBackfillRunEvent } from './manual-runs.ts';
+import { mayBePreclaimed, unsentReasonOf } from './preclaim.ts';
 import type { SkipReason, Task } from './task.ts';
 
 /**

@@ -5,10 +5,10 @@ import { CLOCK_JUMPS_LEVEL } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
 import { evolve, findOpenOperation } from './evolve.ts';
 import { hasOpenAttempt } from './execution.ts';
+import type { NamespacedKey } from './namespaced-key.ts';
+import { outageOf } from './recorded-outages.ts';
 import { isLaterTaskId, type TaskId } from './task.ts';
 import { rowOfTaskKey } from './task-key.ts';
-import { outageOf } from './told-outages.ts';
-import type { NamespacedKey } from './whole-key.ts';
 
 /**
  * A conditional write: events, and the preconditions that the state must meet. Either all events are applied, or none.

@@ -3,10 +3,10 @@ import type { Election, MemberChange, RecordedMember } from './cluster-history.t
 import type { CommandId } from './command.ts';
 import type { BackfillPlan, ExecutionId, JobProgress } from './execution.ts';
 import type { TokenGrant } from './grant.ts';
+import type { NamespacedKey } from './namespaced-key.ts';
 import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from './operation.ts';
 import type { TargetChanges } from './outage.ts';
 import type { BodyOverride, DueSpan, SkipReason, TaskDefinition, TaskId } from './task.ts';
-import type { NamespacedKey } from './whole-key.ts';
 
 /**
  * Events are facts and are named in the past tense. The leader has already computed everything that needs a clock,

@@ -1,5 +1,4 @@
 import { produce } from 'immer';
-import { isUnsentPreclaim } from './ahead.ts';
 import { OUTAGES_LEVEL, PRECLAIM_STATE_LEVEL } from './entry-version.ts';
 import type {
   AttemptFailed,
@@ -12,6 +11,7 @@ import type {
 import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState } from './execution.ts';
 import { transitionExecution } from './lifecycle.ts';
 import { ATTEMPTS_KEPT, LATE_AFTER_MS } from './limits.ts';
+import { isUnsentPreclaim } from './preclaim.ts';
 import type { Task } from './task.ts';
 
 /**

@@ -3,6 +3,7 @@ import type { TaskLifecycleEvent } from '../../machines/task.ts';
 import { invariant, unreachable } from '../invariant.ts';
 import type { Schedule } from '../schedule/types.ts';
 import { addBackfill, recordBackfilledSpan, removeBackfill } from './backfill.ts';
+import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from './callback-history.ts';
 import { recordClockJump } from './clock-jumps.ts';
 import type { ClusterRecord } from './cluster-history.ts';
 import { type CommandId, commandResultKey } from './command.ts';
@@ -41,6 +42,7 @@ import {
   OPERATIONS_KEPT,
   TASK_RECORDS_KEPT,
 } from './limits.ts';
+import { storeSuccessDeadline } from './monitored-tasks.ts';
 import {
   markCalendarReplanned,
   setCalendar,
@@ -48,15 +50,13 @@ import {
   setNamedLimit,
   setTargetSettings,
 } from './named-limits.ts';
+import { namespacedKeyOf } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
 import type { OperationRecord } from './operation.ts';
-import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from './sent-then.ts';
+import { applyTargetChanges, findOutageSkipRecord, recordBacklogNotified } from './recorded-outages.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
 import { assignTaskKey, rowOfTaskKey, savePurgedRunCount } from './task-key.ts';
 import { setToken } from './tokens.ts';
-import { applyTargetChanges, findOutageSkipRecord, recordBacklogNotified } from './told-outages.ts';
-import { storeSuccessDeadline } from './watched-tasks.ts';
-import { namespacedKeyOf } from './whole-key.ts';
 
 /**
  * Applies one event to the state. The result depends only on the arguments, not on a clock, randomness or time zones

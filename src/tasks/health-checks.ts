@@ -1,5 +1,5 @@
 import { ok, type Result, refused } from '../result.ts';
-import { normalizeUrl } from './typed-url.ts';
+import { normalizeUrl } from './normalize-url.ts';
 
 /** Health checks are limited in number and length, because all of them are stored in one row of the state. */
 export const HEALTH_CHECKS_MAX = 100;

@@ -4,7 +4,7 @@ import type { JobAwaited } from './event.ts';
 import { type Attempt, type Execution, hasOpenAttempt, type JobProgress } from './execution.ts';
 import { DEFAULT_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from './limits.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
-import { decideRetry, type OutcomeContext } from './retrying.ts';
+import { decideRetry, type OutcomeContext } from './retry-policy.ts';
 import type { Task, TaskDefinition } from './task.ts';
 
 /**

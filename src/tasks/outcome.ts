@@ -1,13 +1,13 @@
 import { unreachable } from '../invariant.ts';
-import { isPreclaimed } from './ahead.ts';
 import type { LogDecision } from './entry.ts';
 import type { TaskEvent } from './event.ts';
 import type { Execution } from './execution.ts';
 import { createJobAwaited } from './job.ts';
 import { RETRY_AFTER_MAX_MS, WITHHELD_RETRY_MS } from './limits.ts';
 import { isTargetFailure } from './outage.ts';
+import { isPreclaimed } from './preclaim.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
-import { decideRetry, type OutcomeContext } from './retrying.ts';
+import { decideRetry, type OutcomeContext } from './retry-policy.ts';
 import type { Task } from './task.ts';
 
 /** The result of an attempt, as observed by its sender. */

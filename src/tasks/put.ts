@@ -1,6 +1,7 @@
 import type { Result } from '../result.ts';
 import { ok, refused } from '../result.ts';
 import type { Schedule } from '../schedule/types.ts';
+import { isInScope, keyTakenOutOfScope } from './access-scope.ts';
 import { minifyJson } from './callback-text.ts';
 import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
 import { checkConditions } from './conditions.ts';
@@ -8,8 +9,7 @@ import { buildDefinition, type DecisionContext, draftOf, parseUpdatedSchedule } 
 import { hasReachedMaxRuns, nextDueMs } from './due-times.ts';
 import { RESCHEDULE_LEVEL } from './entry-version.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
-import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from './over.ts';
-import { isInScope, keyTakenOutOfScope } from './reach.ts';
+import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from './purged-tasks.ts';
 import { isSameSchedule } from './same-schedule.ts';
 import type { Callback, Task, TaskDefinition } from './task.ts';
 

@@ -1,5 +1,4 @@
 import type { IntervalSchedule } from '../schedule/types.ts';
-import { isFutureRun, wasWithdrawnUnsent } from './ahead.ts';
 import { latestDueMs, nextDueMs, nextUnusedDueMs, type SchedulePlanner, usedDueTimes } from './due-times.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from './entities.ts';
 import type { LogDecision } from './entry.ts';
@@ -13,9 +12,10 @@ import {
   INSTANT_PAST_MAX_MS,
   MISFIRE_AFTER_MS,
 } from './limits.ts';
+import { namespacedKeyOf } from './namespaced-key.ts';
+import { isFutureRun, wasWithdrawnUnsent } from './preclaim.ts';
 import { removeJitter } from './same-schedule.ts';
 import { type DueSpan, TASK_ID_EPOCH_MS, type Task } from './task.ts';
-import { namespacedKeyOf } from './whole-key.ts';
 
 /**
  * Replanning: the leader's decisions for tasks whose next due time may no longer match their schedule, after a clock

@@ -1,8 +1,8 @@
 import type { Entities } from './entities.ts';
 import type { RunsRemembered } from './event.ts';
 import { PURGED_RUN_COUNTS_MAX } from './limits.ts';
+import type { NamespacedKey } from './namespaced-key.ts';
 import type { TaskId } from './task.ts';
-import type { NamespacedKey } from './whole-key.ts';
 
 /**
  * Task keys. A task may have a key, which is unique among unfinished tasks. The state has one row per key, which points

@@ -1,4 +1,4 @@
-import type { CommittedEntry, TraceIndex } from './trace-book.ts';
+import type { CommittedEntry, TraceIndex } from './trace-index.ts';
 import { type FoldedEntry, TracedTasks } from './traced-tasks.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { tryParseJson } from '../parsed-json.ts';
+import { tryParseJson } from '../try-parse-json.ts';
 import { type EndLine, TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceLine } from './format.ts';
-import { classifyTraceLine, isTraceHeader } from './line-shape.ts';
+import { classifyTraceLine, isTraceHeader } from './line-schema.ts';
 
 /**
  * A parsed trace file. After an error, it has a message for the user and all lines before the error, so a truncated

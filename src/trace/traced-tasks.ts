@@ -1,7 +1,7 @@
 import { InvariantBroken } from '../invariant.ts';
 import { EMPTY_META, type Entities, type IdempotencyRecord, type StateMeta } from '../tasks/entities.ts';
 import type { EntryContent, Precondition } from '../tasks/entry.ts';
-import { decodeEntry } from '../tasks/entry-text.ts';
+import { decodeEntry } from '../tasks/entry-codec.ts';
 import type { TaskEvent } from '../tasks/event.ts';
 import { evolve } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';

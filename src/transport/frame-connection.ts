@@ -1,8 +1,8 @@
 import type { NatsConnection } from 'nats';
 import type { Clock } from '../clock.ts';
+import { canFragment, FrameReassembler, fragmentFrame } from './fragments.ts';
 import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, UNREAD_BYTES_MAX } from './limits.ts';
 import type { NatsAccess } from './nats-access.ts';
-import { canFragment, FrameReassembler, fragmentFrame } from './pieces.ts';
 import { ReconnectingConnection } from './reconnecting-connection.ts';
 
 /** A NATS connection that carries frames. It reconnects indefinitely, even if the first attempt fails. */

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../clock.ts';
-import type { DiscoveryMessage } from '../raft/forming.ts';
+import type { DiscoveryMessage } from '../raft/bootstrap.ts';
 import type { ClusterId, Incarnation, InstanceId, MemberId } from '../raft/types.ts';
 import {
   type EncodedPayload,
@@ -10,6 +10,7 @@ import {
   packDiscoveryMessage,
 } from './batch-codec.ts';
 import { createTransportCounts, type DropCause, maxPayloadWarning, type TransportCounts } from './counts.ts';
+import { DuplicateProcessDetector } from './duplicate-process.ts';
 import { createFrameSigner, type FrameSigner, packFrame } from './frame.ts';
 import { FrameConnection } from './frame-connection.ts';
 import { IncomingValidator, isLaterPosition, type MessagePosition } from './incoming-messages.ts';
@@ -21,7 +22,6 @@ import {
   RECONNECT_GRACE_MS,
 } from './limits.ts';
 import type { NatsAccess } from './nats-access.ts';
-import { DuplicateProcessDetector } from './other-process.ts';
 import {
   BROADCAST_ADDRESS,
   instanceOf,

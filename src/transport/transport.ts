@@ -1,4 +1,4 @@
-import type { DiscoveryMessage } from '../raft/forming.ts';
+import type { DiscoveryMessage } from '../raft/bootstrap.ts';
 import type { Message } from '../raft/messages.ts';
 import type { MemberId } from '../raft/types.ts';
 import { createTransportCounts, type TransportCounts } from './counts.ts';

@@ -1,8 +1,8 @@
 import { render } from 'preact';
+import { RoleProvider } from './components/permission.tsx';
+import { restoreDisplayZone } from './components/time-zone.ts';
 import { DebuggerPage } from './debug/debugger-page.tsx';
 import { createPageContext, isSingleFile } from './page.ts';
-import { RoleProvider } from './parts/permission.tsx';
-import { restoreDisplayZone } from './parts/time-zone.ts';
 import { GlobalSearch } from './search/search.tsx';
 
 restoreDisplayZone();

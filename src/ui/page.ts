@@ -1,6 +1,6 @@
 import { type ApiClient, createApiClient } from './api/client.ts';
 import { createSession, type Session, type TabChannel, type TabMessage, type TokenStorage } from './api/session.ts';
-import { clearResponseCache } from './api/use-answer.ts';
+import { clearResponseCache } from './api/use-fetch.ts';
 import { createLiveEvents, type LiveEvents } from './live/live-events.ts';
 import { clearDrafts } from './tasks/draft.ts';
 

@@ -1,6 +1,6 @@
 import { render } from 'preact';
+import { restoreDisplayZone } from './components/time-zone.ts';
 import { createPageContext } from './page.ts';
-import { restoreDisplayZone } from './parts/time-zone.ts';
 import { SandboxPage } from './sandbox/sandbox-page.tsx';
 
 restoreDisplayZone();

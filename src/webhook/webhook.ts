@@ -1,5 +1,5 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { tryParseJson } from '../parsed-json.ts';
+import { tryParseJson } from '../try-parse-json.ts';
 
 /**
  * Signature verification for callback targets: `import { verifyCallback } from 'xcron/webhook'` verifies that a request

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startInMemoryNode } from './node-here.ts';
-import { createTemporaryDirectory, runCliInProcess } from './running.ts';
+import { createTemporaryDirectory, runCliInProcess } from './cli-harness.ts';
+import { startInMemoryNode } from './in-memory-node.ts';
 
 test('xcron calendar sets a calendar from a file, and shows, lists and removes it', async (t) => {
   const { url } = await startInMemoryNode(t);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { type FakeResponse, problemResponse, sampleTaskJson, spawnCli, startFakeNode } from './running.ts';
+import { type FakeResponse, problemResponse, sampleTaskJson, spawnCli, startFakeNode } from './cli-harness.ts';
 
 const ok = (json: object): FakeResponse => ({ status: 200, body: JSON.stringify(json) });
 const page = JSON.stringify({ items: [JSON.parse(sampleTaskJson())], next_cursor: 'more' });

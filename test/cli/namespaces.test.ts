@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { startInMemoryNode } from './node-here.ts';
-import { createTemporaryDirectory, problemResponse, runCliInProcess, startFakeNode } from './running.ts';
+import { createTemporaryDirectory, problemResponse, runCliInProcess, startFakeNode } from './cli-harness.ts';
+import { startInMemoryNode } from './in-memory-node.ts';
 
 const MAIL = ['--namespace', 'mail'];
 const TASK_OPTIONS = ['--schedule', '@daily', '--url', 'http://127.0.0.1:9000/'];

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { createTemporaryDirectory, occupyPort, runCliInProcess, runCliProcess, startFakeNode } from './running.ts';
+import { createTemporaryDirectory, occupyPort, runCliInProcess, runCliProcess, startFakeNode } from './cli-harness.ts';
 
 const VERSION = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')).version;
 

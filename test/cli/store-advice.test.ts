@@ -6,8 +6,8 @@ import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { diagnoseStorageError } from '../../src/cli/serve/storage-failure.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { createTaskOn, startReadyNode } from '../node/running-node.ts';
-import { runCliInProcess } from './running.ts';
+import { createTaskOn, startReadyNode } from '../support/running-node.ts';
+import { runCliInProcess } from './cli-harness.ts';
 
 /**
  * Each test corrupts a data directory so that a node cannot start, and then runs the commands that the error message

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { findClosestName } from '../../src/cli/did-you-mean.ts';
 import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
-import { findClosestName } from '../../src/cli/spelling.ts';
 import { formatProgress, formatProgressBar, formatTable, toPrintable, truncateText } from '../../src/cli/terminal.ts';
 import { anyCharacter } from '../any-character.ts';
 

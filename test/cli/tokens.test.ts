@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTestServer } from '../http/serving.ts';
-import { runCliInProcess } from './running.ts';
+import { createTestServer } from '../http/test-server.ts';
+import { runCliInProcess } from './cli-harness.ts';
 
 test('xcron token creates, lists and revokes a token, and the node enforces its role', async (t) => {
   const { http } = createTestServer({ token: 'the-token-of-the-node' });

@@ -4,9 +4,9 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { connect, type Task, type Xcron, XcronError } from '../../src/client/client.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { problemResponse, startFakeNode } from '../cli/running.ts';
+import { problemResponse, startFakeNode } from '../cli/cli-harness.ts';
 import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
-import { connectTestClient } from './connected.ts';
+import { connectTestClient } from './test-client.ts';
 
 const CALLBACK = { url: 'http://127.0.0.1:9000/run', body: { kind: 'reminder' } };
 

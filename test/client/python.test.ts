@@ -1,5 +1,5 @@
 import { test } from 'node:test';
-import { runClientTestSuite } from './with-node.ts';
+import { runClientTestSuite } from './client-suite-runner.ts';
 
 test('the Python client and receiver pass their tests against a real node', (t) =>
   // Without -B, Python would leave bytecode files in the repository.

@@ -6,13 +6,13 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { buildOpenApiDocument } from '../../src/http/openapi.ts';
-import { BASE_ROUTES } from '../../src/http/routes/api-operations.ts';
+import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
 import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
-import { addNotifications } from '../../src/tasks/notice.ts';
+import { addNotifications } from '../../src/tasks/notification.ts';
+import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/outage-notification.ts';
 import { decideOutcome } from '../../src/tasks/outcome.ts';
-import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/target-notice.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { createTemporaryDirectory } from '../cli/running.ts';
+import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 /** The client's types are handwritten. This table maps each response type to its counterpart in /openapi.json. */

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
 import { buildProgram } from '../../src/cli/program.ts';
 import { envVariableOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
-import { ADMIN_OPERATIONS } from '../../src/control/verbs.ts';
-import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/answers/error-catalogue.ts';
-import { API_ROUTES } from '../../src/http/routes/api-operations.ts';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
+import { API_ROUTES } from '../../src/http/routes/api-routes.ts';
 import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
 import { openTypeReader } from './type-reader.ts';
 

@@ -8,11 +8,11 @@ import type { Projection, ProjectionStart } from '../../src/store/state/projecti
 import { applyEntry } from '../../src/tasks/entry.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';
-import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { Scenario } from '../tasks/scenario.ts';
 import { logEntry } from './log-store.ts';
 import { type ProjectionUnderTest, referenceHash, replayEntries } from './projection.ts';
-import { createReadOracle, queryEverything } from './projection-questions.ts';
+import { createReadOracle, queryEverything } from './projection-queries.ts';
 
 /** The contract tests for replacing the state of a projection with a snapshot (paper §7). */
 export function projectionReplacementContract(name: string, create: () => Promise<ProjectionUnderTest>): void {

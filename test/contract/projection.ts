@@ -12,15 +12,15 @@ import {
   type LogDecision,
   rejectedIndexes,
 } from '../../src/tasks/entry.ts';
-import { encodeEntry } from '../../src/tasks/entry-text.ts';
+import { encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { type HistoryStep, historyOf, historySteps } from '../store/projection-history.ts';
-import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { responseOutcome, Scenario, START_MS } from '../tasks/scenario.ts';
 import { isThorough } from '../thorough.ts';
-import { createReadOracle, FAR_FUTURE_MS, queryEverything, readAllPages } from './projection-questions.ts';
+import { createReadOracle, FAR_FUTURE_MS, queryEverything, readAllPages } from './projection-queries.ts';
 
 /** The fixture for the projection contract tests. Each implementation runs them on its own disk. */
 export interface ProjectionUnderTest {

@@ -15,10 +15,10 @@ import {
 import type { Projection } from '../../src/store/state/projection.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';
-import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { logEntry } from './log-store.ts';
 import { applyToProjection, referenceHash } from './projection.ts';
-import { createReadOracle, queryEverything } from './projection-questions.ts';
+import { createReadOracle, queryEverything } from './projection-queries.ts';
 
 /** The stores on the disk of one node. */
 export interface SnapshotNode {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import type { DiscoveryMessage } from '../../src/raft/forming.ts';
+import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import type { Configuration, Entry, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
 import type { PeerBatch, Transport } from '../../src/transport/transport.ts';
-import { until } from '../whole/serving.ts';
+import { until } from '../e2e/node-process.ts';
 
 /** A network that connects the nodes of one cluster. */
 export interface NetworkUnderTest {

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { createTemporaryDirectory, runCliInProcess } from '../cli/running.ts';
-import { startRestartableNode } from './node-that-is-off.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
+import { startRestartableNode } from './restartable-node.ts';
 
 const setDays = (url: string, ...days: readonly string[]) =>
   fetch(`${url}/v1/calendars/off`, {

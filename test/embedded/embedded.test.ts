@@ -9,8 +9,8 @@ import { getClockInternals } from '../../src/embedded/movable-clock.ts';
 import { InvariantBroken } from '../../src/invariant.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { CallbackRefused, verifyCallback } from '../../src/webhook/webhook.ts';
-import { until } from '../whole/serving.ts';
-import { type CallbackTarget, startCallbackTarget } from './target.ts';
+import { until } from '../e2e/node-process.ts';
+import { type CallbackTarget, startCallbackTarget } from './callback-target.ts';
 
 const SECRET = Buffer.alloc(32, 7).toString('base64');
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'uncaughtException', 'unhandledRejection'];

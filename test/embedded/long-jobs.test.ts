@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { startCallbackTarget } from './target.ts';
+import { startCallbackTarget } from './callback-target.ts';
 
 async function setUpReportingJob(t: TestContext, reports: readonly ('running' | 'succeeded')[]) {
   const clock = movableClock('2027-01-01T00:00:00Z');

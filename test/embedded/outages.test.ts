@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { until } from '../whole/serving.ts';
-import { startCallbackTarget } from './target.ts';
+import { until } from '../e2e/node-process.ts';
+import { startCallbackTarget } from './callback-target.ts';
 
 async function setUp(t: TestContext) {
   const clock = movableClock();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startRestartableNode } from './node-that-is-off.ts';
+import { startRestartableNode } from './restartable-node.ts';
 
 test('repeating a put with a relative time does not postpone the run, until a minute after it finishes', async (t) => {
   const { clock, target, client, url } = await startRestartableNode(t, '2027-03-01T12:00:00Z');

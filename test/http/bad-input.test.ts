@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import type { ErrorCode } from '../../src/http/answers/error-catalogue.ts';
 import { CALLBACK_BODY_BYTES_MAX, JSON_NESTING_MAX, REQUEST_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { parseJsonBody } from '../../src/http/requests/json-body.ts';
+import type { ErrorCode } from '../../src/http/responses/error-catalogue.ts';
 import { toWirePayload } from '../../src/tasks/callback-text.ts';
-import { assertProblem, createTestServer, jsonBodyOf } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 /** The response to malformed input states what is wrong, where, and what is allowed. No task is partially created. */
 

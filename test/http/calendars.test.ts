@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './test-server.ts';
 
 const DAYS = ['2027-05-17', '2027-12-24/2027-12-26'];
 const putCalendar = (server: TestServer, path: string, days: readonly string[] = DAYS, headers = {}) =>

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { type ConnectionLimits, PAGE_CHARS_MAX } from '../../src/http/limits.ts';
-import { assertProblem, createTestServer, type TestResponse, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, type TestResponse, type TestServer } from './test-server.ts';
 
 /** Behaviour that needs a real socket: keep-alive, malformed HTTP, closing. */
 

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { EVENTS_STALL_TIMEOUT_MS, TOKEN_POLL_INTERVAL_MS } from '../../src/http/limits.ts';
-import type { ResponseStream } from '../../src/http/operation.ts';
-import { EventStream } from '../../src/http/routes/event-operations.ts';
+import type { ResponseStream } from '../../src/http/route.ts';
+import { EventStream } from '../../src/http/routes/events.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import type { EventSubscription } from '../../src/node/events/event-reader.ts';
-import type { FeedEvent } from '../../src/node/events/feed-event.ts';
+import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
+import type { EventSubscription } from '../../src/observability/events/subscription.ts';
 import { createServerSentEventReader, type ServerSentEvent } from '../../src/server-sent-events.ts';
-import { by, createTaskOn, withNode } from '../node/running-node.ts';
-import { createSteppedClock } from '../node/stepped-clock.ts';
-import { until } from '../whole/serving.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
+import { until } from '../e2e/node-process.ts';
+import { by, createTaskOn, withNode } from '../support/running-node.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './test-server.ts';
 
 /** The event stream of a real node, read over real connections. */
 

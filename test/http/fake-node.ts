@@ -1,3 +1,4 @@
+import { validateOperation } from '../../src/cluster/admin/validate.ts';
 import type {
   ClusterStatus,
   Consistency,
@@ -6,40 +7,39 @@ import type {
   SchedulerNode,
   SubmitOutcome,
 } from '../../src/node/api.ts';
-import type { QueueStats } from '../../src/node/due/queue-stats.ts';
-import { createCalendarPlanner, schedulePlanner } from '../../src/node/due/schedule-planner.ts';
-import { TargetHealth } from '../../src/node/due/target-health.ts';
-import { EMPTY_FEED_COUNTERS, UNAVAILABLE_FEED } from '../../src/node/events/event-feed.ts';
-import { keyTakenRefusal } from '../../src/node/key-holder.ts';
-import { Tracer } from '../../src/node/log/tracing.ts';
-import { validateOperation } from '../../src/node/operations/judging-operations.ts';
-import { createOverview } from '../../src/node/requests/overview.ts';
-import { dryRunWrite } from '../../src/node/requests/rehearsing.ts';
-import { toBulkItemOutcome, unchangedOutcome } from '../../src/node/requests/submitting.ts';
-import { buildTargetList, retryTargets } from '../../src/node/requests/target-requests.ts';
-import { TokenAuthenticator } from '../../src/node/token-checks.ts';
-import { selectQueueMetrics } from '../../src/node/watching/queue-metrics.ts';
-import { Statistics } from '../../src/node/watching/statistics.ts';
+import { EMPTY_FEED_COUNTERS, UNAVAILABLE_FEED } from '../../src/observability/events/event-feed.ts';
+import { selectQueueMetrics } from '../../src/observability/queue-metrics.ts';
+import { Statistics } from '../../src/observability/statistics.ts';
+import { Tracer } from '../../src/observability/tracer.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
+import { keyTakenRefusal } from '../../src/replication/task-by-key.ts';
 import { refused } from '../../src/result.ts';
+import { TargetHealth } from '../../src/scheduler/breaker/target-health.ts';
+import type { QueueStats } from '../../src/scheduler/queues/queue-stats.ts';
+import { createCalendarPlanner, schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { toBulkItemOutcome, unchangedOutcome } from '../../src/service/command-handler.ts';
+import { dryRunWrite } from '../../src/service/dry-run.ts';
+import { createOverview } from '../../src/service/overview.ts';
+import { buildTargetList, retryTargets } from '../../src/service/target-queries.ts';
+import { TokenAuthenticator } from '../../src/service/token-authenticator.ts';
 import { compareMissed, type Projection } from '../../src/store/state/projection.ts';
 import { createTaskPredicate } from '../../src/store/state/projection-reads.ts';
 import { missedDueTimesOf } from '../../src/store/state/row-columns.ts';
+import { isInScope } from '../../src/tasks/access-scope.ts';
 import { decideAttempt, decideClaim } from '../../src/tasks/claim.ts';
 import { type Command, type CommandId, type PutTask, refusal } from '../../src/tasks/command.ts';
 import { type DecisionContext, decideChange, decideCreate } from '../../src/tasks/decide.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { namespacedKeyOf, toNamespacedKey } from '../../src/tasks/namespaced-key.ts';
 import { isNodeLocalOperation, redactForAudit } from '../../src/tasks/operation.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { planPut } from '../../src/tasks/put.ts';
-import { isInScope } from '../../src/tasks/reach.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
-import { namespacedKeyOf, toNamespacedKey } from '../../src/tasks/whole-key.ts';
 import { createTransportCounts } from '../../src/transport/counts.ts';
-import { createMemoryQueries } from '../sim/memory/memory-projection-reads.ts';
-import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
+import { createMemoryQueries } from '../sim/memory/memory-projection-queries.ts';
+import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { createFakeReportHandler } from './fake-reports.ts';
 import { createManualClock } from './manual-clock.ts';
 

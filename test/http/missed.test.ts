@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { missedRunsSchema, pageSchema } from '../../src/http/answers/answer-schema.ts';
-import { assertProblem, createTestServer, jsonBodyOf } from './serving.ts';
+import { missedRunsSchema, pageSchema } from '../../src/http/responses/schemas.ts';
+import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 const conforms = Compile(pageSchema(missedRunsSchema));
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 
 const TASK = { schedule: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
 

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
-import { clusterStatusSchema } from '../../src/control/reading-verbs.ts';
+import { clusterStatusSchema } from '../../src/admin/read-operations.ts';
 import { parseDuration, serializeDuration } from '../../src/duration.ts';
-import { healthSchema, previewSchema } from '../../src/http/answers/answer-schema.ts';
+import { healthSchema, previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { assertProblem, createTestServer, jsonBodyOf } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 test('/livez returns 200 in any node state, and /readyz reports whether the node is ready', async () => {
   const { inject, node } = createTestServer();

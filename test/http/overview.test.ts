@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './test-server.ts';
 
 /** Creates three tasks: one healthy and two failing, one of them for two different reasons. */
 async function seedTasks(server: TestServer): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTestServer, jsonBodyOf } from './serving.ts';
+import { createTestServer, jsonBodyOf } from './test-server.ts';
 
 const TASK = { schedule: '0 9 * * *', callback: { url: 'https://example.com/hook' } };
 const POLICIES = {

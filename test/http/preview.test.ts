@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
 import { parseDuration } from '../../src/duration.ts';
-import { previewSchema } from '../../src/http/answers/answer-schema.ts';
+import { previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 
 interface Preview {
   readonly next: readonly { readonly at: string; readonly local: string; readonly note?: string }[];

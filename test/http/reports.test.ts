@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { JOB_ACCEPTED } from '../tasks/scenario.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './test-server.ts';
 
 const CALLBACK = { url: 'https://example.com/hook' };
 const JOB = { schedule: '* * * * *', callback: CALLBACK, completion: 'report', deadline: '2h' };

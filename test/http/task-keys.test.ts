@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { taskSchema } from '../../src/http/answers/answer-schema.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './serving.ts';
+import { taskSchema } from '../../src/http/responses/schemas.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 
 const TASK = { schedule: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
 const PATH = '/v1/tasks/key:nightly-report';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { pageSchema, taskSchema } from '../../src/http/answers/answer-schema.ts';
+import { pageSchema, taskSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './test-server.ts';
 
 /** Run-related parts of the task API: the timeout, the result of the last run, and running a task again. */
 

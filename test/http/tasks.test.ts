@@ -7,9 +7,9 @@ import {
   pageSchema,
   taskRecordSchema,
   taskSchema,
-} from '../../src/http/answers/answer-schema.ts';
+} from '../../src/http/responses/schemas.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
-import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './serving.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 
 const TASK = { schedule: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
 const conforms = {

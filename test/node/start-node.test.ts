@@ -8,7 +8,7 @@ import type { ClusterId, NodeId } from '../../src/raft/types.ts';
 import { openDataDirectory } from '../../src/store/data-directory.ts';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
-import { startReadyNode } from './running-node.ts';
+import { startReadyNode } from '../support/running-node.ts';
 
 test('a node that joined a cluster but has no entries yet does not bootstrap under the same cluster id', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { parseClusterFlags } from '../../ops/scripts/cluster-flags.ts';
-import { ROOT } from '../house/project-files.ts';
+import { ROOT } from '../lint/project-files.ts';
 
 test('the cluster script accepts both --flag value and --flag=value, and has defaults', () => {
   const expected = { firstPort: 9001, natsPort: 4333, directory: 'a=b' };

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { readJson } from '../whole/client.ts';
-import { captureChildOutput, until } from '../whole/serving.ts';
-import { openSink } from '../whole/sink.ts';
+import { readJson } from '../e2e/client.ts';
+import { captureChildOutput, until } from '../e2e/node-process.ts';
+import { openSink } from '../e2e/sink.ts';
 
 /**
  * Runs `npm run cluster` and the three commands that docs/clusters.md asks users to paste. Only the ports and the

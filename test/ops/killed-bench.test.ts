@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { until } from '../whole/serving.ts';
+import { until } from '../e2e/node-process.ts';
 
 const OWN_SERVERS = pathToFileURL('ops/bench/own-servers.ts').href;
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parse } from 'yaml';
-import { QUEUE_KINDS, WAIT_REASONS } from '../../src/node/due/queue-kinds.ts';
-import { readProjectFile } from '../house/project-files.ts';
-import { createTestServer } from '../http/serving.ts';
-import { createQueueStats } from '../node/due/queue-fixture.ts';
-import { dashboardExpressions } from './dashboard.ts';
+import { QUEUE_KINDS, WAIT_REASONS } from '../../src/scheduler/queues/queue-kinds.ts';
+import { createTestServer } from '../http/test-server.ts';
+import { readProjectFile } from '../lint/project-files.ts';
+import { createQueueStats } from '../support/queue-stats-fixture.ts';
+import { dashboardExpressions } from './grafana-dashboard.ts';
 import { findUnservedMetrics, parseServedMetrics } from './metric-use.ts';
 
 interface Rule {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { planRelease } from '../../ops/package/release-files.ts';
-import { readProjectFile } from '../house/project-files.ts';
+import { readProjectFile } from '../lint/project-files.ts';
 
 const { version: currentVersion } = JSON.parse(readProjectFile('package.json'));
 const prepareRelease = (version: string, read = readProjectFile) => {

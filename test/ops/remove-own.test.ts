@@ -4,7 +4,7 @@ import { homedir, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { isOwn, removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { ROOT } from '../house/project-files.ts';
+import { ROOT } from '../lint/project-files.ts';
 
 /**
  * The first test only queries the guard and removes nothing, because a broken guard would otherwise delete what it

@@ -15,8 +15,8 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
+import { append, heartbeat, inject, ofType, proposals, restartWithLog, termsOf } from './cluster/messages.ts';
 import { coreOf, TIMINGS } from './cluster/node.ts';
-import { append, heartbeat, inject, ofType, proposals, restartWithLog, termsOf } from './cluster/say.ts';
 
 /**
  * Regression tests for bugs of other Raft implementations (numbered as in known-bugs.md): commit rules and deposed

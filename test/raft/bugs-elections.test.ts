@@ -17,7 +17,6 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
-import { coreOf, crashNode, memberOf, startNode, TIMINGS } from './cluster/node.ts';
 import {
   append,
   heartbeat,
@@ -28,7 +27,8 @@ import {
   requestVote,
   restartWithLog,
   takeSent,
-} from './cluster/say.ts';
+} from './cluster/messages.ts';
+import { coreOf, crashNode, memberOf, startNode, TIMINGS } from './cluster/node.ts';
 
 /** Regression tests for bugs of other Raft implementations (numbered as in known-bugs.md): elections. */
 

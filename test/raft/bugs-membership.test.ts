@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Configuration, Entry, NodeId } from '../../src/raft/types.ts';
-import { addMember, changeMembership, promoteMember, removeMember } from './cluster/change.ts';
 import {
   createCluster,
   currentRole,
@@ -20,9 +19,10 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
-import { formatConfiguration } from './cluster/in-words.ts';
+import { formatConfiguration } from './cluster/format.ts';
+import { addMember, changeMembership, promoteMember, removeMember } from './cluster/membership-changes.ts';
+import { inject, ofType, proposals, requestVote, restartWithLog, takeSent } from './cluster/messages.ts';
 import { coreOf, crashNode, createNode, memberOf, startNode, TIMINGS, wipeNode } from './cluster/node.ts';
-import { inject, ofType, proposals, requestVote, restartWithLog, takeSent } from './cluster/say.ts';
 
 /**
  * Regression tests for bugs of other Raft implementations (numbered as in known-bugs.md): membership changes (paper

@@ -16,8 +16,8 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
+import { ofType, proposals, takeSent } from './cluster/messages.ts';
 import { coreOf, crashNode, memberOf, TIMINGS } from './cluster/node.ts';
-import { ofType, proposals, takeSent } from './cluster/say.ts';
 
 /**
  * Regression tests for known bug 31 of other Raft implementations: replication progress and leadership transfer (thesis

@@ -13,8 +13,8 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
+import { inject, ofType, proposals, restartWithLog, takeSent } from './cluster/messages.ts';
 import { coreOf, TIMINGS } from './cluster/node.ts';
-import { inject, ofType, proposals, restartWithLog, takeSent } from './cluster/say.ts';
 
 /**
  * Regression tests for bugs of other Raft implementations (numbered as in known-bugs.md): linearizable reads (thesis

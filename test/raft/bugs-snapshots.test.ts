@@ -17,8 +17,8 @@ import {
 } from './cluster/cluster.ts';
 import { compactThrough } from './cluster/disk.ts';
 import { effectsOf } from './cluster/effects.ts';
+import { append, inject, injectWithoutFlush, ofType, proposals, restartWithLog } from './cluster/messages.ts';
 import { coreOf, crashNode, startNode } from './cluster/node.ts';
-import { append, inject, injectWithoutFlush, ofType, proposals, restartWithLog } from './cluster/say.ts';
 
 const createThreeVoters = () => createCluster(votersNamed('n1', 'n2', 'n3'));
 

@@ -11,8 +11,8 @@ import {
 import type { MembershipChange } from '../../src/raft/ports.ts';
 import { isQuorum, memberIdOf, voterSetsOf } from '../../src/raft/quorum.ts';
 import type { Configuration, InstanceId, Member, MemberId, NodeId } from '../../src/raft/types.ts';
-import { addMember, promoteMember, removeMember } from './cluster/change.ts';
 import { votersNamed } from './cluster/cluster.ts';
+import { addMember, promoteMember, removeMember } from './cluster/membership-changes.ts';
 
 /** Tests membership changes as pure functions, without a cluster (paper §6). */
 

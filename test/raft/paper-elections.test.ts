@@ -11,8 +11,8 @@ import {
   tickAll,
   votersNamed,
 } from './cluster/cluster.ts';
+import { append, inject, ofType, preVote, requestVote, restartWithLog, takeSent } from './cluster/messages.ts';
 import { coreOf, memberOf, startNode, TIMINGS } from './cluster/node.ts';
-import { append, inject, ofType, preVote, requestVote, restartWithLog, takeSent } from './cluster/say.ts';
 
 /** Paper §5.2: leader election. A candidate runs a pre-vote before it raises its term (thesis §9.6). */
 

@@ -14,8 +14,8 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { effectsOf } from './cluster/effects.ts';
+import { append, inject, ofType, proposals, restartWithLog, takeSent, termsOf } from './cluster/messages.ts';
 import { coreOf } from './cluster/node.ts';
-import { append, inject, ofType, proposals, restartWithLog, takeSent, termsOf } from './cluster/say.ts';
 
 /** Paper §5.3: log replication. */
 

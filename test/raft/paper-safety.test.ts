@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createCluster, currentRole, expireElectionTimer, getNode, votersNamed } from './cluster/cluster.ts';
+import { inject, ofType, preVote, requestVote, restartWithLog, takeSent } from './cluster/messages.ts';
 import { coreOf } from './cluster/node.ts';
-import { inject, ofType, preVote, requestVote, restartWithLog, takeSent } from './cluster/say.ts';
 
 /** Paper §5.4: safety, or why a leader's log contains every committed entry. */
 

@@ -9,8 +9,8 @@ import {
   type TestCluster,
   votersNamed,
 } from './cluster/cluster.ts';
+import { append, heartbeat, inject, ofType, requestVote, restartWithLog, takeSent } from './cluster/messages.ts';
 import { coreOf } from './cluster/node.ts';
-import { append, heartbeat, inject, ofType, requestVote, restartWithLog, takeSent } from './cluster/say.ts';
 
 /** Paper §5.1: terms are a logical clock, and every message carries one. */
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { addMember, changeMembership, removeMember } from './cluster/change.ts';
 import {
   createCluster,
   currentRole,
@@ -18,8 +17,9 @@ import {
   votersNamed,
 } from './cluster/cluster.ts';
 import { entryAt, lastIndexOf, loseLogAfter } from './cluster/disk.ts';
+import { addMember, changeMembership, removeMember } from './cluster/membership-changes.ts';
+import { injectWithoutFlush, proposals } from './cluster/messages.ts';
 import { coreOf, crashNode, startNode } from './cluster/node.ts';
-import { injectWithoutFlush, proposals } from './cluster/say.ts';
 
 /**
  * Sets up known bug 30 for a member that was removed and re-added. n1, n2 and n5 have committed an entry that n3 and n4

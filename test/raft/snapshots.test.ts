@@ -16,8 +16,8 @@ import {
 } from './cluster/cluster.ts';
 import { compactThrough } from './cluster/disk.ts';
 import { effectsOf } from './cluster/effects.ts';
+import { append, heartbeat, inject, ofType, proposals, restartWithLog, takeSent } from './cluster/messages.ts';
 import { coreOf, crashNode, memberOf, startNode } from './cluster/node.ts';
-import { append, heartbeat, inject, ofType, proposals, restartWithLog, takeSent } from './cluster/say.ts';
 
 /** Edge cases of InstallSnapshot (paper §7). The common cases are in scripts/snapshot*.txt. */
 

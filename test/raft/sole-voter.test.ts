@@ -7,7 +7,7 @@ import { roleOf } from '../../src/raft/role.ts';
 import { step } from '../../src/raft/step.ts';
 import { votersNamed } from './cluster/cluster.ts';
 import { emptyDisk, loadInitialState } from './cluster/disk.ts';
-import { formatEffect } from './cluster/in-words.ts';
+import { formatEffect } from './cluster/format.ts';
 import { memberOf, TIMINGS } from './cluster/node.ts';
 
 /** Steps a single Raft core without a cluster, to test what a sole voter writes and when it commits. */

@@ -4,7 +4,7 @@ import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { useZoneData } from '../../src/schedule/time-zone.ts';
 import type { RequestedRestrictions } from '../../src/schedule/types.ts';
-import { createScheduleContext, NEW_YEAR_2027 } from './schedule-cases.ts';
+import { createScheduleContext, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
 /**
  * How long a schedule may block the event loop, as a multiple of the cost of a daily expression. That takes about 0.2

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { listFires, mustParseSchedule } from './schedule-cases.ts';
+import { listFires, mustParseSchedule } from './schedule-fixtures.ts';
 
 interface Case {
   readonly title: string;

@@ -6,8 +6,8 @@ import { daysOffEndMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { describeRestrictions, previewFires } from '../../src/schedule/preview.ts';
 import type { RequestedRestrictions, Schedule, WorkdayMove } from '../../src/schedule/types.ts';
-import { parseNaiveCron } from './naive-line.ts';
-import { createScheduleContext } from './schedule-cases.ts';
+import { parseNaiveCron } from './naive-cron.ts';
+import { createScheduleContext } from './schedule-fixtures.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { describeSchedule } from '../../src/schedule/describe.ts';
-import { mustParseSchedule } from './schedule-cases.ts';
+import { mustParseSchedule } from './schedule-fixtures.ts';
 
 const DESCRIPTIONS: readonly (readonly [string, string])[] = [
   ['* * * * *', 'Every minute (UTC)'],

@@ -6,7 +6,7 @@ import {
   mustParseSchedule,
   mustRejectSchedule,
   NEW_YEAR_2027,
-} from './schedule-cases.ts';
+} from './schedule-fixtures.ts';
 
 const fires = (expression: string, count = 12): readonly string[] =>
   listFires(mustParseSchedule(expression), NEW_YEAR_2027, count);

@@ -4,7 +4,7 @@ import { latestFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { previewFires } from '../../src/schedule/preview.ts';
 import type { DstPolicy, Schedule } from '../../src/schedule/types.ts';
-import { createScheduleContext, listFires } from './schedule-cases.ts';
+import { createScheduleContext, listFires } from './schedule-fixtures.ts';
 
 /**
  * Parses a schedule in New York, where the clock jumps from 02:00 to 03:00 on 14 March 2027 and repeats 01:00 to 02:00

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { createScheduleContext, listFires, NEW_YEAR_2027 } from './schedule-cases.ts';
+import { createScheduleContext, listFires, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
 const TASKS = Array.from({ length: 2_000 }, (_, index) => String(289_057_701_458_138_645n + BigInt(index)));
 

@@ -3,8 +3,14 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { compileZonedCron, computeNextMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
-import { clockChangeDays, formatOracleCron, type OracleCron, type OracleField, walkFires } from './local-clock.ts';
-import { mustParseSchedule } from './schedule-cases.ts';
+import { mustParseSchedule } from './schedule-fixtures.ts';
+import {
+  clockChangeDays,
+  formatOracleCron,
+  type OracleCron,
+  type OracleField,
+  walkFires,
+} from './wall-clock-oracle.ts';
 
 const SEED = 20270314;
 const DAY_MS = 86_400_000;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { createLruMap } from '../../src/schedule/bounded-map.ts';
-import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX } from '../../src/schedule/bounds.ts';
+import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX } from '../../src/schedule/limits.ts';
+import { createLruMap } from '../../src/schedule/lru-map.ts';
 import {
   compileZonedCron,
   computeNextMs,
@@ -11,7 +11,7 @@ import {
 } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
-import { createScheduleContext, formatIsoSeconds, mustParseSchedule, NEW_YEAR_2027 } from './schedule-cases.ts';
+import { createScheduleContext, formatIsoSeconds, mustParseSchedule, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
 const NOW_MS = Date.parse(NEW_YEAR_2027);
 

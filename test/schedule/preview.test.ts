@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { PREVIEW_COUNT_MAX } from '../../src/schedule/bounds.ts';
+import { PREVIEW_COUNT_MAX } from '../../src/schedule/limits.ts';
 import { previewFires } from '../../src/schedule/preview.ts';
-import { formatIsoSeconds, mustParseSchedule } from './schedule-cases.ts';
+import { formatIsoSeconds, mustParseSchedule } from './schedule-fixtures.ts';
 
 const NEW_YORK = 'America/New_York';
 

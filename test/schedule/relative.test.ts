@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { createScheduleContext } from './schedule-cases.ts';
+import { createScheduleContext } from './schedule-fixtures.ts';
 
 const FROM = '2027-03-27T12:00:00.250Z';
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { type NaiveCron, parseNaiveCron } from './naive-line.ts';
-import { createScheduleContext, mustRejectSchedule } from './schedule-cases.ts';
+import { type NaiveCron, parseNaiveCron } from './naive-cron.ts';
+import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
 
 /**
  * Every expression that an error suggests must be accepted, and must mean what the user intended. The lenient reference

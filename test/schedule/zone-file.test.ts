@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseTzif } from '../../src/schedule/zone-file.ts';
-import { buildTzif } from './zone-bytes.ts';
+import { buildTzif } from './tzif-fixture.ts';
 
 /** The offsets according to Intl, whose data comes from the same source. */
 function offsetsOf(timezone: string): (atMs: number) => number {

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { findZone } from '../../src/schedule/time-zone.ts';
-import { findZonesByAlias } from '../../src/schedule/zone-nicknames.ts';
-import { createScheduleContext, mustParseSchedule, mustRejectSchedule } from './schedule-cases.ts';
+import { findZonesByAlias } from '../../src/schedule/zone-aliases.ts';
+import { createScheduleContext, mustParseSchedule, mustRejectSchedule } from './schedule-fixtures.ts';
 
 /** Schedules with a trailing time zone, each with the prefix form that released versions support. */
 const TRAILING_ZONES: readonly (readonly [string, string])[] = [

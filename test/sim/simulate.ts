@@ -1,13 +1,13 @@
 import { InvariantBroken } from '../../src/invariant.ts';
 import { createTraceFile } from '../../src/sim/trace-file.ts';
 import { World } from '../../src/sim/world.ts';
-import { checkStability } from './calm.ts';
 import { SafetyBroken } from './checks/rule.ts';
 import { RaftSafetyChecker } from './checks/safety.ts';
 import { planFaultsForSeed } from './fault.ts';
+import { FaultInjector } from './fault-injector.ts';
 import { healFaults } from './healing.ts';
-import { FaultInjector } from './inflict.ts';
 import { checkRecovery } from './liveness.ts';
+import { checkStability } from './stability.ts';
 import { Workload } from './workload.ts';
 
 /**

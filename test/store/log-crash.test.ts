@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
-import { checkEachCrashPoint } from './killed-at-each-call.ts';
+import { checkEachCrashPoint } from './crash-points.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 import { requireStrace } from './strace.ts';
 

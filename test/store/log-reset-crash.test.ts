@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { logEntries, logEntry } from '../contract/log-store.ts';
-import { checkEachCrashPoint } from './killed-at-each-call.ts';
+import { checkEachCrashPoint } from './crash-points.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 import { requireStrace } from './strace.ts';
 

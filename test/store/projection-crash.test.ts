@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { recomputeStateHash } from '../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { applyToProjection } from '../contract/projection.ts';
-import { checkEachCrashPoint } from './killed-at-each-call.ts';
+import { checkEachCrashPoint } from './crash-points.ts';
 import { bulkEntry, bulkHashes } from './projection-bulk.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from './projection-directory.ts';
 import { requireStrace } from './strace.ts';

@@ -20,7 +20,7 @@ import type { StateMeta } from '../../src/tasks/entities.ts';
 import { applyEntry } from '../../src/tasks/entry.ts';
 import type { Execution, ExecutionId } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { InMemoryEntities } from '../tasks/entities-in-maps.ts';
+import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { historyOf, historySteps } from './projection-history.ts';
 
 /** Returns the value with the key order of all objects reversed. */

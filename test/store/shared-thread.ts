@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { MessageChannel, Worker } from 'node:worker_threads';
-import type { ProjectionThread } from '../../src/store/state/projection-link.ts';
+import type { ProjectionThread } from '../../src/store/state/projection-client.ts';
 import type { RequestMessage } from '../../src/store/state/projection-protocol.ts';
 
 /**

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { type BackfillRequest, replannedAtMs, scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { decideExpiry } from '../../src/tasks/giving-up.ts';
+import { decideExpiry } from '../../src/tasks/expiry.ts';
 import { BACKFILLS_MAX } from '../../src/tasks/limits.ts';
 import type { DueSpan } from '../../src/tasks/task.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';

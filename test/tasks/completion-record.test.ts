@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { applyEntry } from '../../src/tasks/entry.ts';
 import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import { taskHistoryOf } from '../../src/tasks/evolve.ts';
-import { InMemoryEntities } from './entities-in-maps.ts';
+import { InMemoryEntities } from './in-memory-entities.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const completionRecord = (atMs: number) => ({ atMs, type: 'TaskCompleted', by: 'schedule' });

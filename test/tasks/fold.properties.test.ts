@@ -5,7 +5,7 @@ import { applyEntry, type LogDecision } from '../../src/tasks/entry.ts';
 import { isEnded } from '../../src/tasks/evolve-execution.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type TaskId } from '../../src/tasks/task.ts';
-import { InMemoryEntities } from './entities-in-maps.ts';
+import { InMemoryEntities } from './in-memory-entities.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 /** One step of a random history: the clock moves, and then a client, the leader or a sender acts. */

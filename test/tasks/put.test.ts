@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, RESCHEDULE_LEVEL } from '../../src/tasks/entry-version.ts';
-import type { PurgedTaskRuns } from '../../src/tasks/over.ts';
+import type { PurgedTaskRuns } from '../../src/tasks/purged-tasks.ts';
 import { planPut } from '../../src/tasks/put.ts';
 import { draft, responseOutcome, Scenario, START_MS } from './scenario.ts';
 

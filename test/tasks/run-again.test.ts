@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
 import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
 import type { AttemptOutcome } from '../../src/tasks/outcome.ts';

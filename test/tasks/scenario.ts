@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
-import { schedulePlanner } from '../../src/node/due/schedule-planner.ts';
+import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { decideAttempt, decideClaim, decideSkipDueTimes, decideSkipMissedRun } from '../../src/tasks/claim.ts';
 import type { ChangeCommand, CreateTask, Refusal, TaskDraft } from '../../src/tasks/command.ts';
 import { decideChange, decideCreate } from '../../src/tasks/decide.ts';
 import { type ApplyResult, applyEntry, type EntryContent, type LogDecision } from '../../src/tasks/entry.ts';
-import { decodeEntry, encodeEntry } from '../../src/tasks/entry-text.ts';
+import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskEvent } from '../../src/tasks/event.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { decideJob, type JobOutcome, type JobReport } from '../../src/tasks/job.ts';
 import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { toNamespacedKey } from '../../src/tasks/namespaced-key.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { replanAfterForwardStep } from '../../src/tasks/replan.ts';
 import { nextTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
 import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
-import { toNamespacedKey } from '../../src/tasks/whole-key.ts';
-import { InMemoryEntities } from './entities-in-maps.ts';
+import { InMemoryEntities } from './in-memory-entities.ts';
 
 /** The start time of every scenario: 2027-01-01T00:00:00Z. */
 export const START_MS = Date.UTC(2027, 0, 1);

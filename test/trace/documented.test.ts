@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { TRACE_LINE_SCHEMAS } from '../../src/trace/line-shape.ts';
+import { TRACE_LINE_SCHEMAS } from '../../src/trace/line-schema.ts';
 
 test('docs/trace.md documents every line type and every validated field', () => {
   const page = readFileSync(new URL('../../docs/trace.md', import.meta.url), 'utf8');

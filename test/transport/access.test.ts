@@ -8,8 +8,8 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsAccess, NatsCredential } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
-import { createSelfSigned } from '../dispatch/self-signed.ts';
-import { until } from '../whole/serving.ts';
+import { createSelfSigned } from '../delivery/http/self-signed.ts';
+import { until } from '../e2e/node-process.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 import { openNatsNetwork } from './nats-network.ts';
 

@@ -4,7 +4,7 @@ import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.
 import type { MemberId } from '../../src/raft/types.ts';
 import { UNREAD_BYTES_MAX } from '../../src/transport/limits.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
-import { until } from '../whole/serving.ts';
+import { until } from '../e2e/node-process.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];

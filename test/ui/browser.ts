@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { CHROMIUM } from '../../ops/scripts/system-tools.ts';
 import { ensureBuilt, PAGES } from '../../src/cli/launch/build.mjs';
-import { ROOT } from '../house/project-files.ts';
+import { ROOT } from '../lint/project-files.ts';
 
 // The dashboard is built at import time rather than when a browser opens, because a node reads its files at startup.
 if (!(await ensureBuilt(ROOT, console.error, [PAGES]))) throw new Error('the pages could not be built');

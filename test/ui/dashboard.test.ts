@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { createTask, YEARLY_TASK } from '../whole/client.ts';
-import { type NodeProcess, startNodeProcess, until } from '../whole/serving.ts';
-import { openSink } from '../whole/sink.ts';
-import { assertAccessible } from './accessible.ts';
+import { createTask, YEARLY_TASK } from '../e2e/client.ts';
+import { type NodeProcess, startNodeProcess, until } from '../e2e/node-process.ts';
+import { openSink } from '../e2e/sink.ts';
+import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 
 /**

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { createTask } from '../e2e/client.ts';
+import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
 import { simulate } from '../sim/simulate.ts';
-import { createTask } from '../whole/client.ts';
-import { type NodeProcess, startNodeProcess } from '../whole/serving.ts';
-import { assertAccessible } from './accessible.ts';
+import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 
 /** Browser tests of the trace debugger. */

@@ -8,7 +8,7 @@ import {
   RECONNECT_DELAY_MS_MIN,
   STREAM_IDLE_TIMEOUT_MS,
 } from '../../src/ui/live/live-events.ts';
-import { createSteppedClock } from '../node/stepped-clock.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
 
 type Stream = ApiResult<ReadableStream<Uint8Array>>;
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
-import { downtimesOf, isDownAt } from '../../src/trace/outages.ts';
+import { downtimesOf, isDownAt } from '../../src/trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
-import { TraceIndex } from '../../src/trace/trace-book.ts';
+import { TraceIndex } from '../../src/trace/trace-index.ts';
 import type { ApiClient, ApiResult } from '../../src/ui/api/client.ts';
 import { unreachableProblem } from '../../src/ui/api/problem.ts';
 import { type TraceBatch, watchTraces } from '../../src/ui/debug/live-trace.ts';

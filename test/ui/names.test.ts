@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { escapeBidiOverrides, isolateBidi, taskLabel } from '../../src/ui/parts/names.ts';
-import { formatCount, formatMilliseconds, pluralize } from '../../src/ui/parts/numbers.ts';
+import { escapeBidiOverrides, isolateBidi, taskLabel } from '../../src/ui/components/names.ts';
+import { formatCount, formatMilliseconds, pluralize } from '../../src/ui/components/numbers.ts';
 
 test('pluralize uses the singular only for a count of one', () => {
   const labels = [0, 1, 2_500].map((lines) => pluralize(lines, 'line', 'lines'));

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { StepLine, TraceHeader } from '../../src/trace/format.ts';
 import { writeTrace } from '../../src/trace/read-trace.ts';
 import { Debugger } from '../../src/ui/debug/debugger.ts';
-import { describeUnsavedWork, replacesPage } from '../../src/ui/debug/leaving.ts';
+import { describeUnsavedWork, replacesPage } from '../../src/ui/debug/leave-warning.ts';
 import type { TraceBatch } from '../../src/ui/debug/live-trace.ts';
 
 const HEADER: TraceHeader = {

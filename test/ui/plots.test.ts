@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { bucketForecast, findPeakMinutes } from '../../src/ui/now/busy-minutes.ts';
+import { bucketForecast, findPeakMinutes } from '../../src/ui/now/forecast-buckets.ts';
 import { linePath, niceAxisMax } from '../../src/ui/plots/scale.ts';
 
 test('an axis maximum is a round number between the largest value and 2.5 times that value', () => {

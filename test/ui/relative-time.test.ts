@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startOfRange } from '../../src/ui/failed/time-ranges.ts';
 import {
   formatDuration,
   formatRelativeTime,
   formatStartTime,
   nextRunFormatter,
-} from '../../src/ui/parts/relative-time.ts';
-import { setDisplayZone } from '../../src/ui/parts/time-zone.ts';
+} from '../../src/ui/components/relative-time.ts';
+import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
+import { startOfRange } from '../../src/ui/failed/time-ranges.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 for (const [offsetMs, expected] of [

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { createShortcutMatcher } from '../../src/ui/parts/shortcuts.ts';
+import { createShortcutMatcher } from '../../src/ui/components/shortcuts.ts';
 import {
   CURSORS_MAX,
   EMPTY_FAILURE_FILTER,

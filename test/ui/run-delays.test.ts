@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { AttemptResponse, ExecutionResponse } from '../../src/ui/api/answers.ts';
-import { setDisplayZone } from '../../src/ui/parts/time-zone.ts';
+import type { AttemptResponse, ExecutionResponse } from '../../src/ui/api/responses.ts';
+import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 import { describeRunStart, describeSendTime } from '../../src/ui/tasks/run-delays.ts';
 
 before(() => setDisplayZone('utc'));

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
 import { nextSandboxHint } from '../../src/ui/sandbox/hints.ts';
-import { describeNodeRole } from '../../src/ui/sandbox/node-words.ts';
-import { ScenarioPlayer } from '../../src/ui/sandbox/playing.ts';
-import { PRESET_SCENARIOS } from '../../src/ui/sandbox/ready-stories.ts';
+import { describeNodeRole } from '../../src/ui/sandbox/node-labels.ts';
+import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
-import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/story.ts';
+import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
+import { ScenarioPlayer } from '../../src/ui/sandbox/scenario-player.ts';
 import { isThorough } from '../thorough.ts';
 
 /** Tests the sandbox without a browser: scenarios, links and narration. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createApiClient } from '../../src/ui/api/client.ts';
-import { parseRunId, searchPagesAndActions } from '../../src/ui/search/finds.ts';
-import { type SearchResults, searchTasksAndRuns } from '../../src/ui/search/looking.ts';
+import { type SearchResults, searchTasksAndRuns } from '../../src/ui/search/query.ts';
+import { parseRunId, searchPagesAndActions } from '../../src/ui/search/results.ts';
 
 const task = (id: string, name: string | null, key: string | null) => ({
   id,

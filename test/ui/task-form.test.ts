@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { serializeDuration } from '../../src/duration.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
-import type { TaskWithBody } from '../../src/ui/api/answers.ts';
+import type { TaskWithBody } from '../../src/ui/api/responses.ts';
 import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
 import {
   buildCreateRequest,

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { fetchNodeStatus, isReady, openCluster } from '../../faults/cluster.ts';
 import { freePorts } from '../../faults/free-ports.ts';
 import { createNodeProcess } from '../../faults/node-process.ts';
-import { until } from '../../faults/waiting.ts';
+import { until } from '../../faults/wait.ts';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../scripts/system-tools.ts';
 import { createTempDir, spawnServer } from '../own-servers.ts';
 import type { Report } from './targets-process.ts';

@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { SHARED_QUEUE_KEY } from '../../../src/node/due/queue-key.ts';
-import { RunQueues } from '../../../src/node/due/run-queues.ts';
-import { QUEUE_LIMITS } from '../../../src/node/limits.ts';
+import { QUEUE_LIMITS } from '../../../src/scheduler/limits.ts';
+import { SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
+import { RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 function usedBytes(): number {

@@ -1,5 +1,5 @@
 import { call } from '../../faults/call.ts';
-import { sleep } from '../../faults/waiting.ts';
+import { sleep } from '../../faults/wait.ts';
 import { BODY } from '../falling-due.ts';
 import { BULK_BATCH_SIZE } from '../queue-process.ts';
 import { startSingleNode, startTargets, startThreeNodes, type Targets } from './fixture.ts';

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { freePorts, portOf } from '../../faults/free-ports.ts';
-import { until } from '../../faults/waiting.ts';
+import { until } from '../../faults/wait.ts';
 import { createTempDir, spawnServer } from '../own-servers.ts';
 
 /** `fail` closes the connection without a response, which nginx reports as 502. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../faults/free-ports.ts';
-import { sleep } from '../../faults/waiting.ts';
+import { sleep } from '../../faults/wait.ts';
 import { spawnServer } from '../own-servers.ts';
 import type { Behavior } from './proxied-app.ts';
 import { END_SECOND, range, SECOND_MS, type Tally, type Testbed } from './testbed.ts';

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { cleanEnvironment } from '../stranger.ts';
+import { cleanEnvironment } from '../clean-environment.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const STEP_TIMEOUT_MS = 600_000;

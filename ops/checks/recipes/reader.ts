@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { captureChildOutput, until } from '../../../test/whole/serving.ts';
+import { captureChildOutput, until } from '../../../test/e2e/node-process.ts';
 import { findFreePort } from '../../scripts/free-port.ts';
 import { removeOwn } from '../../scripts/remove-own.mjs';
-import { cleanEnvironment } from '../stranger.ts';
+import { cleanEnvironment } from '../clean-environment.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../../src/cli/launch/build.mjs';
-import { cleanEnvironment } from '../stranger.ts';
+import { cleanEnvironment } from '../clean-environment.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 

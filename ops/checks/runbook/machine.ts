@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findFreePort } from '../../scripts/free-port.ts';
 import { removeOwn } from '../../scripts/remove-own.mjs';
-import { cleanEnvironment } from '../stranger.ts';
+import { cleanEnvironment } from '../clean-environment.ts';
 import type { CommandBlock } from './sections.ts';
 
 const ROOT = join(import.meta.dirname, '..', '..', '..');

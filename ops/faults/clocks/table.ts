@@ -1,6 +1,6 @@
-import type { NodeDiagnostics } from '../showing.ts';
+import type { NodeDiagnostics } from '../node-diagnostics.ts';
 import type { ClockCase } from './cases.ts';
-import type { ClockCheckResult } from './judging.ts';
+import type { ClockCheckResult } from './checker.ts';
 
 /** The result of one wrong-clock round, which becomes one row of the table. */
 export interface ClockRound {

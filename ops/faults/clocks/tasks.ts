@@ -1,7 +1,7 @@
 import { call } from '../call.ts';
 import { type CreatedTask, createTask } from '../scenarios/rounds.ts';
 import type { Sink } from '../sink.ts';
-import type { MissedRange, ObservedTask } from './judging.ts';
+import type { MissedRange, ObservedTask } from './checker.ts';
 
 /** One of the typical tasks whose behaviour under a wrong clock is tested. */
 interface PlannedTask extends Pick<ObservedTask, 'kind' | 'dueMs' | 'intervalMs'> {

@@ -1,4 +1,4 @@
-import type { CorruptionSite } from './place.ts';
+import type { CorruptionSite } from './corruption-site.ts';
 
 /** The outcome of corrupting one byte. */
 export interface CorruptionOutcome {

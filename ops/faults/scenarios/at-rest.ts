@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Machine } from '../cluster.ts';
-import { sleep } from '../waiting.ts';
+import { sleep } from '../wait.ts';
 import { type Scenario, withScenarioFixture } from './scenario.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import { CORRUPTION_SITE_COUNT, corruptionSiteOf } from '../damaged-places/place.ts';
-import { runCorruptionRound } from '../damaged-places/playing.ts';
-import { type BaselineData, createBaselineData } from '../damaged-places/starting-point.ts';
+import { type BaselineData, createBaselineData } from '../damaged-places/baseline.ts';
+import { CORRUPTION_SITE_COUNT, corruptionSiteOf } from '../damaged-places/corruption-site.ts';
+import { runCorruptionRound } from '../damaged-places/round.ts';
 import { formatCorruptionTable, type SiteOutcome } from '../damaged-places/table.ts';
 import { openSink } from '../sink.ts';
 import { runRounds } from './rounds.ts';

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { checkStore } from '../../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { call } from '../call.ts';
-import { collectDiagnostics, createWarningCollector } from '../showing.ts';
+import { collectDiagnostics, createWarningCollector } from '../node-diagnostics.ts';
 import { openSink } from '../sink.ts';
-import { launchSingleNode } from './alone.ts';
 import { type CreatedTask, checkCalledOnce, checkNodeState, createTask, dueIn, runRounds } from './rounds.ts';
 import type { Scenario } from './scenario.ts';
+import { launchSingleNode } from './single-node.ts';
 
 const TASKS = 6;
 const DUE_MS = 10_000;

@@ -1,7 +1,7 @@
 import { runHttpLoad } from '../../bench/measuring.ts';
 import { fetchNodeStatus } from '../cluster.ts';
 import { quantile } from '../report.ts';
-import { sleep, until } from '../waiting.ts';
+import { sleep, until } from '../wait.ts';
 import { formatFireCounts, latenessIn, type Scenario, violationsOf, withScenarioFixture } from './scenario.ts';
 
 const FIRING = 200;

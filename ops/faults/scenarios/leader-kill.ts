@@ -1,7 +1,7 @@
 import { measureBaselineBurst } from '../bare-burst.ts';
-import { describeLateCallback } from '../judging.ts';
+import { describeLateCallback } from '../checker.ts';
 import { quantile } from '../report.ts';
-import { sleep } from '../waiting.ts';
+import { sleep } from '../wait.ts';
 import {
   formatFireCounts,
   latenessIn,

@@ -1,5 +1,5 @@
 import { type CallResult, call } from '../call.ts';
-import { until } from '../waiting.ts';
+import { until } from '../wait.ts';
 import { type Scenario, withScenarioFixture } from './scenario.ts';
 
 const REFUSED_MS_MAX = 5_000;

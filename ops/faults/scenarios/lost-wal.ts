@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { call } from '../call.ts';
 import { openCluster } from '../cluster.ts';
-import { corruptLog } from '../disk-damage.ts';
-import { collectDiagnostics, createWarningCollector, type NodeDiagnostics } from '../showing.ts';
+import { corruptLog } from '../disk-corruption.ts';
+import { collectDiagnostics, createWarningCollector, type NodeDiagnostics } from '../node-diagnostics.ts';
 import { openSink } from '../sink.ts';
-import { until } from '../waiting.ts';
+import { until } from '../wait.ts';
 import { type CreatedTask, checkCalledOnce, checkNodeState, createTask, dueIn, runRounds } from './rounds.ts';
 import type { Scenario } from './scenario.ts';
 

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { call } from '../call.ts';
-import type { NodeDiagnostics } from '../showing.ts';
+import type { NodeDiagnostics } from '../node-diagnostics.ts';
 import type { Sink } from '../sink.ts';
-import { sleep, until } from '../waiting.ts';
+import { sleep, until } from '../wait.ts';
 import type { ScenarioContext, ScenarioOutcome } from './scenario.ts';
 
 /** Support for round-based scenarios, whose faults crash nothing. They check what every node reports afterwards. */

@@ -1,12 +1,12 @@
+import { type CheckResult, INCONCLUSIVE_MESSAGE, isInconclusive } from '../checker.ts';
 import { createChaosClient } from '../client.ts';
 import { type ChaosCluster, type ClusterOptions, openCluster } from '../cluster.ts';
 import { runFinalCheck } from '../evidence.ts';
 import { createFailoverTimer, type FailoverTimer } from '../failovers.ts';
-import { type CheckResult, INCONCLUSIVE_MESSAGE, isInconclusive } from '../judging.ts';
 import { createLedger, type Ledger } from '../ledger.ts';
 import { openSink, type Sink } from '../sink.ts';
 import { trackSkips } from '../skips.ts';
-import { sleep } from '../waiting.ts';
+import { sleep } from '../wait.ts';
 
 /**
  * A chaos scenario: injects one kind of fault into a cluster with default timings, and compares the measured result

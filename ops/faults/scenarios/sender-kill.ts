@@ -1,6 +1,6 @@
+import { describeLateCallback } from '../checker.ts';
 import type { ChaosCluster, Machine } from '../cluster.ts';
-import { describeLateCallback } from '../judging.ts';
-import { sleep } from '../waiting.ts';
+import { sleep } from '../wait.ts';
 import { formatFireCounts, type Scenario, violationsOf, withScenarioFixture } from './scenario.ts';
 
 const TASKS = 200;

@@ -1,13 +1,13 @@
 import { type ClockChangeTiming, clockCaseOfRound } from '../clocks/cases.ts';
-import { checkClockTask } from '../clocks/judging.ts';
+import { checkClockTask } from '../clocks/checker.ts';
 import { type ClockRound, formatClockTable } from '../clocks/table.ts';
 import { createPlannedTasks, observeTasks, planTasks, planTasksWhileWrong } from '../clocks/tasks.ts';
-import { collectDiagnostics, createWarningCollector, type NodeDiagnostics } from '../showing.ts';
+import { collectDiagnostics, createWarningCollector, type NodeDiagnostics } from '../node-diagnostics.ts';
 import { openSink } from '../sink.ts';
-import { sleep, until } from '../waiting.ts';
-import { launchSingleNode } from './alone.ts';
+import { sleep, until } from '../wait.ts';
 import { checkNodeState, runRounds } from './rounds.ts';
 import type { Scenario } from './scenario.ts';
+import { launchSingleNode } from './single-node.ts';
 
 const MINUTE_MS = 60_000;
 const CALLS = 3;

@@ -1,5 +1,4 @@
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
-import { readTextFileWithLimit } from '../bounded-text.ts';
 import {
   formatNamespaceFlag,
   openClient,
@@ -8,16 +7,17 @@ import {
   type ServerOptions,
 } from '../client/server-options.ts';
 import { taskPath } from '../client/task-requests.ts';
+import { readTextFileWithLimit } from '../read-text-file.ts';
 import { toPrintable } from '../terminal.ts';
-import { diffTaskFields } from './both-sides.ts';
+import { diffTaskFields } from './diff.ts';
+import { type AppliedChange, printApplyErrors, printApplyOutcome } from './outcome.ts';
 import {
   detectRenamedTasks,
   fetchRemoteState,
   findOwningSet,
   findTasksInOtherNamespaces,
   sendTaskBatches,
-} from './on-node.ts';
-import { type AppliedChange, printApplyErrors, printApplyOutcome } from './outcome.ts';
+} from './remote-state.ts';
 import { type FileTask, parseTaskFile } from './task-files.ts';
 
 export interface ApplyOptions extends ServerOptions {

@@ -7,8 +7,8 @@ import { DEFAULT_RETRY } from '../../tasks/limits.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { tagOfSet } from '../client/sets.ts';
-import { getField, getText } from '../client/task-answer.ts';
 import { ACTIVE_TASK_STATES, forEachTask } from '../client/task-requests.ts';
+import { getField, getText } from '../client/task-responses.ts';
 import { formatNameList, toPrintable } from '../terminal.ts';
 import { isJsonObject, type JsonFields, parseTaskFile } from './task-files.ts';
 

@@ -1,4 +1,4 @@
-import { getField } from '../client/task-answer.ts';
+import { getField } from '../client/task-responses.ts';
 import { toPrintable, truncateText } from '../terminal.ts';
 
 const SHOWN_CHARS_MAX = 200;

@@ -2,8 +2,8 @@ import { EXIT, type ExitCode } from '../action.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { tagOfSet } from '../client/sets.ts';
 import { formatNameList, formatTable, type Terminal, toPrintable } from '../terminal.ts';
-import type { FieldDiff } from './both-sides.ts';
-import type { RemoteTask, TaskChange } from './on-node.ts';
+import type { FieldDiff } from './diff.ts';
+import type { RemoteTask, TaskChange } from './remote-state.ts';
 import { type FileTask, findPastEndTime } from './task-files.ts';
 
 export interface AppliedChange extends TaskChange {

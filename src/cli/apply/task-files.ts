@@ -1,17 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parse as parseToml, TomlDate, TomlError } from 'smol-toml';
 import { isMap, isNode, isSeq } from 'yaml';
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { tokenize } from '../../schedule/cron-line.ts';
+import { tokenize } from '../../schedule/cron-expression.ts';
+import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { normalizeScheduleText } from '../../schedule/plain-text.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
 import { tagOfSet } from '../client/sets.ts';
-import { normalizeToml, tomlErrorHint } from '../spelling.ts';
+import { normalizeToml, tomlErrorHint } from '../did-you-mean.ts';
 import { toPrintable } from '../terminal.ts';
-import { describeJsonError, documentToValue, parseYamlText } from '../yaml-text.ts';
+import { describeJsonError, documentToValue, parseYamlText } from '../yaml-parser.ts';
 import { describeKubernetesManifest } from './kubernetes.ts';
 import { stripCodeFences } from './pasted-yaml.ts';
 

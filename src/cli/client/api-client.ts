@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import { createNodePool, parseNodeUrls } from '../../client/nodes.ts';
+import { createNodePool, parseNodeUrls } from '../../client/node-pool.ts';
 import { namespacedPath } from '../../http/namespaces.ts';
-import { tryParseJson } from '../../parsed-json.ts';
+import { tryParseJson } from '../../try-parse-json.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { toPrintable } from '../terminal.ts';
 

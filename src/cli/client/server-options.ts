@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import { parseNodeUrls } from '../../client/nodes.ts';
-import { decodeText } from '../../decoded-text.ts';
+import { parseNodeUrls } from '../../client/node-pool.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
+import { decodeText } from '../../text-encoding.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
 import { type Terminal, toPrintable } from '../terminal.ts';

@@ -1,4 +1,4 @@
-import { getField } from './task-answer.ts';
+import { getField } from './task-responses.ts';
 
 /**
  * Returns the tag that marks the tasks of a set, by which the set can be listed. A set consists of the tasks created

@@ -2,7 +2,7 @@ import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { rawJsonItemsAt } from '../../http/requests/json-body.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from './api-client.ts';
 import { forEachConcurrently } from './in-parallel.ts';
-import { getText, readPage } from './task-answer.ts';
+import { getText, readPage } from './task-responses.ts';
 
 /** Returns the API path of a task, given its id or `key:NAME`. */
 export const taskPath = (name: string): string => `/v1/tasks/${encodeURIComponent(name)}`;

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
-import { TRACE_PAGE_MAX } from '../../node/limits.ts';
+import { TRACE_PAGE_MAX } from '../../observability/limits.ts';
 import type { EndLine } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { getField, getText } from '../client/task-answer.ts';
+import { getField, getText } from '../client/task-responses.ts';
 import { formatTable, toPrintable } from '../terminal.ts';
 
 /**

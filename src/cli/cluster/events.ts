@@ -11,8 +11,8 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { getField, getText } from '../client/task-answer.ts';
-import { waitForStopOrClosedPipe } from '../end-process.ts';
+import { getField, getText } from '../client/task-responses.ts';
+import { waitForStopOrClosedPipe } from '../process-exit.ts';
 import { toPrintable } from '../terminal.ts';
 
 export function addEventsCommand(program: Command, run: ActionRunner): void {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { getField, getText, readPage } from '../client/task-answer.ts';
+import { getField, getText, readPage } from '../client/task-responses.ts';
 import { formatTable, toPrintable } from '../terminal.ts';
 import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
 

@@ -12,8 +12,8 @@ export const PAGES = {
   builder: 'ops/scripts/build-ui.ts',
   sources: [
     ...['src/ui', 'machines', 'src/raft', 'src/tasks', 'src/schedule', 'src/trace', 'src/sim', 'src/result.ts'],
-    ...['src/brand.ts', 'src/duration.ts', 'src/invariant.ts', 'src/parsed-json.ts', 'src/server-sent-events.ts'],
-    ...['ops/scripts/page-alone.ts', 'ops/statecharts'],
+    ...['src/brand.ts', 'src/duration.ts', 'src/invariant.ts', 'src/try-parse-json.ts', 'src/server-sent-events.ts'],
+    ...['ops/scripts/standalone-page.ts', 'ops/statecharts'],
   ],
   except: [],
   doing: 'building the pages for the browser …',

@@ -1,8 +1,8 @@
 import { networkInterfaces } from 'node:os';
 import { parse, TomlDate, TomlError } from 'smol-toml';
-import { UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { didYouMean, normalizeToml, tomlErrorHint } from '../spelling.ts';
+import { UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import { didYouMean, normalizeToml, tomlErrorHint } from '../did-you-mean.ts';
 import { toPrintable, truncateText } from '../terminal.ts';
 import { getSetting, SETTING_NAMES, type SettingName, tomlKeyOf } from './settings.ts';
 

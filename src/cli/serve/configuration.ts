@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from 'node:fs';
-import { decodeText, normalizeLineEndings } from '../../decoded-text.ts';
-import type { NatsAccess, NatsCredential } from '../../node/start-node.ts';
+import type { NatsAccess, NatsCredential } from '../../node/startup/start-node.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { didYouMean, findStrayText } from '../spelling.ts';
+import { decodeText, normalizeLineEndings } from '../../text-encoding.ts';
+import { didYouMean, findStrayText } from '../did-you-mean.ts';
 import { formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';

@@ -13,17 +13,17 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../clock.ts';
+import { createSecrets, parseSigningKeys, SECRET_NAME } from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import type { NodeHealth } from '../../node/api.ts';
-import { detectSqliteVersion } from '../../node/maintenance.ts';
-import { createSecrets, parseSigningKeys, SECRET_NAME } from '../../node/sending/callback-guard.ts';
-import { findSystemTzdata, isNewerThanBundled } from '../../node/time/system-zones.ts';
+import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
+import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { toPrintable } from '../terminal.ts';
 import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
 import { certificateFilesOf } from './configuration-rules.ts';
-import { describeListenError, formatHttpUrl, tryToListen } from './listening.ts';
-import { findPathMistake } from './new-node.ts';
+import { describeListenError, formatHttpUrl, tryToListen } from './listen-address.ts';
+import { findPathMistake } from './new-node-checks.ts';
 import type { SettingValues } from './settings.ts';
 
 interface CheckResult {

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import type { NodeEvents } from '../../node/node-parts.ts';
-import type { NatsEvents } from '../../node/start-node.ts';
+import type { NodeEvents } from '../../node/dependencies.ts';
+import type { NatsEvents } from '../../node/startup/start-node.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import type { Outage } from '../../tasks/outage.ts';
-import { formatDownTargets, formatRecoveredTargets } from '../../tasks/target-notice.ts';
+import { formatDownTargets, formatRecoveredTargets } from '../../tasks/outage-notification.ts';
 import { createLogOnce } from './node-log.ts';
 import { diagnoseStorageError, isDiskFullError } from './storage-failure.ts';
 

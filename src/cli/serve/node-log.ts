@@ -1,5 +1,5 @@
 import { destination, type Logger, pino } from 'pino';
-import type { LogLevel } from '../../control/verb.ts';
+import type { LogLevel } from '../../admin/operation.ts';
 import { type Terminal, toPrintable } from '../terminal.ts';
 
 /**

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { BASE_IN_FLIGHT, DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
+import { BASE_IN_FLIGHT } from '../../delivery/limits.ts';
+import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
 
 /** File descriptors reserved for API clients, workers, NATS and the data directory, which callbacks must not use. */
 const RESERVED_FILES = 2_048;

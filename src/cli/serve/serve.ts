@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { prewarm } from '../../node/begun-ahead.ts';
-import { hasNodeData } from '../../node/holds-node.ts';
+import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
+import { prewarm } from '../../node/startup/prewarm.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import {
   formatConfiguration,
@@ -9,7 +9,7 @@ import {
   type NodeFlags,
   readSmallTextFile,
 } from './configuration.ts';
-import { checkNewNode } from './new-node.ts';
+import { checkNewNode } from './new-node-checks.ts';
 
 /**
  * The minimum size of the libuv thread pool. libuv has four threads by default and uses at most half of them for DNS

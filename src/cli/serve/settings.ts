@@ -1,24 +1,23 @@
 import { isIP } from 'node:net';
-import { LOG_LEVELS, type LogLevel } from '../../control/verb.ts';
+import { LOG_LEVELS, type LogLevel } from '../../admin/operation.ts';
+import { BASE_IN_FLIGHT } from '../../delivery/limits.ts';
+import { parseCidrs, SECRET_NAME } from '../../delivery/validate-callback.ts';
 import { parseDuration, serializeDuration } from '../../duration.ts';
 import {
-  BASE_IN_FLIGHT,
   DEFAULT_IN_FLIGHT,
-  HTTP_URL_CHARS_MAX,
   IN_FLIGHT_MAX,
   IN_FLIGHT_MIN,
-  LOOK_AHEAD_MAX_MS,
-  LOOK_AHEAD_MS,
   STOP_TIMEOUT_MAX_MS,
   STOP_TIMEOUT_MS,
 } from '../../node/limits.ts';
-import { parseCidrs, SECRET_NAME } from '../../node/sending/callback-guard.ts';
+import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
+import { LOOK_AHEAD_MAX_MS, LOOK_AHEAD_MS } from '../../scheduler/limits.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
-import { normalizeUrl } from '../../tasks/typed-url.ts';
-import { findStrayText } from '../spelling.ts';
-import { isWildcardHost } from './listening.ts';
+import { normalizeUrl } from '../../tasks/normalize-url.ts';
+import { findStrayText } from '../did-you-mean.ts';
+import { isWildcardHost } from './listen-address.ts';
 
 /**
  * The syntax of a setting's value, with its parser. Flags, environment variables and the configuration file all provide

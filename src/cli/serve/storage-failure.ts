@@ -2,8 +2,8 @@ import { statfs } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import type { StorageRefused } from '../../node/maintenance.ts';
-import { shellQuote } from '../../shell-word.ts';
+import type { StorageRefused } from '../../recovery/offline-commands.ts';
+import { shellQuote } from '../../shell-quote.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { type Terminal, toPrintable } from '../terminal.ts';
 

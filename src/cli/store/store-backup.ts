@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import { backupStore, type ForcedCluster, forceNewCluster, restoreStore } from '../../node/maintenance.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { backupStore, type ForcedCluster, forceNewCluster, restoreStore } from '../../recovery/offline-commands.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
 import { type Terminal, toPrintable } from '../terminal.ts';

@@ -12,7 +12,7 @@ import {
   type VerifyReport,
   verifyBackup,
   verifyState,
-} from '../../node/maintenance.ts';
+} from '../../recovery/offline-commands.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import {
   addDataDirFlag,

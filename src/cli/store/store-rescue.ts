@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import type { EntryRange, NamedTask, SuspectTask } from '../../node/rescue/rescue-fold.ts';
-import { type RescueReport, rescueStore } from '../../node/rescue/rescue-store.ts';
+import type { EntryRange, NamedTask, SuspectTask } from '../../recovery/salvage/replay.ts';
+import { type RescueReport, rescueStore } from '../../recovery/salvage/rescue-command.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { toPrintable } from '../terminal.ts';
 import { handleStorageErrors } from './store-maintenance.ts';

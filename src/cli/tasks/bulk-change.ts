@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { getField, getText, readPage } from '../client/task-answer.ts';
+import { getField, getText, readPage } from '../client/task-responses.ts';
 import { showProgress, type Terminal, toPrintable } from '../terminal.ts';
 
 export interface FilterOptions extends ServerOptions {

@@ -3,10 +3,10 @@ import type { AddressInfo } from 'node:net';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { addTaskServerOptions, openClient, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { exitImmediately, waitForStopOrClosedPipe } from '../end-process.ts';
-import { describeListenError, formatHttpUrl } from '../serve/listening.ts';
+import { exitImmediately, waitForStopOrClosedPipe } from '../process-exit.ts';
+import { describeListenError, formatHttpUrl } from '../serve/listen-address.ts';
 import { type Terminal, toPrintable, truncateText } from '../terminal.ts';
-import { forwardCallback } from './forwarding.ts';
+import { forwardCallback } from './forward-callback.ts';
 
 export function addListenCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('listen'))

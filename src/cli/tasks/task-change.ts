@@ -1,8 +1,8 @@
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
-import { getText, readTask } from '../client/task-answer.ts';
 import { taskPath } from '../client/task-requests.ts';
+import { getText, readTask } from '../client/task-responses.ts';
 import { toPrintable } from '../terminal.ts';
 import { type FilterOptions, getCount, hasTaskFilter, runBulkAction } from './bulk-change.ts';
 import { readBodyOption } from './task-request.ts';

@@ -6,7 +6,7 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { getField, readTask } from '../client/task-answer.ts';
+import { getField, readTask } from '../client/task-responses.ts';
 import { toPrintable } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 

@@ -1,7 +1,7 @@
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
-import { getField, getText } from '../client/task-answer.ts';
 import { taskPath, toQueryString } from '../client/task-requests.ts';
+import { getField, getText } from '../client/task-responses.ts';
 import { formatTable, toPrintable } from '../terminal.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';

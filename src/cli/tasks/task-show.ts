@@ -1,10 +1,11 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { formatFieldValue } from '../../tasks/fields/kinds.ts';
+import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/outage.ts';
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { taskPath, toQueryString } from '../client/task-requests.ts';
 import {
   type ExecutionView,
   getField,
@@ -13,8 +14,7 @@ import {
   readPage,
   readTask,
   type TaskView,
-} from '../client/task-answer.ts';
-import { taskPath, toQueryString } from '../client/task-requests.ts';
+} from '../client/task-responses.ts';
 import { formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
 
 export interface ShowOptions extends ServerOptions {

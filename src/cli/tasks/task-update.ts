@@ -1,7 +1,7 @@
 import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { readTask } from '../client/task-answer.ts';
 import { taskPath } from '../client/task-requests.ts';
+import { readTask } from '../client/task-responses.ts';
 import { toPrintable } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 

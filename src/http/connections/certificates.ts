@@ -6,8 +6,8 @@ import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Clock, Timer } from '../../clock.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { apiError } from '../answers/api-error.ts';
 import { CERTIFICATE_POLL_INTERVAL_MS, type ConnectionLimits } from '../limits.ts';
+import { apiError } from '../responses/api-error.ts';
 import { closeWithError } from './malformed.ts';
 
 /** The TLS certificate files of the HTTP server. They are reloaded when they change. */

@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type ApiError, apiError, toProblemJson } from '../answers/api-error.ts';
-import { ERROR_CATALOGUE } from '../answers/error-catalogue.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from '../limits.ts';
-import { statusText } from './direct-connections.ts';
+import { type ApiError, apiError, toProblemJson } from '../responses/api-error.ts';
+import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
+import { statusText } from './fast-path.ts';
 
 /**
  * Responds to input that cannot be parsed as HTTP. There is no response object, so the error is written to the socket,

@@ -1,9 +1,9 @@
 import { isUtf8 } from 'node:buffer';
-import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../decoded-text.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { type ApiError, apiError, fieldError } from '../answers/api-error.ts';
+import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../text-encoding.ts';
 import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
-import { escapeJsonPointer } from './schema-checks.ts';
+import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { escapeJsonPointer } from './schema-validation.ts';
 
 /** A parsed JSON body and its source text. Some values must be stored exactly as the client sent them. */
 export interface JsonBody {

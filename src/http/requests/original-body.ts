@@ -1,5 +1,5 @@
 import { ok, type Result } from '../../result.ts';
-import type { ApiError } from '../answers/api-error.ts';
+import type { ApiError } from '../responses/api-error.ts';
 import { findJsonSyntaxError, type JsonBody, parseJsonBody, rawJsonAt } from './json-body.ts';
 
 /**

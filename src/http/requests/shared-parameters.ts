@@ -3,9 +3,9 @@ import { type TSchema, Type } from 'typebox';
 import type { Consistency } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { CreateTask } from '../../tasks/command.ts';
-import { type ApiError, apiError } from '../answers/api-error.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';
-import type { ApiRequest, HeaderParameter } from '../operation.ts';
+import { type ApiError, apiError } from '../responses/api-error.ts';
+import type { ApiRequest, HeaderParameter } from '../route.ts';
 import { enumSchema } from './task-schema.ts';
 
 /** Headers and query parameters that several routes share. */

@@ -2,18 +2,8 @@ import { type Static, Type } from 'typebox';
 import type { ReadOutcome, SchedulerNode, SubmitOutcome } from '../../node/api.ts';
 import type { CancelTask, PauseTask, ResumeTask, RetryWaiting, RunTask } from '../../tasks/command.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';
-import { problemSchema } from '../answers/answer-schema.ts';
-import {
-  type ApiError,
-  apiError,
-  fieldError,
-  submitError,
-  toProblemJson,
-  unavailableError,
-} from '../answers/api-error.ts';
 import { ACTION_BATCH_TASKS, BULK_TASKS_MAX, CURSOR_CHARS_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
-import type { ApiContext, ApiRoute } from '../operation.ts';
-import { decodeTaskCursor, encodeTaskCursor } from '../requests/page.ts';
+import { decodeTaskCursor, encodeTaskCursor } from '../requests/pagination.ts';
 import {
   IDEMPOTENCY_HEADER,
   idempotencyKeyFormat,
@@ -21,6 +11,16 @@ import {
   parseIdempotencyKey,
 } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  submitError,
+  toProblemJson,
+  unavailableError,
+} from '../responses/api-error.ts';
+import { problemSchema } from '../responses/schemas.ts';
+import type { ApiContext, ApiRoute } from '../route.ts';
 
 /**
  * Bulk actions on all tasks that match a filter. Each request processes a limited number of tasks and returns a cursor

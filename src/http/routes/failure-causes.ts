@@ -1,18 +1,18 @@
 import type { RunFailure } from '../../node/api.ts';
 import { DELIVERIES, type Delivery } from '../../tasks/fields/choices.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { failureCausesSchema } from '../answers/answer-schema.ts';
-import { toTimestamp } from '../answers/task-json.ts';
 import { FAILURES_GROUPED_MAX } from '../limits.ts';
-import type { ApiRoute } from '../operation.ts';
 import {
   decodeDeadLetterCursor,
   EXECUTION_PAGE_LIMITS,
   encodeDeadLetterCursor,
   pageQuerySchema,
   parsePageQuery,
-} from '../requests/page.ts';
+} from '../requests/pagination.ts';
 import { consistencyOf } from '../requests/shared-parameters.ts';
+import { failureCausesSchema } from '../responses/schemas.ts';
+import { toTimestamp } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
 import {
   callbackOriginOf,
   FAILURE_FILTER,

@@ -2,14 +2,14 @@ import { Type } from 'typebox';
 import type { Consistency, DeadLetter, RunFailure, SchedulerNode } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { DELIVERIES } from '../../tasks/fields/choices.ts';
-import { matchesTagFilter } from '../../tasks/notice.ts';
+import { matchesTagFilter } from '../../tasks/notification.ts';
 import { parseTargetKeys } from '../../tasks/outage.ts';
 import { effectiveCallbackUrl } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { type ApiError, fieldError, unavailableError } from '../answers/api-error.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../requests/task-schema.ts';
+import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
 
 /** The filter for dead letters (permanently failed runs), shared by the list routes and the bulk retry. */
 

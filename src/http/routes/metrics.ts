@@ -1,8 +1,9 @@
 import { statfs } from 'node:fs/promises';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { Type } from 'typebox';
-import type { Histogram, NodeMetrics, QueueMetrics, SchedulerNode } from '../../node/api.ts';
-import type { ApiRoute } from '../operation.ts';
+import type { Histogram } from '../../histogram.ts';
+import type { NodeMetrics, QueueMetrics, SchedulerNode } from '../../node/api.ts';
+import type { ApiRoute } from '../route.ts';
 
 /**
  * Prometheus metrics: the node's own counters, read at each scrape, and prom-client's process metrics. The node

@@ -2,15 +2,15 @@ import { randomUUID } from 'node:crypto';
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
-import { type ApiError, apiError, submitError, unavailableError } from '../answers/api-error.ts';
-import { ERROR_CATALOGUE, type ErrorCode } from '../answers/error-catalogue.ts';
-import { originalTaskJson } from '../answers/task-json.ts';
-import type { ApiResponse, ApiRoute } from '../operation.ts';
 import { type JsonBody, rawJsonAt } from '../requests/json-body.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
 import { draftOriginalApiTask } from '../requests/task-draft.ts';
-import { toClientView } from '../requests/task-name.ts';
+import { toClientView } from '../requests/task-lookup.ts';
 import { originalCreateBody, originalDeleteBody } from '../requests/task-schema.ts';
+import { type ApiError, apiError, submitError, unavailableError } from '../responses/api-error.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from '../responses/error-catalogue.ts';
+import { originalTaskJson } from '../responses/task-json.ts';
+import type { ApiResponse, ApiRoute } from '../route.ts';
 
 /**
  * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { invariant } from '../../invariant.ts';
-import { closeOnStall } from '../connections/held-answers.ts';
+import { closeOnStall } from '../connections/backpressure.ts';
 import { UI_BYTES_MAX, UI_FILES_MAX } from '../limits.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { LogIndex, MemberId, Term } from '../../raft/types.ts';
+import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';
 import { syncDirectory } from '../durable-file.ts';
-import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../sealed-json.ts';
 
 /**
  * The guard file is a high-water mark that records the minimum that the log must contain. It is needed because SQLite

@@ -2,7 +2,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import type { HardState, InstanceId, LogIndex } from '../../raft/types.ts';
-import { formatChecksum, parseChecksummedJson } from '../sealed-json.ts';
+import { formatChecksum, parseChecksummedJson } from '../checksummed-json.ts';
 import { groupPaths } from '../store-layout.ts';
 import { type GuardReadResult, type GuardRecord, readGuard } from './guard-file.ts';
 import {

@@ -7,7 +7,7 @@ import {
   parseChecksum,
   parseChecksummedJson,
   toChecksummedJson,
-} from '../sealed-json.ts';
+} from '../checksummed-json.ts';
 import type { LastIncluded, LogBase } from './log-store.ts';
 
 /** The schema of `log.db` and the functions that read it. A row with an invalid checksum is never used. */

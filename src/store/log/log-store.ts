@@ -1,6 +1,6 @@
 import { invariant } from '../../invariant.ts';
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../raft/types.ts';
-import { isNonNegativeInteger } from '../sealed-json.ts';
+import { isNonNegativeInteger } from '../checksummed-json.ts';
 
 /**
  * The storage interface of the Raft log. It has an SQLite implementation (`sqlite-log-store.ts`) and an in-memory one

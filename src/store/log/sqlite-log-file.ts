@@ -2,8 +2,8 @@ import { closeSync, fstatSync, fsyncSync, openSync, renameSync, rmSync, writeSyn
 import { dirname } from 'node:path';
 import Database from 'better-sqlite3';
 import type { HardState, InstanceId } from '../../raft/types.ts';
+import { toChecksummedJson } from '../checksummed-json.ts';
 import { syncDirectory, syncFile } from '../durable-file.ts';
-import { toChecksummedJson } from '../sealed-json.ts';
 import { toLogReadError } from './log-inspection.ts';
 import {
   encodeHardState,

@@ -1,9 +1,9 @@
 import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../raft/types.ts';
+import { formatChecksum, toChecksummedJson } from '../checksummed-json.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { makeDirectoryDurably } from '../durable-file.ts';
-import { formatChecksum, toChecksummedJson } from '../sealed-json.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
 import { type GuardFile, type GuardRecord, openGuardFile } from './guard-file.ts';
 import { inspectLog, type LogInspection, toLogReadError, toLogStartupError } from './log-inspection.ts';

@@ -10,7 +10,7 @@ import { lockDirectory } from '../exclusive-lock.ts';
 import { openGuardFile } from '../log/guard-file.ts';
 import { baseAfterSnapshot, EMPTY_LOG_BASE, tailOfBase } from '../log/log-rows.ts';
 import { createLogFile } from '../log/sqlite-log-file.ts';
-import { readSnapshotMetadata } from '../snapshots/snapshot.ts';
+import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
 import { rowHash, sumHashes } from '../state/entity-hash.ts';
 import { enableWalInHeader } from '../state/projection-copy.ts';
 import { readStateFileMetadata, writeStateFileMetadata } from '../state/projection-file.ts';

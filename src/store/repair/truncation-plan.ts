@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import type { LogIndex } from '../../raft/types.ts';
+import { formatChecksum, isNonNegativeInteger } from '../checksummed-json.ts';
 import type { LogInspection } from '../log/log-inspection.ts';
 import {
   type IntactPrefix,
@@ -10,7 +11,6 @@ import {
 } from '../log/log-recovery.ts';
 import { baseAfterSnapshot, type StoredLogBase, tailOfBase } from '../log/log-rows.ts';
 import { type LastIncluded, parseLastIncluded } from '../log/log-store.ts';
-import { formatChecksum, isNonNegativeInteger } from '../sealed-json.ts';
 
 /**
  * The plan of `xcron store truncate --accept-loss` for a corrupt log. The projection durably contains every entry that

@@ -4,15 +4,15 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock, Timer } from '../../clock.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
+import { parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { type LogStore, StorageRefused } from '../log/log-store.ts';
-import { parseChecksummedJson, toChecksummedJson } from '../sealed-json.ts';
 import type { Projection } from '../state/projection.ts';
 import { verifyInBackground } from '../state/projection-verify.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
-import { readSnapshotMetadata } from './snapshot.ts';
 import { assertInstallable, removeInstallMarker, writeInstallMarker } from './snapshot-install.ts';
+import { readSnapshotMetadata } from './snapshot-reader.ts';
 import {
   isChunkIntact,
   RETAINED_SNAPSHOTS_MAX,

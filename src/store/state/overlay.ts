@@ -2,7 +2,7 @@ import { InvariantBroken, invariant } from '../../invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { Entities, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { EntityRef } from '../../tasks/entry.ts';
-import { decodeCreatedTasks } from '../../tasks/entry-text.ts';
+import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import type { ProjectionCounts } from './projection.ts';

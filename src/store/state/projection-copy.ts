@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type Database from 'better-sqlite3';
 import { syncDirectory } from '../durable-file.ts';
-import { COPY_CHUNK_BYTES, COPY_PAUSE_MS_MIN } from './projection-bounds.ts';
 import { corruptProjectionError } from './projection-file.ts';
+import { COPY_CHUNK_BYTES, COPY_PAUSE_MS_MIN } from './projection-limits.ts';
 import { verifyInBackground } from './projection-verify.ts';
 
 /**

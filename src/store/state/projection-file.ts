@@ -7,7 +7,7 @@ import { newerFormatError } from '../store-format.ts';
 import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, rowHash } from './entity-hash.ts';
 import { EMPTY_COUNTS, INITIAL_STATE_META, type ProjectionCounts } from './projection.ts';
-import { SQLITE_CACHE_KIB } from './projection-bounds.ts';
+import { SQLITE_CACHE_KIB } from './projection-limits.ts';
 import { encodeMeta } from './rows.ts';
 
 /** The format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. */
@@ -69,7 +69,7 @@ export interface StateFileMetadata {
   /** The last log entry included in the state. It is not part of the state or its hash. */
   readonly lastIncluded: LastIncluded | null;
   /**
-   * The serialized record from `refused-pairs.ts`, which is not part of the state. Null in files of older xcron
+   * The serialized record from `rejected-decisions.ts`, which is not part of the state. Null in files of older xcron
    * versions.
    */
   readonly refused: string | null;

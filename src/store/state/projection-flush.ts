@@ -11,6 +11,7 @@ import {
 } from '../log/log-store.ts';
 import type { FrozenOverlay, Overlay } from './overlay.ts';
 import type { ProjectionCounts } from './projection.ts';
+import type { ProjectionClient } from './projection-client.ts';
 import {
   ENTITIES_PER_CLOCK_CHECK,
   FLUSH_AT_BYTES,
@@ -19,8 +20,7 @@ import {
   SLICE_CHARACTERS_MAX,
   SLICE_ROWS_MAX,
   SLICES_IN_FLIGHT_MAX,
-} from './projection-bounds.ts';
-import type { ProjectionClient } from './projection-link.ts';
+} from './projection-limits.ts';
 import type { FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
 import { toExecutionRow, toTaskRow } from './row-columns.ts';
 import { encodeKey, encodeMeta, parseRunKey } from './rows.ts';

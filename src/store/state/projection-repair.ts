@@ -2,7 +2,7 @@ import { copyFileSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeDirectoryDurably, syncDirectory, syncFile, writeFileDurably } from '../durable-file.ts';
 import { StorageRefused } from '../log/log-store.ts';
-import { readSnapshotMetadata } from '../snapshots/snapshot.ts';
+import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
 import { groupPaths } from '../store-layout.ts';
 import { corruptProjectionError } from './projection-file.ts';
 import { verifyInBackground } from './projection-verify.ts';

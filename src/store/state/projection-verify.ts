@@ -10,8 +10,8 @@ import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { MISSED_TABLE } from './derived-tables.ts';
 import { formatHash, type RowKind, rowHash, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
+import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
-import { PROJECTION_WORKER_URL } from './projection-link.ts';
 import {
   executionDueAtOf,
   foldName,

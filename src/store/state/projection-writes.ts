@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
-import { decodeCreatedTasks } from '../../tasks/entry-text.ts';
+import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { createFailingRows, createMissedRows } from './derived-tables.ts';
 import { rowHash, sumHashes } from './entity-hash.ts';

@@ -1,19 +1,19 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/answers.ts';
-import { useFetch } from '../api/use-answer.ts';
-import { replayUrl } from '../debug/past-link.ts';
+import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
+import { useHasRole } from '../components/permission.tsx';
+import { Skeleton, SkeletonLines } from '../components/placeholders.tsx';
+import { formatDateTime } from '../components/relative-time.ts';
+import { type Column, Table } from '../components/table.tsx';
+import { Timestamp } from '../components/timestamp.tsx';
+import { replayUrl } from '../debug/replay-link.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { Badge } from '../parts/badge.tsx';
-import { Button } from '../parts/button.tsx';
-import { Timestamp } from '../parts/instant.tsx';
-import { Alert, ProblemAlert } from '../parts/notice.tsx';
-import { isLeaderless, useLastKnownStatus } from '../parts/outlook.ts';
-import { useHasRole } from '../parts/permission.tsx';
-import { Skeleton, SkeletonLines } from '../parts/placeholders.tsx';
-import { formatDateTime } from '../parts/relative-time.ts';
-import { type Column, Table } from '../parts/table.tsx';
 import { runUrl } from '../route.ts';
 import {
   canReplay,
@@ -25,8 +25,8 @@ import {
   RECENT_EVENTS_MAX,
   RENDER_INTERVAL_MS,
   unresponsiveNodeIds,
-} from './cluster-words.ts';
-import { ConnectedWorkers } from './connected-programs.tsx';
+} from './cluster-labels.ts';
+import { ConnectedWorkers } from './connected-workers.tsx';
 import {
   type ClusterOperation,
   drainNode,

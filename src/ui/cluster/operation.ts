@@ -1,4 +1,4 @@
-import type { MemberResponse } from '../api/answers.ts';
+import type { MemberResponse } from '../api/responses.ts';
 
 /** An `xcron cluster` operation as the dashboard offers it: the request, and the texts of its confirmation dialog. */
 export interface ClusterOperation {

@@ -1,12 +1,12 @@
 import { useRef, useState } from 'preact/hooks';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { Button } from '../parts/button.tsx';
-import { CopyButton } from '../parts/copy-button.tsx';
-import { Dialog } from '../parts/dialog.tsx';
-import { FormField } from '../parts/field.tsx';
-import { Alert, ProblemAlert } from '../parts/notice.tsx';
-import { useHasRole } from '../parts/permission.tsx';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { FormField } from '../components/field.tsx';
+import { useHasRole } from '../components/permission.tsx';
 import { addMember, type ClusterOperation, createSnapshot, LOG_LEVELS, setLogLevel, setTrace } from './operation.ts';
 
 const OUTCOME_UNKNOWN = 504;

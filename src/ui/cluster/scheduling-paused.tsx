@@ -1,8 +1,8 @@
-import type { ClusterResponse } from '../api/answers.ts';
-import { useFetch } from '../api/use-answer.ts';
+import type { ClusterResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { Alert } from '../components/alert.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { Alert } from '../parts/notice.tsx';
 
 /** The status is also polled, because the live event stream may disconnect. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;

@@ -1,15 +1,15 @@
+import { EMPTY_TRACE_FILTER, matchesTraceFilter, type TraceFilter } from '../../trace/describe.ts';
 import { FoldHistory, type StateAtEntry } from '../../trace/fold-history.ts';
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
-import { mergeByTime } from '../../trace/merging.ts';
-import { downtimesOf, isDownAt } from '../../trace/outages.ts';
+import { mergeByTime } from '../../trace/merge-by-time.ts';
+import { downtimesOf, isDownAt } from '../../trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../trace/read-trace.ts';
-import { TraceIndex } from '../../trace/trace-book.ts';
-import { EMPTY_TRACE_FILTER, matchesTraceFilter, type TraceFilter } from '../../trace/what-happened.ts';
+import { TraceIndex } from '../../trace/trace-index.ts';
 import type { Problem } from '../api/problem.ts';
-import { isolateBidi } from '../parts/names.ts';
+import { isolateBidi } from '../components/names.ts';
+import type { ReplayedRun } from './historical-trace.ts';
 import type { TraceBatch } from './live-trace.ts';
 import { type MachineStep, MachineSteps } from './machine-steps.ts';
-import type { ReplayedRun } from './past-trace.ts';
 
 /**
  * The view model of the trace debugger: the open trace, the current position in it, and its warnings. The page renders

@@ -1,10 +1,10 @@
 import type { ComponentChildren } from 'preact';
 import type { StepLine, TracedMessage } from '../../trace/format.ts';
 import { replayMatchesTrace, replayRoleMachine } from '../../trace/role-replay.ts';
-import type { TraceIndex } from '../../trace/trace-book.ts';
+import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
 import { diffFields } from './differences.ts';
-import { formatTraceTime } from './instants.ts';
+import { formatTraceTime } from './timestamps.ts';
 
 /** Shows the selected line: the role machine's transitions, the state changes, and the messages received and sent. */
 export function LineDetail({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {

@@ -1,12 +1,12 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { describeTraceLine, EMPTY_TRACE_FILTER, type TraceFilter } from '../../trace/describe.ts';
 import type { TraceLine } from '../../trace/format.ts';
-import type { TraceIndex } from '../../trace/trace-book.ts';
-import { describeTraceLine, EMPTY_TRACE_FILTER, type TraceFilter } from '../../trace/what-happened.ts';
-import { Button } from '../parts/button.tsx';
-import { FormField } from '../parts/field.tsx';
-import { pluralize } from '../parts/numbers.ts';
+import type { TraceIndex } from '../../trace/trace-index.ts';
+import { Button } from '../components/button.tsx';
+import { FormField } from '../components/field.tsx';
+import { pluralize } from '../components/numbers.ts';
 import type { Debugger } from './debugger.ts';
-import { formatTraceTime } from './instants.ts';
+import { formatTraceTime } from './timestamps.ts';
 
 /**
  * The fixed row height of the virtualized trace list. Only visible rows are rendered, because a trace can have a

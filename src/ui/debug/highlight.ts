@@ -1,6 +1,6 @@
 import type { StepLine, TraceHeader, TransitionLine } from '../../trace/format.ts';
 import { replayRoleMachine } from '../../trace/role-replay.ts';
-import type { TraceIndex } from '../../trace/trace-book.ts';
+import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
 
 /** The highlighted parts of a statechart diagram: the current state, and the transition that led to it. */

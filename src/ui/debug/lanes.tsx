@@ -1,9 +1,9 @@
 import type { NoteLine, StepLine, TraceLine } from '../../trace/format.ts';
-import { downtimesOf, isDownAt, type NodeDowntime } from '../../trace/outages.ts';
-import type { TraceIndex } from '../../trace/trace-book.ts';
+import { downtimesOf, isDownAt, type NodeDowntime } from '../../trace/node-downtime.ts';
+import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
-import { formatTraceTime } from './instants.ts';
 import { timeAfterKeyPress } from './timeline-keys.ts';
+import { formatTraceTime } from './timestamps.ts';
 
 /** One timeline (swimlane) per node, with the node's current state and its roles during the visible period. */
 

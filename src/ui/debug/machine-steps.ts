@@ -1,6 +1,6 @@
 import type { TraceLine } from '../../trace/format.ts';
 import { type RoleTransition, replayRoleMachine } from '../../trace/role-replay.ts';
-import type { TraceIndex } from '../../trace/trace-book.ts';
+import type { TraceIndex } from '../../trace/trace-index.ts';
 
 /**
  * One playback step of a trace: a node's role or lifecycle transition, or a committed entry, which advances tasks and

@@ -1,14 +1,14 @@
 import { charts as drawn } from 'virtual:statecharts';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { Button } from '../parts/button.tsx';
-import type { Debugger } from './debugger.ts';
+import { Button } from '../components/button.tsx';
 import {
   type ArrowLayout,
   type ChartLayout,
   type LabelLayout,
   type StateLayout,
   stateBoundsOf,
-} from './drawn-chart.ts';
+} from './chart-layout.ts';
+import type { Debugger } from './debugger.ts';
 import { explainNoHighlight, type Highlight, highlightOf } from './highlight.ts';
 
 /** The diagram layouts of all state machines. */

@@ -3,13 +3,13 @@ import { taskHistoryOf } from '../../tasks/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { EntityChange, FoldedEntry, TracedTasks } from '../../trace/traced-tasks.ts';
-import { Button } from '../parts/button.tsx';
-import { escapeBidiOverrides, isolateBidi } from '../parts/names.ts';
-import { pluralize } from '../parts/numbers.ts';
+import { Button } from '../components/button.tsx';
+import { escapeBidiOverrides, isolateBidi } from '../components/names.ts';
+import { pluralize } from '../components/numbers.ts';
 import type { Debugger } from './debugger.ts';
 import { DetailField, DetailSection } from './detail.tsx';
 import { diffFields } from './differences.ts';
-import { formatOptionalTimestamp } from './instants.ts';
+import { formatOptionalTimestamp } from './timestamps.ts';
 
 /**
  * Shows the state of all tasks at the selected log entry, the changes that the entry made, and the history of one task.

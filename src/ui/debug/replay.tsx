@@ -1,19 +1,19 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { Alert } from '../components/alert.tsx';
+import { pluralize } from '../components/numbers.ts';
+import { formatDateTime } from '../components/relative-time.ts';
 import type { PageContext } from '../page.ts';
-import { Alert } from '../parts/notice.tsx';
-import { pluralize } from '../parts/numbers.ts';
-import { formatDateTime } from '../parts/relative-time.ts';
 import { SequenceDiagram } from '../sandbox/moments.tsx';
 import { NodeHeader } from '../sandbox/node-card.tsx';
-import { nodeStyleOf } from '../sandbox/node-words.ts';
-import { PlaybackControls } from '../sandbox/story-steps.tsx';
+import { nodeStyleOf } from '../sandbox/node-labels.ts';
+import { PlaybackControls } from '../sandbox/playback-controls.tsx';
 import type { Debugger } from './debugger.ts';
-import { formatTraceTime } from './instants.ts';
-import type { PendingNavigation } from './leaving.ts';
-import { parseReplayLink } from './past-link.ts';
-import { narrateReplay } from './past-story.ts';
-import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from './past-trace.ts';
+import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from './historical-trace.ts';
+import type { PendingNavigation } from './leave-warning.ts';
+import { parseReplayLink } from './replay-link.ts';
+import { narrateReplay } from './replay-narration.ts';
+import { formatTraceTime } from './timestamps.ts';
 
 /** The loading state of the historical trace that the page URL selects, or null if the URL selects none. */
 export type ReplayState = HistoricalTrace | TraceLoadError | 'reading' | null;

@@ -1,6 +1,6 @@
-import { targetName } from '../cluster/target-words.ts';
-import { pluralize } from '../parts/numbers.ts';
-import { describeFailureReason } from '../tasks/run-words.ts';
+import { targetName } from '../cluster/target-labels.ts';
+import { pluralize } from '../components/numbers.ts';
+import { describeFailureReason } from '../tasks/run-labels.ts';
 
 /** One cause of permanently failed runs: a target and a failure reason. */
 

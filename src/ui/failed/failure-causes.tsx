@@ -1,16 +1,16 @@
 import { useEffect, useState } from 'preact/hooks';
-import { useFetch } from '../api/use-answer.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { pluralize } from '../components/numbers.ts';
+import { Pagination, pagePositionOf } from '../components/pagination.tsx';
+import { useHasRole } from '../components/permission.tsx';
+import { EmptyState, Skeleton } from '../components/placeholders.tsx';
+import { formatStartTime } from '../components/relative-time.ts';
+import { Timestamp, useNow } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { Button } from '../parts/button.tsx';
-import { Timestamp, useNow } from '../parts/instant.tsx';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { pluralize } from '../parts/numbers.ts';
-import { Pagination, pagePositionOf } from '../parts/pagination.tsx';
-import { useHasRole } from '../parts/permission.tsx';
-import { EmptyState, Skeleton } from '../parts/placeholders.tsx';
-import { formatStartTime } from '../parts/relative-time.ts';
 import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl } from '../route.ts';
 import {
   causeId,

@@ -1,9 +1,9 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { Button } from '../parts/button.tsx';
-import { FormField } from '../parts/field.tsx';
-import { parseDateTimeInput, toDateTimeInput } from '../parts/relative-time.ts';
-import { getDisplayZone, zoneName } from '../parts/time-zone.ts';
-import { useDebouncedFilter } from '../parts/typed-filter.ts';
+import { Button } from '../components/button.tsx';
+import { useDebouncedFilter } from '../components/debounced-filter.ts';
+import { FormField } from '../components/field.tsx';
+import { parseDateTimeInput, toDateTimeInput } from '../components/relative-time.ts';
+import { getDisplayZone, zoneName } from '../components/time-zone.ts';
 import { type FailureFilter, failuresUrl } from '../route.ts';
 import { TIME_RANGE_PRESETS } from './time-ranges.ts';
 

@@ -1,12 +1,12 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { useFetch } from '../api/use-answer.ts';
-import { Button } from '../parts/button.tsx';
-import { Dialog } from '../parts/dialog.tsx';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { pluralize } from '../parts/numbers.ts';
-import { SkeletonLines } from '../parts/placeholders.tsx';
+import { useFetch } from '../api/use-fetch.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { pluralize } from '../components/numbers.ts';
+import { SkeletonLines } from '../components/placeholders.tsx';
 import { buildRetryConfirmation, type FailureCauseListResponse } from './causes.ts';
 
 const CAUSES_MAX = 100;

@@ -1,4 +1,4 @@
-import { getDisplayZone } from '../parts/time-zone.ts';
+import { getDisplayZone } from '../components/time-zone.ts';
 import type { FailureFilter } from '../route.ts';
 
 /** The preset time ranges of the failures page. */

@@ -1,5 +1,5 @@
-import { Badge } from '../parts/badge.tsx';
-import { isLeaderless, useLastKnownStatus } from '../parts/outlook.ts';
+import { Badge } from '../components/badge.tsx';
+import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
 import { type LiveConnectionState, type LiveEvents, useLiveState } from './live-events.ts';
 
 const BADGE_BY_STATE: Readonly<Record<LiveConnectionState, readonly [tone: 'good' | 'warn' | 'idle', words: string]>> =

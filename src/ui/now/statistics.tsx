@@ -1,15 +1,20 @@
 import { useState } from 'preact/hooks';
-import type { SlowTargetResponse, StatisticsBucketResponse, StatisticsResponse } from '../api/answers.ts';
-import { useFetch } from '../api/use-answer.ts';
+import type { SlowTargetResponse, StatisticsBucketResponse, StatisticsResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { formatCount, formatMilliseconds } from '../components/numbers.ts';
+import { Skeleton } from '../components/placeholders.tsx';
+import {
+  formatDateTime,
+  formatDateTimeWithZone,
+  formatRelativeTime,
+  formatTimeOfDay,
+} from '../components/relative-time.ts';
+import { type Column, Table } from '../components/table.tsx';
+import { zoneName } from '../components/time-zone.ts';
 import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { Button } from '../parts/button.tsx';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { formatCount, formatMilliseconds } from '../parts/numbers.ts';
-import { Skeleton } from '../parts/placeholders.tsx';
-import { formatDateTime, formatDateTimeWithZone, formatRelativeTime, formatTimeOfDay } from '../parts/relative-time.ts';
-import { type Column, Table } from '../parts/table.tsx';
-import { zoneName } from '../parts/time-zone.ts';
 import { Plot } from '../plots/plot.tsx';
 import { failuresUrl } from '../route.ts';
 

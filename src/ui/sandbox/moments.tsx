@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
 import type { MessageArrow } from './message-arrows.ts';
-import { nodeStyleOf } from './node-words.ts';
+import { nodeStyleOf } from './node-labels.ts';
 import type { ScenarioMoment } from './sandbox.ts';
 
 type NarratedMoment = Pick<ScenarioMoment, 'atMs' | 'node' | 'sentence' | 'nodes'>;

@@ -1,7 +1,7 @@
-import { Button } from '../parts/button.tsx';
-import { describeNodeRole, nodeStyleOf } from './node-words.ts';
+import { Button } from '../components/button.tsx';
+import { describeNodeRole, nodeStyleOf } from './node-labels.ts';
 import type { NodeView } from './sandbox.ts';
-import type { SandboxActionKind } from './story.ts';
+import type { SandboxActionKind } from './scenario.ts';
 
 interface NodeCardProps {
   readonly status: NodeView;

@@ -1,17 +1,17 @@
 import { version } from 'virtual:version';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { Alert } from '../components/alert.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { PageLayout } from '../components/layout.tsx';
 import { TraceView, useDebugger } from '../debug/debugger-page.tsx';
 import { isSingleFile, type PageContext } from '../page.ts';
-import { CopyButton } from '../parts/copy-button.tsx';
-import { Alert } from '../parts/notice.tsx';
-import { PageLayout } from '../parts/shell.tsx';
 import { nextSandboxHint } from './hints.ts';
 import { SequenceDiagram } from './moments.tsx';
 import { NodeCard } from './node-card.tsx';
-import { ScenarioPlayer } from './playing.ts';
-import { PRESET_SCENARIOS } from './ready-stories.ts';
+import { PlaybackControls } from './playback-controls.tsx';
+import { PRESET_SCENARIOS } from './preset-scenarios.ts';
 import type { Sandbox } from './sandbox.ts';
-import { PlaybackControls } from './story-steps.tsx';
+import { ScenarioPlayer } from './scenario-player.ts';
 
 export function SandboxPage({ page }: { readonly page: PageContext }) {
   const [, redraw] = useState(0);

@@ -4,10 +4,10 @@ import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
 import { MessageArrows } from './message-arrows.ts';
-import type { PresetAction } from './ready-stories.ts';
-import type { SandboxAction, SandboxActionKind, SandboxScenario } from './story.ts';
-import { SimulatedClients } from './task-requests.ts';
-import { Narrator, nodeIdOf } from './teller.ts';
+import { Narrator, nodeIdOf } from './narrator.ts';
+import type { PresetAction } from './preset-scenarios.ts';
+import type { SandboxAction, SandboxActionKind, SandboxScenario } from './scenario.ts';
+import { SimulatedClients } from './simulated-clients.ts';
 
 /**
  * The sandbox: three nodes that run the real consensus code in the deterministic simulator, with a narration. Time

@@ -2,16 +2,16 @@ import { useEffect, useId, useState } from 'preact/hooks';
 import type { Problem } from '../api/problem.ts';
 import type { ClusterOperation } from '../cluster/operation.ts';
 import { OperationDialog } from '../cluster/operations.tsx';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { areShortcutsOn, isTyping } from '../components/keyboard-help.tsx';
+import { escapeBidiOverrides } from '../components/names.ts';
+import { pluralize } from '../components/numbers.ts';
+import { useRole } from '../components/permission.tsx';
 import type { PageContext } from '../page.ts';
-import { Dialog } from '../parts/dialog.tsx';
-import { areShortcutsOn, isTyping } from '../parts/keyboard-help.tsx';
-import { escapeBidiOverrides } from '../parts/names.ts';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { pluralize } from '../parts/numbers.ts';
-import { useRole } from '../parts/permission.tsx';
-import { type SearchResult, searchPagesAndActions } from './finds.ts';
-import { type SearchResults, searchTasksAndRuns } from './looking.ts';
-import { registerSearchOpener } from './opening.ts';
+import { registerSearchOpener } from './open-search.ts';
+import { type SearchResults, searchTasksAndRuns } from './query.ts';
+import { type SearchResult, searchPagesAndActions } from './results.ts';
 
 /** Long enough to span the pause between two keystrokes. */
 const DEBOUNCE_MS = 200;

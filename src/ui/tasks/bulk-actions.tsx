@@ -1,12 +1,12 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
-import type { TaskListItemResponse } from '../api/answers.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { Button } from '../parts/button.tsx';
-import { Dialog } from '../parts/dialog.tsx';
-import { isolateBidi, taskLabel } from '../parts/names.ts';
-import { ProblemAlert } from '../parts/notice.tsx';
+import type { TaskListItemResponse } from '../api/responses.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { isolateBidi, taskLabel } from '../components/names.ts';
 import type { TaskListFilter } from '../route.ts';
 import { type BulkAction, type BulkTarget, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
 

@@ -1,8 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { PaginatedResponse } from '../api/answers.ts';
 import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { pluralize } from '../parts/numbers.ts';
+import type { PaginatedResponse } from '../api/responses.ts';
+import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
 
 export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';

@@ -1,16 +1,16 @@
 import { useState } from 'preact/hooks';
-import type { AttemptResponse, ExecutionResponse, PaginatedResponse } from '../api/answers.ts';
-import { useFetch } from '../api/use-answer.ts';
+import type { AttemptResponse, ExecutionResponse, PaginatedResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Badge, StateBadge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { ResponseExcerpt } from '../components/copy-button.tsx';
+import { formatMilliseconds } from '../components/numbers.ts';
+import { EmptyState, SkeletonLines } from '../components/placeholders.tsx';
+import { formatDateTimeWithZone } from '../components/relative-time.ts';
+import { Timestamp } from '../components/timestamp.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { Badge, StateBadge } from '../parts/badge.tsx';
-import { Button } from '../parts/button.tsx';
-import { ResponseExcerpt } from '../parts/copy-button.tsx';
-import { Timestamp } from '../parts/instant.tsx';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { formatMilliseconds } from '../parts/numbers.ts';
-import { EmptyState, SkeletonLines } from '../parts/placeholders.tsx';
-import { formatDateTimeWithZone } from '../parts/relative-time.ts';
 import { Plot } from '../plots/plot.tsx';
 import { runUrl } from '../route.ts';
 import { describeSendTime, NOTABLE_DELAY_MS } from './run-delays.ts';
@@ -22,7 +22,7 @@ import {
   nextAttemptFormatter,
   remedyOf,
   startDelayMs,
-} from './run-words.ts';
+} from './run-labels.ts';
 
 const PAGE_SIZE = 20;
 /** The page size on narrow screens, where the rest of the page is below the run list. */

@@ -1,4 +1,4 @@
-import { matchesTagFilter } from '../../tasks/notice.ts';
+import { matchesTagFilter } from '../../tasks/notification.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';
 

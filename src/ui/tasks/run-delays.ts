@@ -1,6 +1,6 @@
-import type { AttemptResponse, ExecutionResponse } from '../api/answers.ts';
-import { formatDateTime, formatDateTimeWithZone } from '../parts/relative-time.ts';
-import { formatElapsed, startDelayMs } from './run-words.ts';
+import type { AttemptResponse, ExecutionResponse } from '../api/responses.ts';
+import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
+import { formatElapsed, startDelayMs } from './run-labels.ts';
 
 /** Explains what delayed a run and for how long, as far as its timestamps show. */
 

@@ -1,7 +1,7 @@
-import type { RecentRunResponse } from '../api/answers.ts';
-import { useNow } from '../parts/instant.tsx';
-import { formatDateTimeWithZone, formatRelativeTime } from '../parts/relative-time.ts';
-import { describeLatestRun, formatRunState, type RunBlockers } from './run-words.ts';
+import type { RecentRunResponse } from '../api/responses.ts';
+import { formatDateTimeWithZone, formatRelativeTime } from '../components/relative-time.ts';
+import { useNow } from '../components/timestamp.tsx';
+import { describeLatestRun, formatRunState, type RunBlockers } from './run-labels.ts';
 
 /** Shows one mark per recent run, with the latest on the right. A failure differs in shape as well as in colour. */
 export function RunMarks({ runs }: { readonly runs: readonly RecentRunResponse[] }) {

@@ -1,26 +1,26 @@
 import { useState } from 'preact/hooks';
-import { type ExecutionResponse, parseRunResponse, type RunWithBody, type TaskResponse } from '../api/answers.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { Problem } from '../api/problem.ts';
-import { useFetch } from '../api/use-answer.ts';
-import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/away-targets.tsx';
+import { type ExecutionResponse, parseRunResponse, type RunWithBody, type TaskResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
+import { ProblemAlert } from '../components/alert.tsx';
+import { StateBadge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { escapeBidiOverrides, isolateBidi, taskLabel } from '../components/names.ts';
+import { useHasRole } from '../components/permission.tsx';
+import { LoadingPage } from '../components/placeholders.tsx';
+import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { StateBadge } from '../parts/badge.tsx';
-import { Button } from '../parts/button.tsx';
-import { CopyButton } from '../parts/copy-button.tsx';
-import { escapeBidiOverrides, isolateBidi, taskLabel } from '../parts/names.ts';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { useHasRole } from '../parts/permission.tsx';
-import { LoadingPage } from '../parts/placeholders.tsx';
-import { useTitle } from '../parts/title.ts';
 import { runUrl } from '../route.ts';
 import { AttemptList, NextAttempt, TriggerBadges } from './executions.tsx';
 import { describeRunStart, NOTABLE_DELAY_MS } from './run-delays.ts';
-import { startDelayMs } from './run-words.ts';
+import { startDelayMs } from './run-labels.ts';
 
 /** The run is also polled, because the live event stream may disconnect. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;

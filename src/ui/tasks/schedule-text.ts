@@ -1,4 +1,4 @@
-import { SCHEDULE_CHARS_MAX } from '../../schedule/bounds.ts';
+import { SCHEDULE_CHARS_MAX } from '../../schedule/limits.ts';
 
 /** The few checks of a schedule string that the dashboard needs. Only the node parses a schedule fully. */
 

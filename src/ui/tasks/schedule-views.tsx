@@ -1,6 +1,6 @@
-import type { SchedulePreviewResponse, TaskResponse } from '../api/answers.ts';
-import { Timestamp } from '../parts/instant.tsx';
-import { formatDateTime, formatDateTimeWithZone } from '../parts/relative-time.ts';
+import type { SchedulePreviewResponse, TaskResponse } from '../api/responses.ts';
+import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
+import { Timestamp } from '../components/timestamp.tsx';
 import { dependsOnZone, onceAtMs } from './schedule-text.ts';
 
 /** Shows a cron expression with its time zone, or the time of a one-off schedule. */

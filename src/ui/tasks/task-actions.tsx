@@ -1,17 +1,17 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { BackfillResponse, TaskResponse, TaskWithBody } from '../api/answers.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import { Button } from '../parts/button.tsx';
-import { Dialog } from '../parts/dialog.tsx';
-import { FormField } from '../parts/field.tsx';
-import { Alert, ProblemAlert } from '../parts/notice.tsx';
-import { pluralize } from '../parts/numbers.ts';
-import { useHasRole } from '../parts/permission.tsx';
-import { formatDateTimeWithZone } from '../parts/relative-time.ts';
-import { TaskName } from '../parts/task-name.tsx';
-import { zoneName } from '../parts/time-zone.ts';
-import { buildBackfillRequest, buildRunRequest, describeBackfill, validateBackfillRange } from './runs-by-hand.ts';
+import type { BackfillResponse, TaskResponse, TaskWithBody } from '../api/responses.ts';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { FormField } from '../components/field.tsx';
+import { pluralize } from '../components/numbers.ts';
+import { useHasRole } from '../components/permission.tsx';
+import { formatDateTimeWithZone } from '../components/relative-time.ts';
+import { TaskName } from '../components/task-name.tsx';
+import { zoneName } from '../components/time-zone.ts';
+import { buildBackfillRequest, buildRunRequest, describeBackfill, validateBackfillRange } from './manual-runs.ts';
 
 interface TaskActionsProps {
   readonly client: ApiClient;

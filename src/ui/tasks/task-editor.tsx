@@ -1,23 +1,23 @@
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
+import type { Problem } from '../api/problem.ts';
 import {
   parseTaskResponse,
   type SchedulePreviewResponse,
   type TaskResponse,
   type TaskWithBody,
-} from '../api/answers.ts';
-import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
-import { type FetchState, useFetch } from '../api/use-answer.ts';
+} from '../api/responses.ts';
+import { type FetchState, useFetch } from '../api/use-fetch.ts';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { FormField } from '../components/field.tsx';
+import { isolateBidi, taskLabel } from '../components/names.ts';
+import { useNamespace } from '../components/permission.tsx';
+import { LoadingPage } from '../components/placeholders.tsx';
+import { TaskName } from '../components/task-name.tsx';
+import { useTitle } from '../components/title.ts';
 import type { PageContext } from '../page.ts';
-import { Button } from '../parts/button.tsx';
-import { CopyButton } from '../parts/copy-button.tsx';
-import { FormField } from '../parts/field.tsx';
-import { isolateBidi, taskLabel } from '../parts/names.ts';
-import { Alert, ProblemAlert } from '../parts/notice.tsx';
-import { useNamespace } from '../parts/permission.tsx';
-import { LoadingPage } from '../parts/placeholders.tsx';
-import { TaskName } from '../parts/task-name.tsx';
-import { useTitle } from '../parts/title.ts';
 import { type ConcurrentChange, loadDraft, rebaseDraft, saveDraft, type TaskDraft } from './draft.ts';
 import { POLICY_FIELDS } from './policy-form.ts';
 import { rescheduleIfPast, scheduleInTenMinutes, validateScheduleLength } from './schedule-text.ts';

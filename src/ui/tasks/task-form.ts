@@ -1,6 +1,6 @@
 import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
-import type { TaskWithBody } from '../api/answers.ts';
 import type { QueryParams } from '../api/client.ts';
+import type { TaskWithBody } from '../api/responses.ts';
 import { changedPolicyMembers, DEFAULT_POLICIES, type PolicyForm, policiesOf } from './policy-form.ts';
 import { validateScheduleLength } from './schedule-text.ts';
 

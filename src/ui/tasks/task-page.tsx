@@ -1,5 +1,7 @@
 import { Fragment } from 'preact';
 import { useEffect } from 'preact/hooks';
+import type { ApiClient } from '../api/client.ts';
+import { prettyPrintJson } from '../api/json-text.ts';
 import {
   type HistoryRecordResponse,
   type LastRunResponse,
@@ -8,29 +10,27 @@ import {
   type SchedulePreviewResponse,
   type TaskResponse,
   type TaskWithBody,
-} from '../api/answers.ts';
-import type { ApiClient } from '../api/client.ts';
-import { prettyPrintJson } from '../api/json-text.ts';
-import { useFetch } from '../api/use-answer.ts';
-import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/away-targets.tsx';
+} from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
+import { ProblemAlert } from '../components/alert.tsx';
+import { StateBadge } from '../components/badge.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { isolateBidi, taskLabel } from '../components/names.ts';
+import { LoadingPage } from '../components/placeholders.tsx';
+import { type formatRelativeTime, nextRunFormatter } from '../components/relative-time.ts';
+import { TaskName } from '../components/task-name.tsx';
+import { Timestamp } from '../components/timestamp.tsx';
+import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { StateBadge } from '../parts/badge.tsx';
-import { CopyButton } from '../parts/copy-button.tsx';
-import { Timestamp } from '../parts/instant.tsx';
-import { isolateBidi, taskLabel } from '../parts/names.ts';
-import { ProblemAlert } from '../parts/notice.tsx';
-import { LoadingPage } from '../parts/placeholders.tsx';
-import { type formatRelativeTime, nextRunFormatter } from '../parts/relative-time.ts';
-import { TaskName } from '../parts/task-name.tsx';
-import { useTitle } from '../parts/title.ts';
 import { taskListUrl } from '../route.ts';
 import { RunChart, RunList } from './executions.tsx';
+import { describeHistoryRecord, formatDueTimeRange, isMissed } from './history-labels.ts';
 import { describePolicies, policiesOf } from './policy-form.ts';
-import { describeHistoryRecord, formatDueTimeRange, isMissed } from './record-words.ts';
-import { describeRunDetails } from './run-words.ts';
+import { describeRunDetails } from './run-labels.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
 import { TaskActions } from './task-actions.tsx';
 

@@ -8,8 +8,8 @@ import { rawJsonAt, rawJsonItemsAt } from '../../../src/http/requests/json-body.
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { anyCharacter } from '../../any-character.ts';
 import { isThorough } from '../../thorough.ts';
-import { startInMemoryNode } from '../node-here.ts';
-import { createTemporaryDirectory, runCliInProcess } from '../running.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
+import { startInMemoryNode } from '../in-memory-node.ts';
 
 /** Strings that a file format, or a careless parser, could misinterpret. */
 const TRICKY_STRINGS = [

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EXIT } from '../../../src/cli/action.ts';
-import { runCliInProcess, startFakeNode } from '../running.ts';
+import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 test('target set sends --concurrency as a number, or as null for "default"', async (t) => {
   const warning = 'this holds for all of https://api.example';

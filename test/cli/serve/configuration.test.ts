@@ -18,7 +18,7 @@ import {
   loadFromSources,
   loadValidConfiguration,
   tomlSource,
-} from './sources.ts';
+} from './configuration-harness.ts';
 
 describe('configuration sources', () => {
   test('without any configuration, every setting has its default value and the source "default"', () => {

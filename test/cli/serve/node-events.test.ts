@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { createNodeEventLogger, createOperationLogger } from '../../../src/cli/serve/node-events.ts';
 import type { InstanceId, NodeId } from '../../../src/raft/types.ts';
 import { StorageFailed } from '../../../src/store/log/log-store.ts';
-import { createQueueStats } from '../../node/due/queue-fixture.ts';
+import { createQueueStats } from '../../support/queue-stats-fixture.ts';
 
 test('a warning about missing log entries is logged only when the role changes to recovering', () => {
   const warnings: string[] = [];

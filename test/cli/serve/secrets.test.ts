@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startHttpTarget } from '../../dispatch/targets.ts';
-import { until } from '../../whole/serving.ts';
-import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../running.ts';
+import { startHttpTarget } from '../../delivery/http/test-servers.ts';
+import { until } from '../../e2e/node-process.ts';
+import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../cli-harness.ts';
 
 const SECRET = 'sesame-open-4711';
 const REFERENCE = '$' + '{secret:token}';

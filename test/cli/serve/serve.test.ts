@@ -10,9 +10,9 @@ import { describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
-import { createSelfSigned } from '../../dispatch/self-signed.ts';
-import { startReadyNode } from '../../node/running-node.ts';
-import { serveInProcess } from '../../whole/serving-here.ts';
+import { createSelfSigned } from '../../delivery/http/self-signed.ts';
+import { serveInProcess } from '../../e2e/in-process-node.ts';
+import { startReadyNode } from '../../support/running-node.ts';
 import {
   CLI_ENTRY,
   createTemporaryDirectory,
@@ -20,7 +20,7 @@ import {
   runCliInProcess,
   runCliProcess,
   spawnCli,
-} from '../running.ts';
+} from '../cli-harness.ts';
 
 const VERSION = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')).version;
 

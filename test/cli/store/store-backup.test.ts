@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { createShiftableClock, createTaskOn, startReadyNode } from '../../node/running-node.ts';
-import { until } from '../../whole/serving.ts';
-import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../running.ts';
+import { until } from '../../e2e/node-process.ts';
+import { createShiftableClock, createTaskOn, startReadyNode } from '../../support/running-node.ts';
+import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 describe('xcron store backup, restore, force-new-cluster', () => {
   test('a backup restores into an empty directory, where a node with another id has all tasks', async (t) => {

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { createTaskOn, startReadyNode } from '../../node/running-node.ts';
-import { createTemporaryDirectory, runCliInProcess } from '../running.ts';
+import { createTaskOn, startReadyNode } from '../../support/running-node.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 test('store rescue reports unknown losses, and then never claims that no task is missing', async (t) => {
   const directory = createTemporaryDirectory(t);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { type FakeResponse, problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from '../running.ts';
+import { type FakeResponse, problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from '../cli-harness.ts';
 
 const ok = (body: string, status = 200): FakeResponse => ({ status, body });
 

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { type EmbeddedNode, startNode } from '../../../src/embedded/embedded.ts';
-import { runCliInProcess, spawnCli } from '../running.ts';
+import { runCliInProcess, spawnCli } from '../cli-harness.ts';
 
 describe('xcron listen --as', () => {
   const TOKEN = 'the-token-of-the-node';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { occupyPort, runCliProcess, spawnCli } from '../running.ts';
+import { occupyPort, runCliProcess, spawnCli } from '../cli-harness.ts';
 
 describe('xcron listen', () => {
   test('xcron listen exits with 2 if the port is in use', async (t) => {

@@ -10,7 +10,7 @@ import {
   runCliInProcess,
   sampleTaskJson,
   startFakeNode,
-} from '../running.ts';
+} from '../cli-harness.ts';
 
 const ok = (body: string, status = 200): FakeResponse => ({ status, body });
 const page = (items: readonly string[], next: string | null = null): FakeResponse =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { createTestServer, jsonBodyOf, type TestServer } from '../serving.ts';
+import { createTestServer, jsonBodyOf, type TestServer } from '../test-server.ts';
 
 interface Causes {
   readonly items: readonly { target: string; reason: string; runs: number; tasks: number; first_at: string }[];

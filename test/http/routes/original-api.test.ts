@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertEnvelope, createTestServer, jsonBodyOf } from '../serving.ts';
+import { assertEnvelope, createTestServer, jsonBodyOf } from '../test-server.ts';
 
 const TASK = { type: 1, format: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
 const BODY = String.raw`{ "2":1, "1":2, "k":3, "k":4, "id":289057701458138645, "s":"\u00e9", "a":1.0 }`;

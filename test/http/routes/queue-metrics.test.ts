@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LARGEST_QUEUES_MAX } from '../../../src/node/watching/queue-metrics.ts';
-import { createQueueStats } from '../../node/due/queue-fixture.ts';
-import { createTestServer, type TestServer } from '../serving.ts';
+import { LARGEST_QUEUES_MAX } from '../../../src/observability/queue-metrics.ts';
+import { createQueueStats } from '../../support/queue-stats-fixture.ts';
+import { createTestServer, type TestServer } from '../test-server.ts';
 
 const scrape = async ({ inject }: TestServer, prefix: string): Promise<readonly string[]> =>
   (await inject('GET', '/metrics')).text.split('\n').filter((line) => line.startsWith(prefix));

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requiredRole } from '../../../src/http/permissions.ts';
+import { requiredRole } from '../../../src/http/auth/authorize.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
-import { UNAVAILABLE_TOKEN_VERIFIER } from '../../../src/node/token-checks.ts';
+import { UNAVAILABLE_TOKEN_VERIFIER } from '../../../src/service/token-authenticator.ts';
 import { hasRole, ROLES, type Role } from '../../../src/tasks/grant.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { assertEnvelope, assertProblem, createTestServer, jsonBodyOf, type TestServer } from '../serving.ts';
+import { assertEnvelope, assertProblem, createTestServer, jsonBodyOf, type TestServer } from '../test-server.ts';
 
 const ADMIN = { authorization: 'Bearer the-token-of-the-node' };
 const TASK = { schedule: '@daily', callback: { url: 'https://example.com/hook' } };

@@ -7,7 +7,7 @@ import { gunzipSync } from 'node:zlib';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 import { UI_BYTES_MAX } from '../../../src/http/limits.ts';
 import { readUiFiles } from '../../../src/http/routes/ui-files.ts';
-import { createTestServer } from '../serving.ts';
+import { createTestServer } from '../test-server.ts';
 
 const SCRIPT = 'console.log("a");'.repeat(20);
 

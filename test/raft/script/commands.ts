@@ -16,9 +16,9 @@ import {
   tickAll,
 } from '../cluster/cluster.ts';
 import { compactThrough, loseLogAfter } from '../cluster/disk.ts';
-import { formatMemberId } from '../cluster/in-words.ts';
+import { formatMemberId } from '../cluster/format.ts';
 import { crashNode, createNode, startNode, type TestNode, wipeNode } from '../cluster/node.ts';
-import { formatLogs, formatMembers, formatRoles } from './shown.ts';
+import { formatLogs, formatMembers, formatRoles } from './format-state.ts';
 
 /** The commands of golden scripts, and the state that they operate on. */
 

@@ -1,5 +1,5 @@
 import { createCluster } from '../cluster/cluster.ts';
-import { formatClusterEvent } from '../cluster/in-words.ts';
+import { formatClusterEvent } from '../cluster/format.ts';
 import { SCRIPT_COMMANDS, type ScriptState, SHOW_COMMANDS } from './commands.ts';
 import type { ScriptLine } from './script-file.ts';
 

@@ -9,8 +9,8 @@ import { checkCommit } from './commits.ts';
 import { checkElected } from './elections.ts';
 import { createRaftHistory, memberHistoryOf, type RaftHistory, termHistoryOf } from './history.ts';
 import { copyLogImage, lastIndexOf, putEntry, truncateAfter } from './log-image.ts';
-import { checkSentMessage } from './promises.ts';
 import { assertRule } from './rule.ts';
+import { checkSentMessage } from './sent-messages.ts';
 import { checkLeaderWrite, checkLogMatching, isLeaderOfTerm } from './writes.ts';
 
 /**

@@ -1,4 +1,5 @@
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../../src/raft/types.ts';
+import { formatChecksum, parseChecksum } from '../../../src/store/checksummed-json.ts';
 import type { GuardRecord } from '../../../src/store/log/guard-file.ts';
 import { isLaterHardState, type StateEnd } from '../../../src/store/log/log-recovery.ts';
 import {
@@ -19,7 +20,6 @@ import {
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
 import type { SqliteLogStoreOptions } from '../../../src/store/log/sqlite-log-store.ts';
-import { formatChecksum, parseChecksum } from '../../../src/store/sealed-json.ts';
 
 /**
  * The disk of an in-memory log store, for tests and the simulator. It outlives the stores that are opened on it, and

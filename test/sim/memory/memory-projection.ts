@@ -7,7 +7,7 @@ import {
   StorageFailed,
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
-import { createRejectedDecisions } from '../../../src/store/log/refused-pairs.ts';
+import { createRejectedDecisions } from '../../../src/store/log/rejected-decisions.ts';
 import { formatHash, rowHash, sumHashes } from '../../../src/store/state/entity-hash.ts';
 import {
   EMPTY_COUNTS,
@@ -28,7 +28,7 @@ import type { Entities, IdempotencyRecord, StateMeta } from '../../../src/tasks/
 import type { EntityRef } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskState } from '../../../src/tasks/task.ts';
-import { createMemoryQueries } from './memory-projection-reads.ts';
+import { createMemoryQueries } from './memory-projection-queries.ts';
 
 /**
  * An in-memory substitute for state.db. It outlives the projection that wrote it, so a simulated crash loses only

@@ -1,5 +1,5 @@
 import { type Mutant, mutant } from '../mutant.ts';
-import { DURABILITY_WAIT_LINE, skipDurabilityWait } from './held-back.ts';
+import { DURABILITY_WAIT_LINE, skipDurabilityWait } from './durability-wait.ts';
 import {
   EFFECTS_FILE,
   ELECTION_FILE,
@@ -155,7 +155,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
         put: 'forgetLeader: assign({ leader: null }),\n    forgetVote: assign({ votedFor: null }),',
       },
     ],
-    script: 'test/raft/bugs-unnoticed.test.ts',
+    script: 'test/raft/bugs-rare-sequences.test.ts',
   },
   {
     ...mutant(

@@ -1,5 +1,5 @@
 import { type Mutant, mutant } from '../mutant.ts';
-import { DURABILITY_WAIT_LINE, skipDurabilityWait } from './held-back.ts';
+import { DURABILITY_WAIT_LINE, skipDurabilityWait } from './durability-wait.ts';
 import { EFFECTS_FILE, FOLLOWER_FILE, LEADER_FILE, SIM_DISK_FILE, SIM_PROCESS_FILE } from './sources.ts';
 
 /** Mutants for log replication, durability and commits. */
@@ -111,7 +111,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
       'if (message.term === this.term) this.#messages.push(message);',
       'this.#messages.push(message);',
     ),
-    script: 'test/raft/bugs-unnoticed.test.ts',
+    script: 'test/raft/bugs-rare-sequences.test.ts',
   },
   mutant(
     'entries that a turn appended and truncated again are still written',

@@ -150,7 +150,7 @@ export const DATA_LOSS_MUTANTS: readonly Mutant[] = [
       'configurationAt(ctx.core.configurations, head.index);',
       'configurationAt(ctx.core.configurations, head.index + Number.MAX_SAFE_INTEGER);',
     ),
-    script: 'test/raft/bugs-unnoticed.test.ts',
+    script: 'test/raft/bugs-rare-sequences.test.ts',
   },
   {
     ...mutant(

@@ -84,7 +84,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       'VOTE_GRANTED: voteTransition,\n      },\n    },\n  },\n});',
       '},\n    },\n  },\n});',
     ),
-    script: 'test/raft/added-again.test.ts',
+    script: 'test/raft/readded-member.test.ts',
   },
   mutant(
     'a removed node does not detect that it was added again',
@@ -102,6 +102,6 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       "if (kind !== 'learner') continue;",
     ),
     // The cluster merely waits for that learner, and in a random run every node eventually comes back.
-    script: 'test/raft/edges.test.ts',
+    script: 'test/raft/edge-cases.test.ts',
   },
 ];

@@ -1,6 +1,6 @@
 import type { Entry, LogIndex } from '../../../src/raft/types.ts';
 import { applyEntry } from '../../../src/tasks/entry.ts';
-import { decodeEntry } from '../../../src/tasks/entry-text.ts';
+import { decodeEntry } from '../../../src/tasks/entry-codec.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';

@@ -1,7 +1,7 @@
-import { ELECTION_TIMEOUT_MAX_MS } from '../../../src/node/limits.ts';
+import { ELECTION_TIMEOUT_MAX_MS } from '../../../src/replication/limits.ts';
 import { SafetyBroken } from '../checks/rule.ts';
 import { healFaults, waitFor, waitUntil } from '../healing.ts';
-import type { ClientWorkload } from './clients.ts';
+import type { ClientWorkload } from './client-workload.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
 import type { SimulatedOperator } from './operator.ts';
@@ -142,7 +142,7 @@ function whyNotConverged(world: NodeWorld): string | null {
 function findLeakedWork(world: NodeWorld): string | null {
   for (const { nodeId, process } of activeHosts(world)) {
     const { activeClaims, requestsInFlight, parked } = process?.node.metrics() ?? {};
-    const openWork = { claimsInHand: activeClaims, requestsInFlight, parked };
+    const openWork = { activeClaims, requestsInFlight, parked };
     if (Object.values(openWork).some((count) => count !== 0)) return `${nodeId} has ${JSON.stringify(openWork)}`;
   }
   return world.dueTimes.findStuckExecution(Number.POSITIVE_INFINITY);

@@ -1,5 +1,5 @@
-import type { CallbackRequest } from '../../../src/dispatch/callback.ts';
-import type { NodeEvents } from '../../../src/node/node-parts.ts';
+import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { NodeEvents } from '../../../src/node/dependencies.ts';
 import { allMemberIds } from '../../../src/raft/membership.ts';
 import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
 import { createSimulatedClock } from '../../../src/sim/clock.ts';
@@ -8,26 +8,26 @@ import { createEventQueue, type EventQueue } from '../../../src/sim/event-queue.
 import type { FaultyWorld } from '../../../src/sim/faulty-world.ts';
 import { hashText } from '../../../src/sim/hash.ts';
 import { Host } from '../../../src/sim/host.ts';
-import { pingPeer } from '../../../src/sim/looking-for.ts';
 import { createNetwork, type Network } from '../../../src/sim/network.ts';
+import { pingPeer } from '../../../src/sim/peer-ping.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { createSimulationTrace, type SimulationTrace } from '../../../src/sim/trace.ts';
 import type { TraceFile } from '../../../src/sim/trace-file.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
-import { IGNORED_EVENTS } from '../../node/ignored-events.ts';
+import { IGNORED_EVENTS } from '../../support/ignored-events.ts';
 import { assertRule, SafetyBroken } from '../checks/rule.ts';
-import { ExecutedOnceChecker } from './carried-out.ts';
 import { CommittedTasks } from './committed-tasks.ts';
-import { DueTimeChecker } from './due-times.ts';
+import { DeliveryChecker } from './delivery-checker.ts';
+import { DueTimeChecker } from './due-time-checker.ts';
+import { ExecutedOnceChecker } from './executed-once-checker.ts';
 import { CLOCK_DRIFT_MS_MAX, createNodeClock, SIMULATION_START_MS } from './node-clock.ts';
 import { NodeDisk } from './node-disk.ts';
 import { type NodeHost, NodeProcess } from './node-process.ts';
 import { type ClusterShape, clusterShapeOf } from './node-shape.ts';
-import { DeliveryChecker } from './sendings.ts';
-import { SimulatedWorkers } from './simulated-programs.ts';
 import { SimulatedTarget } from './simulated-target.ts';
+import { SimulatedWorkers } from './simulated-workers.ts';
 import { assignVersions, createBootstrapEntry, hostFeatureLevel, toHostVersion } from './versions.ts';
 
 /** Options for a simulation of production nodes, which includes the network, a callback target and the checkers. */

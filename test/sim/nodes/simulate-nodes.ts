@@ -1,27 +1,27 @@
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTraceFile } from '../../../src/sim/trace-file.ts';
 import { type Fault, NODE_FAULT_KINDS, planFaultsForSeed } from '../fault.ts';
-import { FaultInjector } from '../inflict.ts';
+import { FaultInjector } from '../fault-injector.ts';
 import {
   type SimulationFailure,
   type SimulationOptions,
   type SimulationReport,
   toSimulationFailure,
 } from '../simulate.ts';
-import { KeyedTaskWorkload } from './applications.ts';
-import { checkAudit } from './audit-agrees.ts';
-import { ClientWorkload } from './clients.ts';
+import { checkAudit } from './audit-checker.ts';
+import { BulkCreateWorkload } from './bulk-create-workload.ts';
+import { ClientWorkload } from './client-workload.ts';
 import { scheduleClusterClockJumps, scheduleNodeClockJumps } from './clock-jumps.ts';
-import { BulkCreateWorkload } from './many-at-once.ts';
+import { KeyedTaskWorkload } from './keyed-task-workload.ts';
+import { ManualRunWorkload } from './manual-run-workload.ts';
 import { checkNodesRecover, checkQuiescence, healNodes } from './node-liveness.ts';
 import { NodeWorld } from './node-world.ts';
 import { planOperations } from './operations.ts';
 import { SimulatedOperator } from './operator.ts';
-import { RateLimitWorkload } from './rated-tasks.ts';
-import { scheduleOutboundPartitions, watchReadiness } from './ready-nodes.ts';
-import { ManualRunWorkload } from './runs-by-hand.ts';
-import { scheduleClaimHolderPauses } from './sleeping-holders.ts';
-import { TokenWorkload } from './token-users.ts';
+import { scheduleClaimHolderPauses } from './paused-claim-holders.ts';
+import { RateLimitWorkload } from './rate-limit-workload.ts';
+import { scheduleOutboundPartitions, watchReadiness } from './readiness-checker.ts';
+import { TokenWorkload } from './token-workload.ts';
 
 /**
  * Runs one simulation of production nodes: first with faults, then without faults, and finally until the cluster is

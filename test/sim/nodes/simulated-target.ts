@@ -1,6 +1,6 @@
-import type { CallbackOutcome, CallbackRequest } from '../../../src/dispatch/callback.ts';
-import type { LocalWorkers } from '../../../src/dispatch/receivers.ts';
-import type { Sender } from '../../../src/dispatch/sender.ts';
+import type { CallbackOutcome, CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
+import type { Sender } from '../../../src/delivery/http/sender.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import { receiverNameOf } from '../../../src/tasks/receiver.ts';
 

@@ -1,11 +1,11 @@
-import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
-import { LOOK_AHEAD_MS } from '../../../src/node/limits.ts';
+import { LOOK_AHEAD_MS } from '../../../src/scheduler/limits.ts';
+import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/command.ts';
 import type { SchedulePlanner } from '../../../src/tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
-import { type MemoryCluster, startMemoryCluster } from '../../node/memory-cluster.ts';
-import { createManualClock, type ManualClock } from '../year/leaping-clock.ts';
+import { type MemoryCluster, startMemoryCluster } from '../../support/memory-cluster.ts';
+import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { type ClusterTimeline, findViolations, type SchedulingGap } from './expected-runs.ts';
 import { LIMITS, MOVED_ZONE, type RequestSpan, randomSchedule, randomTaskDraft, type TaskOwner } from './owner.ts';
 

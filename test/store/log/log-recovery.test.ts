@@ -11,7 +11,7 @@ import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logRecoveryContract } from '../../contract/log-recovery.ts';
 import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../../sim/memory/memory-log-store.ts';
-import { checkEachCrashPoint } from '../killed-at-each-call.ts';
+import { checkEachCrashPoint } from '../crash-points.ts';
 import { openLog, removeDirectory, temporaryDirectory } from '../log-directory.ts';
 import { createCrashImage, flipBit } from '../log-image.ts';
 import { requireStrace } from '../strace.ts';

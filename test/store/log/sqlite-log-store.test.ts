@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
+import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
 import { LOG_FORMAT } from '../../../src/store/log/log-rows.ts';
 import { type LogStore, StorageRefused } from '../../../src/store/log/log-store.ts';
 import { assertDurable, WAL_PREALLOCATED_BYTES } from '../../../src/store/log/sqlite-log-file.ts';
@@ -11,7 +12,6 @@ import {
   COMPACT_BATCH_BYTES,
   READ_ENTRIES_MAX,
 } from '../../../src/store/log/sqlite-log-store.ts';
-import { toChecksummedJson } from '../../../src/store/sealed-json.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logEntries, logEntry, logStoreContract } from '../../contract/log-store.ts';
 import { openLog, removeDirectory, temporaryDirectory } from '../log-directory.ts';

@@ -22,7 +22,7 @@ import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { snapshotStoreContract } from '../../contract/snapshot-store.ts';
 import { isThorough } from '../../thorough.ts';
-import { checkEachCrashPoint } from '../killed-at-each-call.ts';
+import { checkEachCrashPoint } from '../crash-points.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../log-directory.ts';
 import { bulkEntry, bulkHashes } from '../projection-bulk.ts';
 import { type OpenedSnapshotNode, openSnapshotNode } from '../snapshot-node.ts';

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { schedulePlanner } from '../../../src/node/due/schedule-planner.ts';
-import { computeForecast } from '../../../src/node/requests/overview.ts';
+import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
+import { computeForecast } from '../../../src/service/overview.ts';
 import type { MissedCursor, MissedDueTimes } from '../../../src/store/state/projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { TASK_RECORDS_KEPT } from '../../../src/tasks/limits.ts';
 import { applyToProjection } from '../../contract/projection.ts';
-import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../contract/projection-questions.ts';
-import { createMemoryQueries } from '../../sim/memory/memory-projection-reads.ts';
+import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../contract/projection-queries.ts';
+import { createMemoryQueries } from '../../sim/memory/memory-projection-queries.ts';
 import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 

@@ -5,7 +5,7 @@ import { toFlushSlices } from '../../../src/store/state/projection-flush.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';
 import { applyEntry, type EntryContent } from '../../../src/tasks/entry.ts';
-import { encodeEntry } from '../../../src/tasks/entry-text.ts';
+import { encodeEntry } from '../../../src/tasks/entry-codec.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { applyToProjection, referenceHash } from '../../contract/projection.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';

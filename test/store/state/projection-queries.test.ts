@@ -6,7 +6,7 @@ import { createTaskSearch } from '../../../src/store/state/projection-queries.ts
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { applyToProjection } from '../../contract/projection.ts';
-import { createReadOracle, TASK_FILTERS } from '../../contract/projection-questions.ts';
+import { createReadOracle, TASK_FILTERS } from '../../contract/projection-queries.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { bulkEntry } from '../projection-bulk.ts';

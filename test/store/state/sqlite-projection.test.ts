@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { ProjectionThread } from '../../../src/store/state/projection-link.ts';
+import type { ProjectionThread } from '../../../src/store/state/projection-client.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import {
   applyToProjection,

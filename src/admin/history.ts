@@ -1,0 +1,267 @@
+import { type Static, Type } from 'typebox';
+import { unreachable } from '../invariant.ts';
+import type { SchedulerNode } from '../node/api.ts';
+import { type ClusterRecord, LEADERSHIP_CAUSES, type MemberChange } from '../tasks/cluster-history.ts';
+import type { ClusterOperation, OperationRecord } from '../tasks/operation.ts';
+import { type AdminOperation, adminSuccess } from './operation.ts';
+
+/** Maps membership changes to their kinds in the API. */
+const KIND_OF_CHANGE = {
+  known: 'member_known',
+  joined: 'member_joined',
+  returned: 'member_returned',
+  promoted: 'member_promoted',
+  removed: 'member_removed',
+  stopped: 'member_stopped',
+  silent: 'member_silent',
+  answers: 'member_answers',
+} as const satisfies Readonly<Record<MemberChange['change'], string>>;
+
+const KINDS = ['leader_elected', 'node_started', ...Object.values(KIND_OF_CHANGE), 'operation'] as const;
+
+const strict = { additionalProperties: false } as const;
+const nullableString = (description: string) => Type.Unsafe<string | null>({ type: ['string', 'null'], description });
+
+const itemSchema = Type.Object(
+  {
+    at: Type.String({ format: 'date-time', description: 'When it happened, the last time.' }),
+    times: Type.Integer({ minimum: 1, description: 'How often this happened with nothing else in between.' }),
+    first_at: Type.String({ format: 'date-time', description: 'When it happened for the first of these times.' }),
+    kind: Type.Unsafe<(typeof KINDS)[number]>({ type: 'string', enum: [...KINDS] }),
+    what: Type.String({ description: 'What happened, in words.' }),
+    why: nullableString('Why it happened, in words; for an operation, what came of it.'),
+    node_id: nullableString('The node that it is about, if it is about one.'),
+    by: nullableString('Who asked for it, as in the audit. Null if nobody did.'),
+    term: Type.Unsafe<number | null>({
+      type: ['integer', 'null'],
+      description: 'The term that a new leader began.',
+    }),
+    before: nullableString('The leader before, as far as the new one knew it.'),
+    cause: Type.Unsafe<(typeof LEADERSHIP_CAUSES)[number] | null>({
+      type: ['string', 'null'],
+      enum: [...LEADERSHIP_CAUSES, null],
+      description:
+        'Why there is a new leader. The one before handed over (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had heard of none since its start.',
+    }),
+    request_id: nullableString('The id under which the audit has this operation.'),
+  },
+  strict,
+);
+type HistoryItem = Static<typeof itemSchema>;
+type HistoryEvent = Omit<HistoryItem, 'times' | 'first_at'>;
+
+const NULL_FIELDS = { node_id: null, by: null, term: null, before: null, cause: null, request_id: null } as const;
+
+function fromClusterRecord(record: ClusterRecord): HistoryEvent {
+  const shared = {
+    ...NULL_FIELDS,
+    at: new Date(record.atMs).toISOString(),
+    ...describeClusterRecord(record),
+    node_id: record.nodeId,
+  };
+  switch (record.type) {
+    case 'leader': {
+      const { by, term, before, cause } = record;
+      return { ...shared, kind: 'leader_elected', by, term, before, cause };
+    }
+    case 'start':
+      return { ...shared, kind: 'node_started' };
+    case 'member':
+      return { ...shared, kind: KIND_OF_CHANGE[record.change], by: record.by };
+  }
+}
+
+const fromOperationRecord = (record: OperationRecord): HistoryEvent => ({
+  ...NULL_FIELDS,
+  at: new Date(record.atMs).toISOString(),
+  kind: 'operation',
+  ...describeOperationRecord(record),
+  node_id: 'nodeId' in record.operation ? record.operation.nodeId : null,
+  by: record.by,
+  request_id: record.requestId,
+});
+
+/**
+ * Merges the audit log with the cluster history, newest first. At equal timestamps, an operation precedes its effects.
+ * Consecutive identical events collapse into one item, so that a node that restarted all night does not hide everything
+ * else.
+ */
+function buildHistory(node: SchedulerNode): readonly HistoryItem[] {
+  const all = [...node.operations().map(fromOperationRecord), ...node.history().map(fromClusterRecord)];
+  const items: HistoryItem[] = [];
+  for (const item of all.sort((a, b) => Date.parse(a.at) - Date.parse(b.at))) {
+    const last = items.at(-1);
+    const isRepeat = item.kind !== 'operation' && item.what === last?.what && item.why === last.why;
+    if (isRepeat) items.pop();
+    items.push({ ...item, times: isRepeat ? last.times + 1 : 1, first_at: isRepeat ? last.first_at : item.at });
+  }
+  return items.reverse();
+}
+
+export const historyOperation: AdminOperation = {
+  name: 'history',
+  access: 'read',
+  scope: 'cluster',
+  summary:
+    'List what happened to the cluster and why, newest first: leaders, starts of nodes, changes of members, and what operators asked for; it survives restarts',
+  input: Type.Object({}, strict),
+  output: Type.Object({ items: Type.Array(itemSchema) }, strict),
+  errors: [],
+  run: async (_input, { node }) => adminSuccess({ items: buildHistory(node) }),
+};
+
+/** A human-readable description of a cluster event: what happened, and its cause or result. */
+interface HistoryDescription {
+  readonly what: string;
+  readonly why: string | null;
+}
+
+/** Formats the `by` field of the audit log. Without named tokens, the actor cannot be identified. */
+function describeActor(by: string): string {
+  if (by === 'anonymous') return 'somebody';
+  if (by === 'nats') return 'somebody over NATS';
+  return by === 'token' ? 'somebody with the token of the nodes' : by.replace(/^token:/, '');
+}
+
+export function describeClusterRecord(record: ClusterRecord): HistoryDescription {
+  switch (record.type) {
+    case 'leader':
+      return {
+        what: `${record.nodeId} became the leader${record.before === record.nodeId ? ' again' : ''}`,
+        why: `${describeLeadershipCause(record)}${record.silentMs >= 1_000 ? `. Nobody led for ${formatRoughDuration(record.silentMs)}` : ''}`,
+      };
+    case 'start':
+      return { what: `${record.nodeId} was started`, why: null };
+    case 'member':
+      return describeMemberChange(record);
+    default:
+      return unreachable(record);
+  }
+}
+
+function formatRoughDuration(ms: number): string {
+  const [unitMs, unit] = ms < 120_000 ? [1_000, 's'] : ms < 7_200_000 ? [60_000, 'min'] : [3_600_000, 'h'];
+  return `${Math.round(ms / unitMs)} ${unit}`;
+}
+
+function describeLeadershipCause({
+  nodeId,
+  before,
+  cause,
+  by,
+}: Extract<ClusterRecord, { readonly type: 'leader' }>): string {
+  if (before === nodeId) return 'it had lost contact with most voters for a while';
+  switch (cause) {
+    case 'handed_over':
+      return by == null ? `${before} handed over` : `${before} handed over, because ${describeActor(by)} asked for it`;
+    case 'drained':
+      return `${before} handed over, because ${describeActor(by ?? 'anonymous')} drained it`;
+    case 'stopped':
+      return `${before} handed over, because it was being stopped`;
+    case 'removed':
+      return `${before} was removed from the cluster${by == null ? '' : ` by ${describeActor(by)}`}`;
+    case 'process_ended':
+      return `the process of ${before} had ended: it crashed, or was killed`;
+    case 'silent':
+      return `${before} was silent for too long: it was overloaded or cut off, or its machine had failed`;
+    case 'none_known':
+      return `it had just been started, and heard of no leader`;
+    default:
+      return unreachable(cause);
+  }
+}
+
+function describeMemberChange({ nodeId, kind, change, by }: MemberChange): HistoryDescription {
+  const requestedBy = by === null ? null : `${describeActor(by)} asked for it`;
+  switch (change) {
+    case 'known':
+      return { what: `${nodeId} was a ${kind} when this history began`, why: null };
+    case 'joined':
+      return { what: `${nodeId} joined as a ${kind}`, why: requestedBy ?? 'it was started to join' };
+    case 'returned':
+      return { what: `${nodeId} came back as a ${kind}`, why: requestedBy ?? 'its data directory was empty' };
+    case 'promoted':
+      return { what: `${nodeId} became a ${kind}`, why: requestedBy ?? 'it had caught up with the others' };
+    case 'removed':
+      return {
+        what: kind === 'voter' ? `${nodeId} was removed, and voted no more` : `${nodeId} was removed`,
+        why: requestedBy ?? 'the cluster was begun anew without it',
+      };
+    case 'stopped':
+      return { what: `${nodeId} was stopped`, why: null };
+    case 'silent':
+      return { what: `${nodeId} stopped answering`, why: 'it hung, was cut off, or had ended' };
+    case 'answers':
+      return { what: `${nodeId} answered again`, why: null };
+    default:
+      return unreachable(change);
+  }
+}
+
+function describeOperationRecord({ operation, by, ended }: OperationRecord): HistoryDescription {
+  const what = `${describeActor(by).replace(/^somebody/, 'Somebody')} asked to ${describeOperation(operation)}`;
+  switch (ended?.end.kind) {
+    case 'done':
+      return { what, why: 'done' };
+    case 'refused':
+      return { what, why: `refused: ${ended.end.reason}` };
+    default:
+      return { what, why: 'what came of it is not known' };
+  }
+}
+
+function describeTargetChange({
+  target,
+  concurrency,
+  healthCheck,
+}: Extract<ClusterOperation, { type: 'set-target' }>): string {
+  const changes = concurrency === undefined ? [] : [`set the concurrency of ${target}`];
+  if (healthCheck !== undefined)
+    changes.push(`${healthCheck.url === null ? 'remove' : 'set'} the health check of ${healthCheck.prefix}`);
+  return changes.join(' and ');
+}
+
+function describeOperation(operation: ClusterOperation): string {
+  switch (operation.type) {
+    case 'add-member':
+      return `add ${operation.nodeId} as a ${operation.kind}`;
+    case 'promote-member':
+      return `make ${operation.nodeId} a voter`;
+    case 'remove-member':
+      return `remove ${operation.nodeId}`;
+    case 'transfer-leadership':
+      return `make ${operation.to ?? 'another node'} the leader`;
+    case 'drain-node':
+      return `drain ${operation.nodeId}`;
+    case 'undrain-node':
+      return `undrain ${operation.nodeId}`;
+    case 'pause-scheduling':
+      return 'pause all scheduling';
+    case 'resume-scheduling':
+      return 'resume all scheduling';
+    case 'set-limit':
+      return `set the limit ${operation.name}`;
+    case 'remove-limit':
+      return `remove the limit ${operation.name}`;
+    case 'set-target':
+      return describeTargetChange(operation);
+    case 'set-calendar':
+      return `set the calendar ${operation.name}`;
+    case 'remove-calendar':
+      return `remove the calendar ${operation.name}`;
+    case 'create-token':
+      return `create the token ${operation.name}`;
+    case 'revoke-token':
+      return `revoke the token ${operation.name}`;
+    case 'compact-log':
+      return `shorten the log of ${operation.nodeId}`;
+    case 'back-up':
+      return `back up ${operation.nodeId}`;
+    case 'set-log-level':
+      return `set the log level of ${operation.nodeId} to ${operation.level}`;
+    case 'set-trace':
+      return `${operation.on ? 'trace' : 'stop tracing'} consensus on ${operation.nodeId}`;
+    default:
+      return unreachable(operation);
+  }
+}

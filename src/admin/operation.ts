@@ -1,0 +1,98 @@
+import type { TObject, TSchema } from 'typebox';
+import type { CallbackRules } from '../delivery/validate-callback.ts';
+import type { OperationRefusalCode, RequestContext, SchedulerNode, UnavailableReason } from '../node/api.ts';
+import type { CommandId, RefusalCode } from '../tasks/command.ts';
+import type { Role } from '../tasks/grant.ts';
+import type { TaskId } from '../tasks/task.ts';
+
+/**
+ * An admin operation. It is defined once, and exposed over NATS, HTTP and the command line. Results and errors are
+ * plain JSON with the field names of the API.
+ */
+export interface AdminOperation {
+  /** The last segment of the operation's NATS subject and HTTP path, such as `drain`. */
+  readonly name: string;
+  /** `read` operations have no side effects, and `admin` operations change state. */
+  readonly access: 'read' | 'admin';
+  /**
+   * A `node` operation applies to the node that receives the request. A `cluster` operation gives the same result on
+   * every node.
+   */
+  readonly scope: 'cluster' | 'node';
+  readonly summary: string;
+  /** The description of status 200, if it means more than that the operation succeeded. */
+  readonly successDescription?: string;
+  /** The lowest role that may call the operation over HTTP. Defaults to `viewer` for reads and `operator` otherwise. */
+  readonly role?: Role;
+  /** The operation exposes data of all tasks, so a token that is restricted to tags may not call it. */
+  readonly exposesAllTasks?: true;
+  readonly input: TObject;
+  readonly output: TSchema;
+  /** The errors specific to this operation, in addition to those that any operation can return. */
+  readonly errors: readonly AdminErrorCode[];
+  run(input: AdminInput, context: AdminContext): Promise<AdminOutcome>;
+}
+
+/** The input of an admin operation, after validation against its schema. */
+export type AdminInput = Readonly<Record<string, unknown>>;
+
+export interface AdminContext {
+  readonly node: SchedulerNode;
+  readonly requestContext: RequestContext;
+  /** The idempotency id: requests with the same id execute only once. Null if the request is never retried. */
+  readonly requestId: CommandId | null;
+  readonly host: HostControls;
+  /** The SSRF guard, for URLs that xcron will request. */
+  readonly rules: Pick<CallbackRules, 'validateUrl'>;
+}
+
+/** Access to the settings of the process that hosts the node. */
+export interface HostControls {
+  /** The command that joins another node to this cluster. Null or absent in single-node mode. */
+  readonly joinCommand?: string | null;
+  logLevel(): string;
+  setLogLevel(level: LogLevel): void;
+}
+
+export const LOG_LEVELS = ['error', 'warn', 'info', 'debug'] as const;
+export type LogLevel = (typeof LOG_LEVELS)[number];
+
+export type AdminErrorCode =
+  | OperationRefusalCode
+  | UnavailableReason
+  | RefusalCode
+  | 'outcome_unknown'
+  | 'validation_failed'
+  | 'callback_url_refused'
+  /** The request is addressed to a different node than the one that received it. */
+  | 'other_node'
+  | 'token_not_found'
+  | 'calendar_not_found'
+  | 'live_restore_refused'
+  | 'backup_refused'
+  | 'compaction_refused';
+
+export interface AdminError {
+  readonly code: AdminErrorCode;
+  readonly detail: string;
+  readonly retryAfterMs?: number;
+  /** The affected task, if the outcome is unknown. */
+  readonly taskId?: TaskId | null;
+}
+
+export type AdminOutcome =
+  | { readonly ok: true; readonly result: Readonly<Record<string, unknown>> }
+  | { readonly ok: false; readonly error: AdminError };
+
+export const adminSuccess = (result: Readonly<Record<string, unknown>>): AdminOutcome => ({ ok: true, result });
+export const adminFailure = (code: AdminErrorCode, detail: string): AdminOutcome => ({
+  ok: false,
+  error: { code, detail },
+});
+export const adminUnavailable = ({
+  reason: code,
+  retryAfterMs,
+}: {
+  readonly reason: UnavailableReason;
+  readonly retryAfterMs: number;
+}): AdminOutcome => ({ ok: false, error: { code, detail: 'nothing was done', retryAfterMs } });

@@ -1,0 +1,190 @@
+import { type Static, Type } from 'typebox';
+import type { QueueBacklog, TargetStatus, TargetStatusList } from '../node/api.ts';
+import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../scheduler/queues/queue-kinds.ts';
+import { type AdminOperation, adminSuccess, adminUnavailable } from './operation.ts';
+
+/** Admin operations that list targets with their backlogs, and retry a target that is down. */
+
+const strict = { additionalProperties: false } as const;
+const nullable = <T extends string | number>(type: 'string' | 'integer', description: string) =>
+  Type.Unsafe<T | null>({ type: [type, 'null'], description });
+
+const queueSchema = Type.Object(
+  {
+    namespace: nullable<string>('string', 'The namespace of its tasks. Null if they have none.'),
+    limit: nullable<string>('string', 'The limit that its tasks share. Null if they have none.'),
+    kind: Type.Unsafe<QueueKind>({
+      type: 'string',
+      enum: [...QUEUE_KINDS],
+      description:
+        '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.',
+    }),
+    slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
+    depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
+    oldest_scheduled_at: Type.String({ format: 'date-time', description: 'When its oldest run was due.' }),
+    blocked_by: Type.Unsafe<WaitReason | null>({
+      type: ['string', 'null'],
+      enum: [...WAIT_REASONS, null],
+      description:
+        'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
+    }),
+  },
+  strict,
+);
+const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
+
+const targetSchema = Type.Object(
+  {
+    target: Type.String({
+      description: 'An origin, or an origin and path, such as `https://api.example/billing/*`. `*` stands for an id.',
+    }),
+    state: Type.Unsafe<TargetStatus['state']>({
+      type: 'string',
+      enum: ['up', 'down', 'returning'],
+      description:
+        '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
+    }),
+    since: nullable<string>('string', 'When the outage began. Null if it is up.'),
+    reason: nullable<string>('string', 'Its last status or error, such as `502` or `connect_refused`.'),
+    waiting: Type.Integer({
+      minimum: 0,
+      description:
+        'How many runs wait behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
+    }),
+    oldest_scheduled_at: nullable<string>('string', 'When the first of them was due.'),
+    concurrency: nullable<number>('integer', 'How many requests it gets at a time. Null for the usual number.'),
+    connected: Type.Optional(
+      Type.Object(
+        {
+          places: Type.Integer({ description: 'How many callbacks they take at a time.' }),
+          since: Type.String({ format: 'date-time', description: 'Since when one of them is connected.' }),
+        },
+        { ...strict, description: 'The connected programs of `xcron://NAME`. Absent if there are none.' },
+      ),
+    ),
+    queued: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        description:
+          'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry, and while the leader runs a version without queues.',
+      }),
+    ),
+    queues: Type.Optional(queuesSchema),
+  },
+  strict,
+);
+const healthChecksSchema = Type.Array(
+  Type.Object(
+    {
+      prefix: Type.String({ description: 'An origin, or an origin and path. The check covers all URLs below it.' }),
+      url: Type.String({ description: 'The URL of the health check.' }),
+    },
+    strict,
+  ),
+  {
+    description:
+      'All configured health checks, sorted by prefix. Absent if there are none, and in the response to a retry.',
+  },
+);
+const listSchema = Type.Object(
+  {
+    items: Type.Array(targetSchema, {
+      description: 'One entry per target: first those that are not up, by `waiting`, then the others, by `queued`.',
+    }),
+    overflow: Type.Optional(
+      Type.Object(
+        {
+          queued: Type.Integer({ minimum: 1, description: 'The number of due runs in all overflow queues.' }),
+          queues: queuesSchema,
+        },
+        {
+          ...strict,
+          description:
+            'The queues that targets share once the number of queues has reached its limit. Absent if they are empty.',
+        },
+      ),
+    ),
+    health_checks: Type.Optional(healthChecksSchema),
+    more: Type.Boolean({ description: 'Whether there are more than these.' }),
+  },
+  strict,
+);
+
+const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
+
+const toBacklogJson = ({ queued, queues }: QueueBacklog) => ({
+  queued,
+  queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy }) => ({
+    namespace,
+    limit,
+    kind,
+    slow_path: isSlowPath,
+    depth,
+    oldest_scheduled_at: new Date(oldestDueAtMs).toISOString(),
+    blocked_by: blockedBy,
+  })),
+});
+
+const toTargetListJson = ({ targets, overflow, isCut }: TargetStatusList): Static<typeof listSchema> => ({
+  items: targets.map(({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, backlog }) => ({
+    target,
+    state,
+    since: toIsoOrNull(sinceMs),
+    reason,
+    waiting,
+    oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
+    concurrency,
+    ...(connected === undefined
+      ? {}
+      : { connected: { places: connected.places, since: new Date(connected.sinceMs).toISOString() } }),
+    ...(backlog === undefined ? {} : toBacklogJson(backlog)),
+  })),
+  ...(overflow === undefined ? {} : { overflow: toBacklogJson(overflow) }),
+  more: isCut,
+});
+
+export const listTargetsOperation: AdminOperation = {
+  name: 'targets',
+  access: 'read',
+  exposesAllTasks: true,
+  scope: 'cluster',
+  summary:
+    'List the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
+  input: Type.Object({}, strict),
+  output: listSchema,
+  errors: [],
+  async run(_input, { node }) {
+    // The task read serves as a read barrier, so that a follower lists every health check that was acknowledged
+    // earlier. If only the barrier fails, a possibly stale list is more useful than an error.
+    const [read] = await Promise.all([node.targets(), node.readTask({ key: 'none' })]);
+    if (!read.ok) return adminUnavailable(read);
+    const checks = Object.entries(node.healthChecks()).map(([prefix, url]) => ({ prefix, url }));
+    return adminSuccess({ ...toTargetListJson(read.value), ...(checks.length === 0 ? {} : { health_checks: checks }) });
+  },
+};
+
+export const retryTargetOperation: AdminOperation = {
+  name: 'retry-target',
+  access: 'admin',
+  role: 'editor',
+  exposesAllTasks: true,
+  scope: 'cluster',
+  summary: 'Probe the targets below a URL now, and send their waiting retries with slow start',
+  successDescription: 'The matching targets that are down, are recovering or have waiting retries.',
+  input: Type.Object(
+    {
+      url: Type.String({
+        minLength: 1,
+        description:
+          'The URL of a task, a URL prefix, or a target as it is listed. A retry still waits for a custom backoff or a `Retry-After`, and the last of the default number of attempts waits for its deadline.',
+      }),
+    },
+    strict,
+  ),
+  output: listSchema,
+  errors: [],
+  async run({ url }, { node }) {
+    const retried = await node.retryTarget(String(url));
+    return retried.ok ? adminSuccess(toTargetListJson(retried.value)) : adminUnavailable(retried);
+  },
+};

@@ -1,0 +1,232 @@
+import { type ApiClient, type ApiFailure, createApiClient } from '../client/api-client.ts';
+import { setsOf, tagOfSet } from '../client/sets.ts';
+import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
+import { getField, getText, readPage } from '../client/task-responses.ts';
+import { showProgress, type Terminal, toPrintable } from '../terminal.ts';
+import type { FileTask } from './task-files.ts';
+
+/** A scheduled or paused task that exists on the node. */
+export interface RemoteTask {
+  readonly id: string;
+  readonly key: string;
+  readonly url: string;
+}
+
+interface RemoteState {
+  readonly ok: true;
+  /** Tasks that belong to the sets but are not in the files. */
+  readonly unlisted: readonly RemoteTask[];
+  /** The current JSON of the tasks that would change, by key. */
+  readonly present: ReadonlyMap<string, string>;
+}
+
+/** Fetches the tasks of the given sets, and the tasks whose keys are in `wanted` regardless of their set. */
+export async function fetchRemoteState(
+  client: ApiClient,
+  keys: ReadonlySet<string>,
+  wanted: ReadonlySet<string>,
+  sets: ReadonlySet<string>,
+): Promise<RemoteState | ApiFailure> {
+  const unlisted: RemoteTask[] = [];
+  const present = new Map<string, string>();
+  for (const set of sets)
+    for (const state of ACTIVE_TASK_STATES) {
+      const failure = await forEachTask(client, { tag: tagOfSet(set), state }, (task, json) => {
+        const key = getText(task, 'key');
+        if (wanted.has(key)) present.set(key, json());
+        if (!keys.has(key)) unlisted.push(toRemoteTask(task));
+      });
+      if (failure !== null) return failure;
+    }
+  const missingKeys = [...wanted].filter((key) => !present.has(key));
+  const failure = await forEachTaskByKey(client, missingKeys, (key, task) => {
+    if (task !== null) present.set(key, task.text);
+  });
+  if (failure !== null) return failure;
+  return { ok: true, unlisted, present };
+}
+
+/**
+ * Finds the tasks that are left behind when a file moves to another namespace: they belong to the same sets, and have
+ * keys that are new in this namespace.
+ */
+export async function findTasksInOtherNamespaces(
+  client: ApiClient,
+  created: readonly TaskChange[],
+  sets: ReadonlySet<string>,
+): Promise<{ readonly ok: true; readonly tasks: readonly RemoteTask[] } | ApiFailure> {
+  const keys = new Set(created.map(({ task }) => task.key));
+  const tasks: RemoteTask[] = [];
+  const collect = (task: unknown): void => {
+    if (keys.has(getText(task, 'key')) && getText(task, 'namespace') !== (client.namespace ?? ''))
+      tasks.push(toRemoteTask(task));
+  };
+  const unscopedClient = createApiClient({ ...client, namespace: null });
+  for (const set of keys.size === 0 ? [] : sets)
+    for (const state of ACTIVE_TASK_STATES) {
+      const failure = await forEachTask(unscopedClient, { tag: tagOfSet(set), state }, collect, collect);
+      if (failure !== null) return failure;
+    }
+  return { ok: true, tasks };
+}
+
+const toRemoteTask = (task: unknown): RemoteTask => ({
+  id: getText(task, 'id'),
+  key: getText(task, 'key'),
+  url: getText(getField(task, 'callback'), 'url'),
+});
+
+/**
+ * Returns the set that currently owns a task, if that set appears neither in the task's definition nor in any of the
+ * files. Returns null if the task belongs to no set, because it was created manually or registered by an application.
+ * Returns undefined if the task has no other owner.
+ */
+export function findOwningSet(
+  task: FileTask,
+  presentJson: string,
+  sets: ReadonlySet<string>,
+): string | null | undefined {
+  const [fileSets, remoteSets] = [setsOf(JSON.parse(task.json)), setsOf(JSON.parse(presentJson))];
+  if (remoteSets.some((set) => sets.has(set) || fileSets.includes(set))) return undefined;
+  return remoteSets[0] ?? (fileSets.length === 0 ? undefined : null);
+}
+
+interface RenamedTask {
+  readonly from: RemoteTask;
+  readonly to: TaskChange;
+}
+
+/**
+ * Limits of rename detection: the number of new tasks that are compared, and the number of unlisted candidates for
+ * each.
+ */
+const NEW_TASKS_COMPARED_MAX = 100;
+const RENAME_CANDIDATES_MAX = 100;
+
+/**
+ * Detects new tasks that are existing tasks under a different key. If such a task were created, either both would run,
+ * or the old one would be cancelled along with a run that is being retried. The node does the comparison, in a dry run
+ * under the old key.
+ */
+export async function detectRenamedTasks(
+  client: ApiClient,
+  created: readonly TaskChange[],
+  unlisted: readonly RemoteTask[],
+  terminal: Terminal,
+): Promise<{ readonly ok: true; readonly renamed: readonly RenamedTask[] } | ApiFailure> {
+  const renamed: RenamedTask[] = [];
+  const unmatched = new Set(unlisted.filter(({ key }) => key !== ''));
+  for (const to of created.slice(0, NEW_TASKS_COMPARED_MAX)) {
+    const { url, withKey } = to.task;
+    const candidates = [...unmatched].filter((one) => one.url === url).slice(0, RENAME_CANDIDATES_MAX);
+    if (candidates.length === 0) continue;
+    const probes = candidates.map(({ key }) => ({ ...to.task, key, json: withKey(key) }));
+    const dryRunResult = await sendTaskBatches(client, probes, { dryRun: true, terminal });
+    if (!dryRunResult.ok) return dryRunResult;
+    const matchingKey = dryRunResult.changes.find(({ result }) => result === 'unchanged')?.task.key;
+    const from = candidates.find(({ key }) => key === matchingKey);
+    if (from === undefined) continue;
+    unmatched.delete(from);
+    renamed.push({ from, to });
+  }
+  return { ok: true, renamed };
+}
+
+/** The result of applying one task, or the predicted result in a dry run. */
+export interface TaskChange {
+  readonly task: FileTask;
+  readonly result: string;
+  /** Names of the fields that differ. */
+  readonly changed: readonly string[];
+  /** The task counts as unchanged because it finished so long ago that the node no longer retains it. */
+  readonly isPurged?: boolean;
+}
+
+interface BulkSendResult {
+  readonly ok: true;
+  readonly changes: readonly TaskChange[];
+  /** One line per validation error, with its location in the file. */
+  readonly refusals: readonly string[];
+}
+
+/**
+ * Limits of one bulk request: the maximum number of tasks that a node accepts, and a body size that it parses quickly.
+ */
+const BATCH_TASKS_MAX = 1_000;
+const BATCH_BYTES_MAX = 1_024 * 1_024;
+
+/**
+ * Sends the tasks in batches. Resending after a failure is safe, because the node reports tasks that it already has as
+ * unchanged.
+ */
+export async function sendTaskBatches(
+  client: ApiClient,
+  tasks: readonly FileTask[],
+  { dryRun, terminal }: { readonly dryRun: boolean; readonly terminal: Terminal },
+): Promise<BulkSendResult | ApiFailure> {
+  const changes: TaskChange[] = [];
+  const refusals: string[] = [];
+  const label = dryRun ? 'tasks compared' : 'tasks applied';
+  const stopProgress = showProgress(terminal, () => ({
+    done: changes.length + refusals.length,
+    total: tasks.length,
+    label,
+  }));
+  try {
+    for (const batch of splitIntoBatches(tasks)) {
+      const body = `{"dry_run":${dryRun},"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
+      const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk', body, expectedField: 'items' });
+      if (!response.ok) return response;
+      const { items } = readPage(response.json);
+      for (const [at, task] of batch.entries()) {
+        const item = items[at];
+        const result = getText(item, 'result');
+        if (result === 'refused') refusals.push(...formatTaskErrors(task, getField(item, 'error')));
+        else
+          changes.push({
+            task,
+            result,
+            changed: toStringArray(getField(item, 'changed')),
+            isPurged: getField(item, 'over') === true,
+          });
+      }
+    }
+  } finally {
+    stopProgress();
+  }
+  return { ok: true, changes, refusals };
+}
+
+function* splitIntoBatches(tasks: readonly FileTask[]): Generator<readonly FileTask[]> {
+  let batch: FileTask[] = [];
+  let bytes = 0;
+  for (const task of tasks) {
+    const taskBytes = Buffer.byteLength(task.json);
+    if (batch.length === BATCH_TASKS_MAX || (batch.length > 0 && bytes + taskBytes > BATCH_BYTES_MAX)) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(task);
+    bytes += taskBytes;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/**
+ * Formats the validation errors of a task. The node identifies an invalid field by a JSON Pointer, which is mapped to a
+ * line of the file.
+ */
+function formatTaskErrors(task: FileTask, error: unknown): string[] {
+  const reported = getField(error, 'errors');
+  const errors =
+    Array.isArray(reported) && reported.length > 0 ? reported : [{ path: '', message: getText(error, 'detail') }];
+  return errors.map((one) => {
+    const path = getText(one, 'path');
+    const field = path.slice(1).replaceAll('/', '.');
+    return `${task.locate(path)}: ${field === '' ? '' : `${toPrintable(field)}: `}${toPrintable(getText(one, 'message'))}`;
+  });
+}
+
+const toStringArray = (value: unknown): readonly string[] =>
+  Array.isArray(value) ? value.filter((one): one is string => typeof one === 'string') : [];

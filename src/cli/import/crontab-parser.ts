@@ -1,0 +1,379 @@
+import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
+import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
+import { parseSchedule } from '../../schedule/parse.ts';
+import { findZone } from '../../schedule/time-zone.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import { type CrontabHints, detectUserColumn, findLeadingUser, mayStartWithUser } from './crontab-users.ts';
+import type { LineMessage } from './import-entry.ts';
+
+/** One job line of a crontab file. */
+export interface CrontabTask {
+  /** The 1-based line number. */
+  readonly line: number;
+  /** The schedule: five fields, six with seconds first, or a macro such as @daily. */
+  readonly schedule: string;
+  /** The rest of the line: the command that cron would run. */
+  readonly command: string;
+  /** The standard input that cron would give the command: the text after an unescaped `%`. */
+  readonly stdin?: string;
+  /** The rest of the line verbatim, including the user column of a system crontab and escaped percent signs. */
+  readonly written: string;
+  /** The time zone from the nearest preceding `CRON_TZ=` line, or null if there is none. */
+  readonly timezone: string | null;
+  /** The delay from the nearest preceding `RANDOM_DELAY=` line, a cronie extension. */
+  readonly delayMinutes?: number;
+  /** Set by `-s` before the command: OpenBSD's cron does not start the command while it is still running. */
+  readonly isSingle?: true;
+}
+
+export interface CrontabFile {
+  readonly tasks: readonly CrontabTask[];
+  readonly refused: readonly LineMessage[];
+  /** `NAME=value` lines. They set environment variables for commands, which xcron does not execute. */
+  readonly settings: readonly LineMessage[];
+  /** Whether the file is a system crontab such as /etc/crontab, in which a user name precedes each command. */
+  readonly hasUsers: boolean;
+  /**
+   * The cron implementation that the file is written for. Null for standard Linux cron, or if it cannot be detected.
+   */
+  readonly system: SchedulerDialect | null;
+  /** An ambiguity that only the user can resolve. If this is set, `tasks` is empty. */
+  readonly question?: string;
+}
+
+/** crontab(5) sets no limit on the line length. This limit exceeds any line that is written on purpose. */
+export const CRONTAB_LINE_CHARS_MAX = 8_192;
+/** The number of standard schedule fields. Some cron implementations accept a leading sixth field for seconds. */
+const SCHEDULE_FIELD_COUNT = 5;
+/** One day, which is the maximum `jitter`. */
+const DELAY_MINUTES_MAX = 1_440;
+
+interface CrontabParseOptions {
+  readonly path?: string;
+  /** Whether a user name precedes each command. If undefined, this is detected from the file. */
+  readonly users?: boolean | undefined;
+}
+
+/**
+ * Parses a crontab file line by line. Schedules are not validated here but by the node, whose time zone data is
+ * authoritative.
+ */
+export function parseCrontabFile(text: string, { path = '', users }: CrontabParseOptions = {}): CrontabFile {
+  const tasks: CrontabTask[] = [];
+  const refused: LineMessage[] = [];
+  const settings: LineMessage[] = [];
+  let zone: Zone = { name: null, problem: null };
+  let delayMinutes = 0;
+  const lines = normalizeLineEndings(text.replace(/^\uFEFF/, '')).split('\n');
+  const hints = collectHints(lines, path);
+  const system = detectCronImplementation(hints);
+  const found = users === undefined ? detectUserColumn(hints) : ({ kind: users ? 'all' : 'none' } as const);
+  if (found.kind === 'unclear') {
+    const question = `line ${found.line}: is "${found.word}" the user who runs the command, as in /etc/cron.d, or the command itself? Add --users or --no-users`;
+    return { tasks, refused, settings, hasUsers: false, system, question };
+  }
+  const hasUsers = found.kind === 'all';
+  for (const [index, raw] of lines.entries()) {
+    const line = index + 1;
+    const content = raw.trim();
+    // Text that was pasted from a chat may be wrapped in Markdown code fences.
+    if (content === '' || content.startsWith('#') || /^```\w*$/.test(content) || isHeaderRow(content)) continue;
+    const parsed = parseLine(content, zone, line, hasUsers);
+    switch (parsed.kind) {
+      case 'zone':
+        zone = parsed.zone;
+        if (zone.problem !== null) refused.push({ line, reason: zone.problem });
+        break;
+      case 'delay':
+        delayMinutes = parsed.minutes;
+        break;
+      case 'setting':
+        settings.push({ line, reason: parsed.name });
+        break;
+      case 'refused':
+        refused.push({ line, reason: parsed.reason });
+        break;
+      case 'task': {
+        const { schedule, written } = parsed;
+        const invocation = parseCronCommand(parsed.command);
+        const delay = delayMinutes === 0 ? {} : { delayMinutes };
+        const isTruncated = isTruncatedByPercent(invocation);
+        // BusyBox and supercronic treat a percent sign literally.
+        const isPercentLiteral = isTruncated && (system === 'busybox' || system === 'supercronic');
+        if (isTruncated && !isPercentLiteral) refused.push({ line, reason: UNESCAPED_PERCENT_MESSAGE });
+        else {
+          const run = isPercentLiteral ? { command: parsed.command } : invocation;
+          tasks.push({ line, timezone: zone.name, schedule, ...delay, ...run, written });
+        }
+      }
+    }
+  }
+  return { tasks, refused, settings, hasUsers, system };
+}
+
+function collectHints(lines: readonly string[], path: string): CrontabHints {
+  const comments: string[] = [];
+  const commands: CrontabHints['commands'][number][] = [];
+  for (const [index, raw] of lines.entries()) {
+    const content = raw.slice(0, CRONTAB_LINE_CHARS_MAX).trim();
+    if (content.startsWith('#')) comments.push(content);
+    else if (!VARIABLE_ASSIGNMENT.test(content)) {
+      const read = readEntry(content);
+      if (read.kind !== 'task') continue;
+      commands.push({ line: index + 1, command: read.command, hasYear: read.hasYear });
+    }
+  }
+  return { path, comments, commands };
+}
+
+/**
+ * Detects the cron implementation. Only supercronic has seven fields, and Alpine and OpenWrt keep BusyBox crontabs in a
+ * distinctive directory.
+ */
+function detectCronImplementation({ path, comments, commands }: CrontabHints): SchedulerDialect | null {
+  const mentions = (name: RegExp): boolean => comments.some((line) => name.test(line));
+  if (mentions(/\bsupercronic\b/i) || commands.some(({ hasYear }) => hasYear)) return 'supercronic';
+  const isPeriodic = commands.some(({ command }) => /^run-parts \/etc\/periodic\//.test(command));
+  if (isPeriodic || /(?:^|\/)etc\/crontabs\//.test(path) || mentions(/\bbusybox\b/i)) return 'busybox';
+  return mentions(/\bFreeBSD\b/) ? 'freebsd' : null;
+}
+
+/**
+ * Splits a command from its standard input according to crontab(5): `\%` is a literal percent sign, the first unescaped
+ * `%` ends the command, and each further one is a line break in the standard input.
+ */
+function parseCronCommand(written: string): Pick<CrontabTask, 'command' | 'stdin' | 'isSingle'> {
+  // BSD crons allow flags before the command. Only `-s` matters here; the other flags control mail and syslog.
+  const [flags = ''] = /^(?:-[nqs]+\s+)+/.exec(written) ?? [];
+  const single = flags.includes('s') ? ({ isSingle: true } as const) : {};
+  const parts = [''];
+  for (const [token] of written.slice(flags.length).matchAll(/\\[\s\S]|%|[^\\%]+|\\$/g)) {
+    if (token === '%') parts.push('');
+    else parts.push(`${parts.pop() ?? ''}${token === '\\%' ? '%' : token}`);
+  }
+  const [command = '', ...input] = parts;
+  if (input.length === 0) return { command, ...single };
+  const stdin = input.join('\n');
+  // Cron appends a final newline if it is missing, and sends no input if nothing follows the first `%`.
+  return { command: command.trimEnd(), stdin: /[^\n]$/.test(stdin) ? `${stdin}\n` : stdin, ...single };
+}
+
+/**
+ * Whether an unescaped `%` cuts the command inside quotes, a `date` format or a URL. In cron this is a common mistake.
+ * BusyBox and supercronic run such a line unchanged, because they treat `%` literally.
+ */
+function isTruncatedByPercent({ command, stdin }: ReturnType<typeof parseCronCommand>): boolean {
+  if (stdin === undefined) return false;
+  const unquotedText = command.replace(/\\.|"(?:[^"\\]|\\.)*"|'[^']*'/g, '');
+  return (
+    /["']/.test(unquotedText) ||
+    /\bdate\s[^|;&]*\+[^\s|;&)`]*$/.test(command) ||
+    (/\bhttps?:\/\/\S+$/i.test(command) && /^[0-9a-f]{2}/i.test(stdin))
+  );
+}
+const UNESCAPED_PERCENT_MESSAGE = 'cron ends a command at the first %: write \\% where the command has a percent sign';
+
+interface Zone {
+  readonly name: string | null;
+  /**
+   * The error if the time zone is unknown. The lines below it are then rejected, because any other zone would be a
+   * guess.
+   */
+  readonly problem: string | null;
+}
+
+type ParsedLine =
+  | { readonly kind: 'zone'; readonly zone: Zone }
+  | { readonly kind: 'delay'; readonly minutes: number }
+  | { readonly kind: 'setting'; readonly name: string }
+  | {
+      readonly kind: 'task';
+      readonly schedule: string;
+      readonly command: string;
+      readonly written: string;
+      readonly hasYear: boolean;
+    }
+  | { readonly kind: 'refused'; readonly reason: string };
+
+const VARIABLE_ASSIGNMENT = /^([A-Za-z_][A-Za-z0-9_]*|"[^"]*"|'[^']*')\s*=\s*(.*)$/;
+
+function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean): ParsedLine {
+  if (content.length > CRONTAB_LINE_CHARS_MAX) {
+    return rejectLine(`the line has ${content.length} characters; at most ${CRONTAB_LINE_CHARS_MAX} are allowed`);
+  }
+  // A command with undecodable characters would differ from the one that the user wrote.
+  if (content.includes(UNDECODABLE_MARKER)) return rejectLine('the line is not UTF-8: save the file as UTF-8');
+  const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
+  if (name !== undefined && unquote(name) === 'CRON_TZ') return { kind: 'zone', zone: readZone(unquote(value), line) };
+  if (name === 'RANDOM_DELAY' && /^[0-9]{1,4}$/.test(unquote(value)))
+    return { kind: 'delay', minutes: Math.min(Number(unquote(value)), DELAY_MINUTES_MAX) };
+  if (name !== undefined) return { kind: 'setting', name: unquote(name) };
+  if (zone.problem !== null) return rejectLine(zone.problem);
+  const read = readEntry(content);
+  if (read.kind !== 'task') return read;
+  if (hasUsers) return stripUserColumn(read.schedule, read.command);
+  const user = findLeadingUser(read.command);
+  return user === null
+    ? read
+    : rejectLine(`"${user}" is a user, which only a system crontab has before the command: remove it from this line`);
+}
+
+function readEntry(content: string): ParsedLine {
+  // In some versions of cron, a dash before the first field turns off logging for the command.
+  const entry = (convertSpreadsheetRow(content) ?? content).replace(/^-(?=[^\s-])/, '');
+  if (isAnacron(entry)) return rejectLine(ANACRON_MESSAGE);
+  return entry.startsWith('@') ? readMacro(entry) : readFields(entry);
+}
+
+/**
+ * Whether a line has the anacrontab format, such as `7 10 cron.weekly run-parts …`: period in days, delay in minutes,
+ * job name and command.
+ */
+function isAnacron(entry: string): boolean {
+  const [, name = ''] = /^(?:[1-9]\d*|@(?!every\b)\w+)\s+\d+\s+([A-Za-z_][\w.-]*)\s+\S/.exec(entry) ?? [];
+  return name !== '' && !FIELD.test(name);
+}
+const ANACRON_MESSAGE =
+  'this is a line of an anacrontab, with a number of days, a delay and a name. Write the time at which it is to run, such as "5 3 * * *", in their place';
+
+function stripUserColumn(schedule: string, command: string): ParsedLine {
+  const [user, rest] = splitLeadingWords(command, 1);
+  const shown = JSON.stringify(user.slice(0, 64));
+  if (rest === '') return rejectLine(`there is no command after ${shown}, which is the user name in a system crontab`);
+  return mayStartWithUser(command)
+    ? taskLine(schedule, rest, command)
+    : rejectLine(`${shown} is no user, which a system crontab has before the command: add one, or use --no-users`);
+}
+
+const rejectLine = (reason: string): ParsedLine => ({ kind: 'refused', reason });
+const unquote = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
+
+function readZone(value: string, line: number): Zone {
+  // As in cron, an empty value resets the time zone.
+  if (value === '') return { name: null, problem: null };
+  const zone = findZone(value);
+  if (zone !== null) return { name: zone.name, problem: null };
+  const shown = JSON.stringify(value.slice(0, 64));
+  const hint = /\s/.test(value) ? ', alone on its line' : '';
+  return {
+    name: null,
+    problem: `CRON_TZ=${shown} on line ${line} is not a known time zone; allowed: an IANA name such as Europe/Berlin${hint}`,
+  };
+}
+
+function readMacro(content: string): ParsedLine {
+  const words = /^@every\s/i.test(content) ? 2 : 1;
+  const [schedule, command] = splitLeadingWords(content, words);
+  return command === ''
+    ? rejectLine(`there is no command after ${schedule}, so the task would have no name`)
+    : taskLine(schedule, command);
+}
+
+function readFields(content: string): ParsedLine {
+  const [sixth = '', seventh = ''] = splitLeadingWords(content, SCHEDULE_FIELD_COUNT)[1].split(/\s+/, 2);
+  const extraFields = isUnambiguousField(sixth) ? (YEAR.test(seventh) ? 2 : 1) : 0;
+  const [fields, command] = splitLeadingWords(content, SCHEDULE_FIELD_COUNT + extraFields);
+  const schedule = extraFields === 2 ? fields.replace(/ \*$/, '') : fields;
+  if (extraFields === 1 && command !== '' && YEAR.test(sixth)) return resolveSixFields(schedule, command);
+  const found = schedule.split(' ').length;
+  if (found < SCHEDULE_FIELD_COUNT) {
+    return rejectLine(
+      `${found} ${found === 1 ? 'word' : 'words'}; a line needs five fields (or a macro such as @daily) and then a command`,
+    );
+  }
+  if (command === '') return rejectLine('there is no command after the fields, so the task would have no name');
+  return taskLine(schedule, command, command, extraFields === 2);
+}
+
+/** Matches the year, which is the last of seven fields. */
+const YEAR = /^(?:\*(?:\/\d+)?|(?:19|20)\d\d(?:[-,/][\d,/-]*)?)$/;
+
+/**
+ * Resolves an ambiguous six-field schedule: supercronic reads the last field as the year, whereas other implementations
+ * read the first as seconds.
+ */
+function resolveSixFields(six: string, command: string): ParsedLine {
+  const five = six.slice(0, six.lastIndexOf(' '));
+  const isValid = (schedule: string) =>
+    parseSchedule(schedule, { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' }).ok;
+  if (!/ \*\S*$/.test(six) || six.includes('?') || !isValid(five)) return taskLine(six, command);
+  if (!isValid(six)) return taskLine(five, command);
+  return rejectLine(
+    `six fields can be read in two ways: write "${five}" if the last one is the year, and "${six} *" if the first one is the second`,
+  );
+}
+
+const taskLine = (schedule: string, command: string, written = command, hasYear = false): ParsedLine => ({
+  kind: 'task',
+  schedule: normalizeScheduleText(schedule).trim(),
+  command,
+  written,
+  hasYear,
+});
+
+/** Returns the first `count` words, joined by single spaces, and the rest of the line unchanged. */
+function splitLeadingWords(content: string, count: number): readonly [string, string] {
+  const words = new RegExp(`^(?:\\S+\\s+){0,${count - 1}}\\S+`).exec(content)?.[0] ?? content;
+  return [words.split(/\s+/).join(' '), content.slice(words.length).trim()];
+}
+
+/**
+ * Converts a row exported from a spreadsheet back into a crontab line, if it is unambiguous: the five fields and the
+ * command in separate cells, the schedule and the command in two cells, or the entire line in one quoted cell.
+ * Otherwise returns null.
+ */
+function convertSpreadsheetRow(row: string): string | null {
+  // Tabs are also valid separators in a crontab. Only a command quoted by a spreadsheet distinguishes the two formats.
+  const isCrontab = beginsWithFields(row);
+  if (isCrontab && !(row.includes('\t"') && row.includes('""') && row.endsWith('"'))) return null;
+  for (const separator of isCrontab ? ['\t'] : [';', '\t', ',']) {
+    const cells = splitCsvRow(row, separator);
+    if (cells === null) continue;
+    const [schedule = '', ...rest] = cells;
+    if (cells.length === 1 && schedule !== row && beginsWithFields(schedule)) return schedule;
+    if (cells.length === 2 && (beginsWithFields(schedule) || /^@\w+$/.test(schedule))) return cells.join(' ');
+    if (cells.length === 6 && beginsWithFields(cells.slice(0, 5).join(' ')) && !/\s/.test(rest.slice(0, 4).join(''))) {
+      return cells.join(' ');
+    }
+  }
+  return null;
+}
+
+/** Whether a row is a spreadsheet header, such as `minute;hour;…;command`. */
+const isHeaderRow = (row: string): boolean =>
+  /^["']?(?:minute|min|schedule|cron)["']?\s*[;,\t]/i.test(row) && /command|cmd|job/i.test(row);
+
+const FIELD =
+  /^(?:[0-9*?~#,/-]|H(?:\([0-9-]+\))?|L|W|SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)+$/i;
+
+/** Whether a word is a schedule field and not a command that resembles one, such as `w` or `mon`. */
+const isUnambiguousField = (word: string): boolean =>
+  FIELD.test(word) && (/[0-9*?]/.test(word) || /^(?:SUN|MON|TUE|WED|THU|FRI|SAT)/.test(word));
+
+function beginsWithFields(line: string): boolean {
+  const words = line.trim().split(/\s+/, 5);
+  return words.length === 5 && words.every((word) => FIELD.test(word));
+}
+
+/**
+ * Splits a row into cells (RFC 4180): a quoted cell may contain the separator, and two quotation marks stand for one.
+ * Null if a quoted cell is not closed.
+ */
+function splitCsvRow(row: string, separator: string): readonly string[] | null {
+  const cells: string[] = [];
+  let at = 0;
+  while (at <= row.length) {
+    if (row[at] !== '"') {
+      const end = row.indexOf(separator, at);
+      cells.push(row.slice(at, end < 0 ? undefined : end).trim());
+      at = end < 0 ? row.length + 1 : end + 1;
+      continue;
+    }
+    let end = row.indexOf('"', at + 1);
+    while (end >= 0 && row[end + 1] === '"') end = row.indexOf('"', end + 2);
+    if (end < 0 || (row[end + 1] !== undefined && row[end + 1] !== separator)) return null;
+    cells.push(row.slice(at + 1, end).replaceAll('""', '"'));
+    at = end + 2;
+  }
+  return cells;
+}

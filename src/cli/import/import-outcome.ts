@@ -1,0 +1,225 @@
+import { formatRanges } from '../../schedule/format-values.ts';
+import type { ApiFailure } from '../client/api-client.ts';
+import { formatNamespaceFlag } from '../client/server-options.ts';
+import { setsOf, tagOfSet } from '../client/sets.ts';
+import { ACTIVE_TASK_STATES } from '../client/task-requests.ts';
+import { formatNameList, formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
+import type { LinePreview } from './dry-run.ts';
+import { IMPORT_KIND_LABELS, type ImportFile, type LineMessage } from './import-entry.ts';
+import type { ImportedTask, ImportPlan, RemovedTask } from './import-plan.ts';
+import type { ImportLine } from './import-requests.ts';
+import { findConflictingSystemZone } from './system-time-zone.ts';
+import { describeTaskDrift, findTaskDrift } from './task-drift.ts';
+import type { ImportCreateResult } from './write-tasks.ts';
+
+interface ImportOutcome extends ImportCreateResult {
+  readonly file: ImportFile;
+  /** Lines that fire at different times than in their source scheduler. */
+  readonly differences: readonly LineMessage[];
+  readonly plan: ImportPlan;
+  readonly removedTasks: readonly RemovedTask[];
+  readonly timezone: string;
+  /** The failure that prevented listing the node's existing tasks, or null. */
+  readonly lookupFailure: ApiFailure | null;
+  /** The preview of each line. Only set with `--dry-run`. */
+  readonly previews?: readonly LinePreview[];
+}
+
+/** Whether a task is scheduled or paused. A finished task can no longer be changed. */
+const isActive = ({ state }: ImportedTask): boolean => ACTIVE_TASK_STATES.some((active) => active === state);
+
+/**
+ * Classifies the lines that already have a task, and reports the tasks that differ from their line or were cancelled.
+ */
+function classifyExistingTasks({ found }: ImportPlan, options: Pick<ImportOutputOptions, 'namespace'>) {
+  const changed: LineMessage[] = [];
+  const cancelled: LineMessage[] = [];
+  for (const [line, task] of found) {
+    if (task.state === 'cancelled') {
+      const reason = `task ${task.id} was cancelled, so it is not created again (use --repeat to do so)`;
+      cancelled.push({ line: line.line, reason });
+    } else if (isActive(task)) {
+      for (const reason of describeTaskDrift(findTaskDrift(line, task), task, formatNamespaceFlag(options)))
+        changed.push({ line: line.line, reason });
+    }
+  }
+  const byLine = (one: LineMessage, other: LineMessage): number => one.line - other.line;
+  return {
+    changed: changed.sort(byLine),
+    cancelled: cancelled.sort(byLine),
+    existing: found.size - cancelled.length,
+  };
+}
+
+const PRINTED_LINES_MAX = 1_000;
+const COMMAND_SHOWN_CHARS_MAX = 60;
+
+interface ImportOutputOptions {
+  readonly file: string;
+  readonly set: string;
+  readonly namespace: string | null;
+  readonly url: string;
+  readonly timezone?: string;
+  readonly prune?: true;
+  readonly dryRun?: true;
+}
+
+export function printImportOutcome(outcome: ImportOutcome, options: ImportOutputOptions, terminal: Terminal): void {
+  const { file, plan, removedTasks, lookupFailure, timezone } = outcome;
+  const isDryRun = options.dryRun === true;
+  const printLines = (reasons: readonly LineMessage[], format: (reason: string) => string): void => {
+    for (const { line, reason } of reasons.slice(0, PRINTED_LINES_MAX))
+      terminal.err(`line ${line}: ${format(toPrintable(reason))}`);
+    if (reasons.length > PRINTED_LINES_MAX) terminal.err(`… and ${reasons.length - PRINTED_LINES_MAX} more lines`);
+  };
+  printDryRunTable(outcome, terminal);
+  printLines(
+    file.unused.map(({ line, name, reason }) => ({ line, reason: `${name}=… is ignored: ${reason}` })),
+    (reason) => reason,
+  );
+  for (const note of file.notes) terminal.err(toPrintable(note));
+  const { changed, cancelled, existing } = classifyExistingTasks(plan, options);
+  printLines(changed, (reason) => reason);
+  printLines(cancelled, (reason) => reason);
+  printLines(describeSimilarTasks(outcome), (reason) => reason);
+  printLines(outcome.refused, (reason) => `refused: ${reason}`);
+  for (const [reason, same] of Map.groupBy(outcome.differences, (one) => one.reason))
+    terminal.err(`line${same.length > 1 ? 's' : ''} ${formatRanges(same.map(({ line }) => line))}: ${reason}`);
+  printLines(outcome.unknown, (reason) => `outcome unknown: ${reason}`);
+  const ended = removedTasks.filter(({ isPruned, sharedWith }) => isPruned && sharedWith === null).length;
+  const paused = outcome.paused === 0 ? '' : `, ${outcome.paused} of them paused`;
+  const counts = [`${outcome.created} ${isDryRun ? 'would be created' : 'created'}${paused}`];
+  const existingCount = existing + outcome.existing;
+  if (existingCount > 0) counts.push(`${existingCount} already created by an earlier import`);
+  if (cancelled.length > 0) counts.push(`${cancelled.length} cancelled since then`);
+  if (ended > 0) counts.push(`${ended} without a line ${isDryRun ? 'would be ended' : 'ended'}`);
+  counts.push(`${outcome.refused.length} refused`);
+  if (outcome.unknown.length > 0) counts.push(`${outcome.unknown.length} unknown`);
+  if (outcome.notAttempted > 0) counts.push(`${outcome.notAttempted} not tried`);
+  terminal.out(counts.join(' · '));
+  printRemovedTasks(outcome, options, terminal);
+  if (outcome.stopped !== null) terminal.err(`xcron: stopped: ${outcome.stopped.message}`);
+  if (isDryRun && lookupFailure !== null) terminal.err(`xcron: not compared with a node: ${lookupFailure.message}`);
+  if (!isDryRun) {
+    terminal.out('Importing the same lines again creates no second tasks (unless you give --repeat).');
+  }
+  // Existing tasks keep their own time zone.
+  if (outcome.created > 0 && file.entries.some((entry) => entry.timezone === null)) {
+    const usesMachineZone = options.timezone === undefined && file.kind !== 'cronjob';
+    const defaultReason = usesMachineZone ? 'the time zone of this machine' : 'as nearly all clusters have it';
+    const note = options.timezone === undefined ? `, ${defaultReason}; use --timezone for another` : '';
+    terminal.out(
+      `${IMPORT_KIND_LABELS[file.kind].withoutZone} ${isDryRun ? 'were checked' : 'fire'} in ${timezone}${note}.`,
+    );
+    const systemZone = usesMachineZone ? findConflictingSystemZone(timezone) : null;
+    if (systemZone !== null) {
+      terminal.err(
+        `The variable TZ says ${timezone}, and /etc/localtime ${systemZone}: if ${file.kind === 'timer' ? 'systemd' : 'cron'} was not started with this TZ, repeat this with --timezone ${systemZone}`,
+      );
+    }
+  }
+}
+
+/** If the dry-run table would be wider than this, the NEXT column is omitted. */
+const TABLE_CHARS_MAX = 100;
+const omitNextColumn = (row: readonly string[]): readonly string[] => row.toSpliced(2, 1);
+
+/** Prints the `--dry-run` table: the task that each line would create, next to what the node has now. */
+function printDryRunTable({ previews = [], plan, removedTasks, file }: ImportOutcome, terminal: Terminal): void {
+  const before = new Map(removedTasks.flatMap(({ task, line }) => (line === null ? [] : [[line, task.job.schedule]])));
+  const hasTasks = plan.found.size + removedTasks.length > 0;
+  const rows = previews.slice(0, PRINTED_LINES_MAX).map(({ line, when, next }) => {
+    const command = toPrintable(truncateText(line.job.command, COMMAND_SHOWN_CHARS_MAX));
+    const task = plan.found.get(line);
+    const now = task === undefined ? (before.get(line) ?? '-') : describeCurrentState(line, task);
+    return [String(line.line), when, next, command, ...(hasTasks ? [toPrintable(now)] : [])];
+  });
+  const head = ['LINE', 'WHEN', 'NEXT', IMPORT_KIND_LABELS[file.kind].column, ...(hasTasks ? ['NOW'] : [])];
+  const fullTable = formatTable(head, rows);
+  const isWide = fullTable.some((row) => row.length > TABLE_CHARS_MAX);
+  const shown = isWide ? formatTable(omitNextColumn(head), rows.map(omitNextColumn)) : fullTable;
+  if (rows.length > 0) for (const row of shown) terminal.out(row);
+  if (previews.length > rows.length) terminal.out(`… and ${previews.length - rows.length} more lines`);
+}
+
+function describeCurrentState(line: ImportLine, task: ImportedTask): string {
+  if (!isActive(task)) return task.state;
+  return formatNameList(findTaskDrift(line, task).map(({ current }) => current)) || 'the same';
+}
+
+function printRemovedTasks(
+  { removedTasks, file: importFile }: ImportOutcome,
+  options: ImportOutputOptions,
+  terminal: Terminal,
+): void {
+  const { url, prune, file, set, dryRun } = options;
+  const ended = dryRun === true ? 'would be ended' : 'ended';
+  for (const { task, line, isPruned, sharedWith } of removedTasks.slice(0, PRINTED_LINES_MAX)) {
+    const notes = [
+      ...(line === null ? [] : [`line ${line.line} has it at ${line.job.schedule}`]),
+      ...(task.url === url ? [] : [`it calls ${task.url}`]),
+      ...(sharedWith === null
+        ? []
+        : [`the ${IMPORT_KIND_LABELS[importFile.kind].noun} "${sharedWith}" has it as well`]),
+    ];
+    const jobLabel = `${task.job.schedule} ${truncateText(task.job.command, COMMAND_SHOWN_CHARS_MAX)}`;
+    const summary = `${isPruned && sharedWith === null ? ended : 'without a line'}: ${jobLabel}`;
+    const message = toPrintable(notes.length === 0 ? summary : `${summary} (${notes.join('; ')})`);
+    if (isPruned) terminal.out(message);
+    else terminal.err(message);
+  }
+  if (removedTasks.length > PRINTED_LINES_MAX) terminal.err(`… and ${removedTasks.length - PRINTED_LINES_MAX} more`);
+  if (removedTasks.every(({ isPruned }) => isPruned)) return;
+  const setFlag = file === '-' ? ` --set "${toPrintable(set)}"` : '';
+  const isEmpty = importFile.entries.length === 0 && importFile.refused.length === 0;
+  const exclusiveIds = removedTasks.filter(({ sharedWith }) => sharedWith === null).map(({ task }) => task.id);
+  if (isEmpty && exclusiveIds.length === 0) return;
+  // Cancelling by tag would also cancel the tasks that are shared with another crontab.
+  const selector =
+    exclusiveIds.length === removedTasks.length ? `--tag '${toPrintable(tagOfSet(set))}'` : exclusiveIds.join(' ');
+  const advice = isEmpty
+    ? `"xcron task cancel ${selector}${formatNamespaceFlag(options)}" ends all that no other crontab has`
+    : `--prune${setFlag} ends them${prune === true ? ' when all lines are taken' : ''}`;
+  terminal.err(`xcron: tasks of earlier imports that have no line any more go on running. ${advice}`);
+}
+
+/**
+ * Warns about existing tasks that run the same command as a new line. The line may be an edited line of a crontab that
+ * was imported under another name, or before crontabs had names.
+ */
+const describeSimilarTasks = ({ plan, file }: ImportOutcome): readonly LineMessage[] =>
+  [...plan.similar].map(([{ line }, task]) => {
+    const [set] = setsOf(task);
+    const note = set === undefined ? '' : ` for the ${IMPORT_KIND_LABELS[file.kind].noun} "${set}"`;
+    const reason = `task ${task.id} runs this command at ${task.schedule}${note}, and goes on. If this line takes its place: xcron task cancel ${task.id}`;
+    return { line, reason };
+  });
+
+export function formatImportOutcomeJson(
+  outcome: ImportOutcome,
+  { dryRun, namespace, set }: Pick<ImportOutputOptions, 'dryRun' | 'namespace' | 'set'>,
+): string {
+  const { changed, cancelled, existing } = classifyExistingTasks(outcome.plan, { namespace });
+  return JSON.stringify({
+    dry_run: dryRun === true,
+    namespace,
+    set,
+    timezone: outcome.timezone,
+    created: outcome.created,
+    paused: outcome.paused,
+    existing: existing + outcome.existing,
+    not_tried: outcome.notAttempted,
+    changed,
+    cancelled,
+    without_line: outcome.removedTasks.map(({ task, line, isPruned, sharedWith }) => ({
+      ...{ id: task.id, ...task.job, url: task.url },
+      ...{ line: line?.line ?? null, ended: isPruned && sharedWith === null },
+    })),
+    elsewhere: describeSimilarTasks(outcome),
+    refused: outcome.refused.map(({ line, reason }) => ({ line, reason })),
+    unknown: outcome.unknown,
+    other_times: outcome.differences,
+    not_used: outcome.file.unused.map(({ line, name }) => ({ line, name })),
+    ...(outcome.stopped === null ? {} : { stopped: outcome.stopped.message }),
+  });
+}

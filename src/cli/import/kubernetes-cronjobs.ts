@@ -1,0 +1,99 @@
+import { serializeDuration } from '../../duration.ts';
+import { translateDayFields } from '../../schedule/dialect-differences.ts';
+import { RETRY_ATTEMPTS_MAX, TIMEOUT_MAX_MS } from '../../tasks/limits.ts';
+import { getField, getText } from '../client/task-responses.ts';
+import { type KubernetesManifest, parseKubernetesManifests } from '../kubernetes-manifests.ts';
+import { formatNameList } from '../terminal.ts';
+import {
+  commandOfCallbackBody,
+  type ImportEntry,
+  type ImportFile,
+  type RejectedEntry,
+  type UnusedSetting,
+} from './import-entry.ts';
+
+const OVERLAP_BY_CONCURRENCY_POLICY: Readonly<Record<string, string>> = { Forbid: 'skip', Replace: 'replace' };
+/** Matches Helm template syntax, which does not occur in container commands. */
+const HELM_TEMPLATE =
+  /\{\{-?\s*(?:\.(?:Values|Release|Chart|Template|Files|Capabilities)\b|(?:include|if|range|with|define|template|toYaml|tpl|end)\b|\/\*)/;
+
+/** Extracts the CronJobs from Kubernetes manifests in YAML or JSON. */
+export function parseCronJobs(source: string): ImportFile {
+  const entries: ImportEntry[] = [];
+  const refused: RejectedEntry[] = [];
+  const unused: UnusedSetting[] = [];
+  const skippedKinds = new Set<string>();
+  const file = { kind: 'cronjob', system: 'kubernetes', entries, refused, unused } as const;
+  const helm = HELM_TEMPLATE.exec(source);
+  if (helm !== null) {
+    const line = source.slice(0, helm.index).split('\n').length;
+    const reason = 'this is a template of Helm: import what "helm template" makes of it';
+    return { ...file, refused: [{ line, reason }], notes: [] };
+  }
+  const read = parseKubernetesManifests(source);
+  if (!read.ok) return { ...file, refused: [{ line: read.error.line, reason: read.error.message }], notes: [] };
+  for (const manifest of read.value) {
+    const kind = getText(manifest.value, 'kind').trim();
+    if (kind === 'CronJob') {
+      const entry = toImportEntry(manifest, unused);
+      if ('reason' in entry) refused.push(entry);
+      else entries.push(entry);
+    } else if (kind !== '') skippedKinds.add(kind);
+  }
+  const notes =
+    skippedKinds.size === 0
+      ? []
+      : [`Passed over, because only CronJobs become tasks: ${formatNameList([...skippedKinds])}`];
+  return { ...file, notes };
+}
+
+function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSetting[]): ImportEntry | RejectedEntry {
+  const metadata = getField(value, 'metadata');
+  const spec = getField(value, 'spec');
+  const job = getField(getField(spec, 'jobTemplate'), 'spec');
+  const containers = getField(getField(getField(job, 'template'), 'spec'), 'containers');
+  const container: unknown = Array.isArray(containers) ? containers[0] : undefined;
+  const line = lineOf('spec', 'schedule');
+  const schedule = getField(spec, 'schedule');
+  const name = getText(metadata, 'name');
+  if (typeof schedule !== 'string' || name === '') {
+    const missing = name === '' ? 'metadata.name' : 'spec.schedule';
+    const reason = `the CronJob has no ${missing}. If this is a part for Kustomize, import what "kubectl kustomize" makes of it`;
+    return { line, reason };
+  }
+  const body = {
+    ...{
+      name,
+      namespace: getText(metadata, 'namespace') || undefined,
+      image: getText(container, 'image') || undefined,
+    },
+    ...{ command: getField(container, 'command'), args: getField(container, 'args') },
+  };
+  const readSeconds = (from: unknown, field: string): number | null => {
+    const number = Number(getField(from, field) ?? Number.NaN);
+    return number > 0 ? number : null;
+  };
+  const deadlineSec = readSeconds(job, 'activeDeadlineSeconds');
+  const backoff = Number(getField(job, 'backoffLimit') ?? Number.NaN);
+  if (readSeconds(spec, 'startingDeadlineSeconds') !== null) {
+    const reason =
+      'a missed run is made up for, however late. give_up_after would limit that, and how long a run takes';
+    unused.push({ line: lineOf('spec', 'startingDeadlineSeconds'), name: 'startingDeadlineSeconds', reason });
+  }
+  if (deadlineSec !== null && deadlineSec * 1_000 > TIMEOUT_MAX_MS) {
+    const reason = `an answer is awaited for ${serializeDuration(TIMEOUT_MAX_MS)} at most. Longer jobs report their end, with completion: report`;
+    const at = lineOf('spec', 'jobTemplate', 'spec', 'activeDeadlineSeconds');
+    unused.push({ line: at, name: 'activeDeadlineSeconds', reason });
+  }
+  const command = commandOfCallbackBody(body);
+  return {
+    ...{ line, timezone: getText(spec, 'timeZone') || null, body },
+    job: { schedule: translateDayFields('kubernetes', schedule.trim()), command },
+    fields: {
+      overlap: OVERLAP_BY_CONCURRENCY_POLICY[getText(spec, 'concurrencyPolicy')] ?? 'allow',
+      retry: backoff >= 0 ? { attempts: Math.min(backoff + 1, RETRY_ATTEMPTS_MAX) } : undefined,
+      timeout: deadlineSec === null ? undefined : serializeDuration(Math.min(deadlineSec * 1_000, TIMEOUT_MAX_MS)),
+    },
+    isPaused: getField(spec, 'suspend') === true,
+  };
+}

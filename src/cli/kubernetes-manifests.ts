@@ -1,0 +1,49 @@
+import { ok, type Result, refused } from '../result.ts';
+import { UNDECODABLE_MARKER } from '../text-encoding.ts';
+import { stripCodeFences } from './apply/pasted-yaml.ts';
+import { getField, getText } from './client/task-responses.ts';
+import { describeJsonError, documentToValue, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';
+
+/** A Kubernetes object, parsed from YAML or JSON. */
+export interface KubernetesManifest {
+  readonly value: unknown;
+  /** Returns the line number of a field, or of its nearest ancestor if the field is missing. */
+  readonly lineOf: (...path: readonly string[]) => number;
+}
+
+/**
+ * Parses all documents in a YAML or JSON text. A document of kind List, as printed by `kubectl get`, is expanded into
+ * its items.
+ */
+export function parseKubernetesManifests(source: string): Result<readonly KubernetesManifest[], TextSyntaxError> {
+  const undecodedAt = source.indexOf(UNDECODABLE_MARKER);
+  if (undecodedAt >= 0) {
+    const line = source.slice(0, undecodedAt).split('\n').length;
+    return refused({ line, message: 'this is not UTF-8: save the file as UTF-8' });
+  }
+  const unfenced = stripCodeFences(source);
+  const syntaxError = /^\s*\{/.test(unfenced) ? describeJsonError(unfenced) : null;
+  if (syntaxError !== null)
+    return refused({ line: syntaxError.line, message: `this is not JSON: ${syntaxError.message}` });
+  const read = parseYamlText(unfenced);
+  if (!read.ok) return read;
+  const { documents, lineAt } = read.value;
+  const manifests: KubernetesManifest[] = [];
+  for (const document of documents) {
+    const value = documentToValue(document);
+    if (!value.ok) return refused({ line: 1, message: value.error });
+    manifests.push(...expandList({ value: value.value, lineOf: (...path) => lineAt(document.contents, path) }));
+  }
+  return ok(manifests);
+}
+
+function expandList(manifest: KubernetesManifest): readonly KubernetesManifest[] {
+  const items = getField(manifest.value, 'items');
+  const [, kind] = /^(.*)List$/.exec(getText(manifest.value, 'kind')) ?? [];
+  if (kind === undefined || !Array.isArray(items)) return [manifest];
+  return items.map((item: object | null, at) => ({
+    // The Kubernetes API states the kind only once, on the list (such as CronJobList), and not on each item.
+    value: kind === '' ? item : { kind, ...item },
+    lineOf: (...path) => manifest.lineOf('items', String(at), ...path),
+  }));
+}

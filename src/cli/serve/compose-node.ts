@@ -1,0 +1,360 @@
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { Logger } from 'pino';
+import type { NatsEventPublisher } from '../../admin/nats-events.ts';
+import type { NatsService } from '../../admin/nats-service.ts';
+import type { HostControls } from '../../admin/operation.ts';
+import { type Clock, systemClock } from '../../clock.ts';
+import {
+  type CallbackRules,
+  createCallbackGuard,
+  createClusterAddresses,
+  createSecrets,
+} from '../../delivery/validate-callback.ts';
+import type { Certificate } from '../../http/connections/certificates.ts';
+import { ERROR_CATALOGUE } from '../../http/responses/error-catalogue.ts';
+import { createHttpServer } from '../../http/server.ts';
+import type { SchedulerNode } from '../../node/api.ts';
+import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
+import type { Prewarmed } from '../../node/startup/prewarm.ts';
+import { type PeeringOptions, Receivers, startNode } from '../../node/startup/start-node.ts';
+import type { NodeId } from '../../raft/types.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import type { PackageManifest } from '../version.ts';
+import type { PeeringSettings } from './configuration.ts';
+import { certificateFilesOf, hasNatsLogin, hostOfUrl, isLoopbackHost } from './configuration-rules.ts';
+import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
+import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
+import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
+import { createLogOnce } from './node-log.ts';
+import { defaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
+import type { SettingValues } from './settings.ts';
+
+/**
+ * The composition root of a running node: creates the SSRF guard, the scheduler node, the HTTP server and the NATS
+ * services from the settings, and closes them in order on shutdown.
+ */
+
+interface ComposeNodeOptions {
+  readonly values: SettingValues;
+  /** The NATS settings, or null in single-node mode. */
+  readonly peering: PeeringSettings | null;
+  /** The TLS certificate, or null for plain HTTP. */
+  readonly certificate: Certificate | null;
+  readonly log: Logger;
+  readonly manifest: PackageManifest;
+  readonly prewarmed?: Prewarmed | undefined;
+  /** Environment variables, which provide task secrets in addition to the secrets directory. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Called when an invariant is violated. The node cannot be trusted after that. */
+  readonly onInvariantViolation: (error: Error) => void;
+  readonly restartHooks: RestartHooks;
+  /** Overrides the clock that determines when tasks are due. */
+  readonly clock?: Clock;
+}
+
+export interface ComposedNode {
+  readonly node: SchedulerNode;
+  readonly receivers: Receivers;
+  readonly bound: BoundAddress;
+  /**
+   * Graceful shutdown: the node first finishes its in-flight callbacks, which /readyz reports, and then the port is
+   * closed.
+   */
+  readonly stop: () => Promise<void>;
+}
+
+export interface BoundAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/**
+ * Starts a node. If any step fails, everything opened so far is closed again. A failure to bind the port is returned
+ * instead of thrown.
+ */
+export async function composeNode(options: ComposeNodeOptions): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
+  const resources = new OpenResources();
+  try {
+    const opened = await openResources(options, resources);
+    if (!opened.ok) await resources.close();
+    return opened;
+  } catch (error) {
+    // Ignore cleanup errors: the original error is more informative.
+    await resources.close().catch(() => undefined);
+    throw error;
+  }
+}
+
+/**
+ * Opens the data directory and then the port, before the log replay finishes, so that /readyz can report the replay
+ * progress.
+ */
+async function openResources(
+  options: ComposeNodeOptions,
+  resources: OpenResources,
+): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
+  const { values, peering, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restartHooks } =
+    options;
+  const { clock = systemClock } = options;
+  let node: SchedulerNode;
+  let bound: BoundAddress | null = null;
+  if (values.secretsDir !== null && !existsSync(values.secretsDir))
+    log.warn(
+      { secrets_dir: resolve(values.secretsDir) },
+      'there is no such directory: callbacks that need a secret fail',
+    );
+  const warnOnce = createLogOnce();
+  const secrets = createSecrets({
+    clock: systemClock,
+    directory: values.secretsDir === null ? null : resolve(values.secretsDir),
+    environment,
+    onWarning: (name, doubt) => warnOnce(doubt, () => log.warn({ secret: name }, doubt)),
+  });
+  const { guard, rules } = createCallbackGuard({
+    allowLoopback: isLoopbackHost(values.httpHost),
+    allow: values.callbackAllow,
+    deny: values.callbackDeny,
+    ownAddresses: createClusterAddresses({
+      clock: systemClock,
+      bound: () => bound,
+      isSecure: certificate !== null,
+      httpUrls: () => node.status().members.map(({ httpUrl }) => httpUrl),
+    }),
+    secrets,
+  });
+  const signatureProblem = values.signature === null ? null : rules.validateSignature(values.signature);
+  if (signatureProblem !== null)
+    log.warn({ signature: values.signature }, `no callback can be signed, so all fail: ${signatureProblem}`);
+  const receivers = new Receivers(systemClock);
+  prepareLegacyMigration(resolve(values.dataDir));
+  node = await startNode({
+    dataDirectory: resolve(values.dataDir),
+    nodeId: values.nodeId,
+    guard,
+    secrets,
+    receivers,
+    proxy:
+      values.callbackProxy === null
+        ? null
+        : { url: values.callbackProxy, login: values.callbackProxyLogin, except: values.callbackProxyExcept },
+    userAgent: `xcron/${manifest.version}`,
+    events: createNodeEventLogger(log, values.dataDir, onInvariantViolation, restartHooks),
+    featureLevel: values.featureLevel,
+    // A manually advanced clock stops at each due time, so it needs no look-ahead.
+    lookAheadMs: options.clock === undefined ? values.lookAhead : 0,
+    maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
+    stopTimeoutMs: values.stopTimeout,
+    signature: values.signature,
+    onFailureUrl: values.onFailureUrl,
+    onTargetUrl: values.onTargetUrl,
+    heartbeatUrl: values.heartbeatUrl,
+    notificationFormat: values.noticeFormat,
+    prewarmed,
+    clock,
+    // Receivers compare the timestamp of a callback with their own system clock.
+    ...(clock === systemClock ? {} : { timestampMs: systemClock.nowMs }),
+    peering:
+      peering === null
+        ? null
+        : {
+            ...peering,
+            cluster: values.cluster,
+            ...membershipIntentOf(values),
+            events: createNatsEventLogger(log, values.natsUrl, onInvariantViolation),
+          },
+    httpUrl: () => (bound === null ? null : advertisedUrl(bound, values)),
+  });
+  resources.addService(() => node.stop());
+  const host: HostControls = {
+    joinCommand: joinCommand(values),
+    logLevel: () => log.level,
+    setLogLevel: (level) => {
+      log.level = level;
+    },
+  };
+  const server = createHttpServer({
+    node,
+    callbackRules: rules,
+    receivers,
+    token: values.apiToken,
+    certificate,
+    basePath: values.httpBasePath,
+    hostNames: [...values.httpHostNames, ...(values.httpUrl === null ? [] : [hostOfUrl(values.httpUrl)])],
+    logger: log,
+    host,
+    // Connection timeouts use real time, even if the tasks use a different clock.
+    clock: { ...systemClock, nowMs: () => clock.nowMs() },
+    defaults: { timezone: values.defaultTimezone },
+    version: manifest.version,
+    dataDirectory: resolve(values.dataDir),
+    uiDirectory: join(manifest.root, 'dist', 'ui'),
+  });
+  resources.addListener(server.close);
+  try {
+    bound = await server.listen(values.httpHost, values.httpPort);
+  } catch (error) {
+    return refused(error as NodeJS.ErrnoException);
+  }
+  if (peering !== null) {
+    const operations = await startNatsAdminService(node, values, peering, host, rules, manifest.version, log);
+    resources.addListener(() => operations.close());
+    const events = await startNatsEventPublisher(node, values, peering, log);
+    resources.addListener(() => events?.close());
+  }
+  const migration = await startLegacyMigration({ node, clock, log, values, rules });
+  resources.addService(() => migration?.stop());
+  return ok({ node, receivers, bound, stop: resources.close });
+}
+
+function chooseMaxInFlight(log: Logger): number {
+  const filesMax = readOpenFilesLimit();
+  const maxInFlight = defaultMaxInFlight(filesMax);
+  if (maxInFlight < DEFAULT_IN_FLIGHT)
+    log.info(
+      { max_in_flight: maxInFlight, open_files_max: filesMax },
+      'the file descriptor limit (ulimit -n) lowers the default of max_in_flight',
+    );
+  return maxInFlight;
+}
+
+/**
+ * Returns the URL that this node advertises to other nodes. A wildcard address is never advertised, because the other
+ * nodes would connect to their own machine.
+ */
+function advertisedUrl({ host, port }: BoundAddress, values: SettingValues): string | null {
+  const url = formatHttpUrl(host, port, certificateFilesOf(values) !== null);
+  return values.httpUrl ?? (isWildcardHost(host) ? null : `${url}${values.httpBasePath}`);
+}
+
+/**
+ * Returns how a node with an empty data directory enters a cluster: by bootstrapping it, or by joining as a learner or
+ * a worker.
+ */
+const membershipIntentOf = ({ peers, join, role }: SettingValues): Pick<PeeringOptions, 'peers' | 'wants'> => ({
+  peers: peers.map((name) => name as NodeId),
+  wants: role === 'worker' ? 'worker' : join ? 'learner' : 'found',
+});
+
+type CloseFunction = () => unknown;
+
+/**
+ * The resources that node startup has opened so far. Register each one as soon as it is open, so that a later startup
+ * failure closes it in the same way as a shutdown.
+ */
+class OpenResources {
+  readonly #services: CloseFunction[] = [];
+  readonly #listeners: CloseFunction[] = [];
+  #closed: Promise<void> | null = null;
+
+  /**
+   * Registers a service that does work. Services close first; the listeners stay open meanwhile and report the shutdown
+   * progress.
+   */
+  addService(close: CloseFunction): void {
+    this.#services.push(close);
+  }
+
+  /** Registers a listener through which clients reach the node. */
+  addListener(close: CloseFunction): void {
+    this.#listeners.push(close);
+  }
+
+  readonly close = (): Promise<void> => {
+    this.#closed ??= closeAll(this.#services).finally(() => closeAll(this.#listeners));
+    return this.#closed;
+  };
+}
+
+/** Runs all close functions, even if one fails, and then throws the first error. */
+async function closeAll(closers: readonly CloseFunction[]): Promise<void> {
+  const results = await Promise.allSettled(closers.map(async (close) => close()));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+}
+
+/**
+ * Returns the command that joins another node to this cluster, or null in single-node mode. Credentials are omitted, so
+ * the new node needs the same credential settings.
+ */
+export function joinCommand({ natsUrl, cluster }: Pick<SettingValues, 'natsUrl' | 'cluster'>): string | null {
+  if (natsUrl.length === 0) return null;
+  return `xcron serve --join --node-id NAME --cluster ${cluster} --nats-url ${natsUrl.map(stripCredentials).join(',')}`;
+}
+
+function stripCredentials(url: string): string {
+  const { protocol, host } = new URL(url.includes('://') ? url : `nats://${url}`);
+  return `${protocol}//${host}`;
+}
+
+/** Starts the NATS service that exposes the admin operations. */
+async function startNatsAdminService(
+  node: SchedulerNode,
+  values: SettingValues,
+  { access }: PeeringSettings,
+  host: HostControls,
+  rules: CallbackRules,
+  version: string,
+  log: Logger,
+): Promise<NatsService> {
+  const { startAdminService } = await import('../../admin/nats-service.ts');
+  const allowsWrites = isAdminSafe(values);
+  if (!allowsWrites) {
+    log.info(
+      'over NATS, this cluster can only be inspected, because its NATS servers do not authenticate clients; use HTTP or xcron cluster to operate it',
+    );
+  }
+  return startAdminService({
+    access,
+    rules,
+    cluster: values.cluster,
+    nodeId: values.nodeId,
+    version,
+    node,
+    host,
+    clock: systemClock,
+    allowsWrites,
+    statusOf: (code) => ERROR_CATALOGUE[code].status,
+    events: {
+      available: () => log.info('operations are offered over NATS'),
+      unavailable: (why) => log.warn({ why }, 'operations are currently not offered over NATS'),
+      operationFinished: (verb, outcome) =>
+        log.info({ verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code }, 'an operation was requested'),
+    },
+  });
+}
+
+/** Starts publishing events to NATS. Returns null if this is disabled. */
+async function startNatsEventPublisher(
+  node: SchedulerNode,
+  values: SettingValues,
+  { access }: PeeringSettings,
+  log: Logger,
+): Promise<NatsEventPublisher | null> {
+  if (!values.natsEvents) return null;
+  const { startEventPublisher } = await import('../../admin/nats-events.ts');
+  return startEventPublisher({
+    access,
+    cluster: values.cluster,
+    nodeId: values.nodeId,
+    node,
+    clock: systemClock,
+    events: {
+      connected: () => log.info('events are published over NATS while this node leads'),
+      unavailable: (why) => log.warn({ why }, 'events are currently not published over NATS'),
+      oversized: (kind, bytes, bytesMax) =>
+        log.warn(
+          { kind, bytes, bytes_max: bytesMax },
+          'an event is too long for the NATS server; only /v1/events has it',
+        ),
+    },
+  });
+}
+
+/**
+ * Whether write operations may be exposed over NATS. If the NATS server does not authenticate clients, they could
+ * bypass the API token of the HTTP API, and other machines could operate the cluster.
+ */
+function isAdminSafe(values: SettingValues): boolean {
+  const isLocal = values.natsUrl.every((url) => isLoopbackHost(hostOfUrl(url)));
+  return hasNatsLogin(values) || (values.apiToken === null && isLocal);
+}

@@ -1,0 +1,108 @@
+import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { findClosestName, findStrayText } from '../did-you-mean.ts';
+import { toPrintable } from '../terminal.ts';
+import { type Configuration, isTaskSecretVariable, NON_SETTING_VARIABLES } from './configuration.ts';
+import { cliFlagOf, envVariableOf, type SettingName } from './settings.ts';
+
+/**
+ * Safety checks before a new node is created. An empty data directory becomes a new node without tasks, which is
+ * correct on the first start. But it looks like data loss if the user meant another directory that has the tasks, or
+ * meant several nodes to form one cluster. Likely mistakes therefore prevent a new node from starting. They never block
+ * a node that already has data.
+ */
+
+/** The environment and file system access that the checks need. */
+export interface NewNodeCheckContext {
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly workingDirectory: string;
+  /** The path of the configuration file, or null if there is none. */
+  readonly configurationFile: string | null;
+  readonly exists: (directory: string) => boolean;
+  readonly holdsNode: (directory: string) => boolean;
+}
+
+type LoadedConfiguration = Extract<Configuration, { ok: true }>;
+
+export function checkNewNode(
+  { values, sources, newNodeErrors }: LoadedConfiguration,
+  context: NewNodeCheckContext,
+): readonly string[] {
+  const directory = resolve(context.workingDirectory, values.dataDir);
+  if (context.holdsNode(directory)) return [];
+  const newNodeNote = `${toPrintable(directory)} contains no node yet, so a new one without tasks would be created there`;
+  const problems = [
+    ...newNodeErrors,
+    ...findMisspelledVariables(sources, context.environment).map((typo) => `${typo}; ${newNodeNote}`),
+  ];
+  const variable = envVariableOf('dataDir');
+  if (context.environment[variable] === '' && sources.dataDir !== cliFlagOf('dataDir')) {
+    problems.push(`${variable} is set but empty, and ${newNodeNote}. Set it to the directory, or unset it`);
+  }
+  const mistake = context.exists(directory) ? null : findPathMistake(values.dataDir);
+  if (mistake !== null) {
+    problems.push(`data_dir = "${toPrintable(values.dataDir)}" (from ${sources.dataDir}) ${mistake}`);
+  } else if (!isAbsolute(values.dataDir)) {
+    const other = findNodeInOtherDirectory(values.dataDir, directory, context);
+    if (other !== undefined) {
+      problems.push(
+        `data_dir = "${toPrintable(values.dataDir)}" means ${toPrintable(directory)} here, but there is a node in ${toPrintable(other)}. ` +
+          `Give the full path of the one you mean, such as --data-dir ${toPrintable(other)}`,
+      );
+    }
+  }
+  return problems;
+}
+
+/**
+ * Returns why the path of a nonexistent directory is probably a mistake, or null. An existing directory is always used
+ * as given, however unusual its name.
+ */
+export function findPathMistake(path: string): string | null {
+  const stray = findStrayText(path);
+  if (stray !== null) {
+    return (
+      `contains ${stray.description} that is probably not part of the path, and there is no such directory. ` +
+      `Write ${toPrintable(stray.cleaned)} alone, or create the directory if this is its name`
+    );
+  }
+  const needsShellExpansion = /^[~$%]|\$[\w{(]/.test(path);
+  return needsShellExpansion
+    ? 'is used literally, because only a shell expands ~ and variables. Write the full path'
+    : null;
+}
+
+/** The settings that determine where a node's tasks are stored, and which nodes share them. */
+const IDENTITY_SETTINGS: readonly SettingName[] = ['dataDir', 'peers', 'join', 'natsUrl'];
+
+function findMisspelledVariables(
+  sources: LoadedConfiguration['sources'],
+  environment: NewNodeCheckContext['environment'],
+): readonly string[] {
+  const missing = IDENTITY_SETTINGS.filter((name) => sources[name] === 'default').map(envVariableOf);
+  return Object.keys(environment).flatMap((name) => {
+    // For a service named xcron, container platforms set variables such as XCRON_PORT and XCRON_SERVICE_HOST.
+    if (
+      NON_SETTING_VARIABLES.includes(name) ||
+      isTaskSecretVariable(name) ||
+      !/^xcron_/i.test(name) ||
+      /_(?:PORT|SERVICE)(?:_|$)/.test(name) ||
+      environment[name] === ''
+    )
+      return [];
+    const suggestion = findClosestName(name, missing);
+    return suggestion === undefined || suggestion === name
+      ? []
+      : [`${toPrintable(name)} is not a setting (did you mean ${suggestion}?)`];
+  });
+}
+
+/**
+ * Searches for an existing node at the same relative path, resolved against the directory of the configuration file and
+ * against each parent of the working directory.
+ */
+function findNodeInOtherDirectory(path: string, directory: string, context: NewNodeCheckContext): string | undefined {
+  const { workingDirectory, configurationFile, holdsNode } = context;
+  const from = configurationFile === null ? [] : [dirname(resolve(workingDirectory, configurationFile))];
+  for (let parent = dirname(workingDirectory); parent !== dirname(parent); parent = dirname(parent)) from.push(parent);
+  return from.map((start) => join(start, path)).find((other) => other !== directory && holdsNode(other));
+}

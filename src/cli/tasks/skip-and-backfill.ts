@@ -1,0 +1,76 @@
+import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
+import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { taskPath } from '../client/task-requests.ts';
+import { getField, getText } from '../client/task-responses.ts';
+import { toPrintable } from '../terminal.ts';
+import type { ShowOptions } from './task-show.ts';
+
+export interface SkipOptions extends ShowOptions {
+  readonly at?: string;
+}
+
+export async function skipRun(id: string, options: SkipOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const client = openClient(options, context);
+  if (client === null) return EXIT.usage;
+  const { at } = options;
+  const request = { method: 'POST', path: `${taskPath(id)}/skip`, body: JSON.stringify({ at }) } as const;
+  const { response } = await sendWithRetries(client, request, at !== undefined);
+  if (!response.ok) return printFailure(terminal, response);
+  if (options.json === true) {
+    terminal.out(response.text.trimEnd());
+    return EXIT.done;
+  }
+  const nextAt = getText(response.json, 'next_at');
+  const next = nextAt === '' ? 'that was its last run' : `next at ${toPrintable(nextAt)}`;
+  terminal.out(`the run of ${toPrintable(getText(response.json, 'skipped_at'))} is skipped; ${next}`);
+  return EXIT.done;
+}
+
+export interface BackfillOptions extends ServerOptions {
+  readonly from?: string;
+  readonly to?: string;
+  readonly again?: true;
+  readonly dryRun?: true;
+  readonly stop?: true;
+}
+
+/**
+ * `xcron task backfill`: sends requests until the entire range is covered. The runs continue after the command exits.
+ */
+export async function backfillTask(id: string, options: BackfillOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const { to, again = false, dryRun = false, stop = false } = options;
+  if (stop === (options.from !== undefined)) return printUsageError(terminal, 'give either --from or --stop');
+  const client = openClient(options, context);
+  if (client === null) return EXIT.usage;
+  if (stop) return stopBackfill(id, client, context);
+  let [runs, ranAlready] = [0, 0];
+  const formatSummary = (): string => `${runs} ${runs === 1 ? 'run' : 'runs'} ${dryRun ? 'would be ' : ''}requested`;
+  for (let from = options.from ?? ''; from !== ''; ) {
+    const body = JSON.stringify({ from, to, again, dry_run: dryRun });
+    const request = { method: 'POST', path: `${taskPath(id)}/backfill`, body, expectedField: 'matched' } as const;
+    const { response } = await sendWithRetries(client, request, !again);
+    if (!response.ok) {
+      const exit = printFailure(terminal, response);
+      if (runs > 0) terminal.err(`${formatSummary()} before that. To continue, give --from ${toPrintable(from)}`);
+      return exit;
+    }
+    runs += Number(getText(response.json, 'matched'));
+    ranAlready += Number(getText(response.json, 'ran_already'));
+    const next = getField(response.json, 'next_from');
+    from = typeof next === 'string' ? next : '';
+  }
+  terminal.out(
+    `${formatSummary()}${ranAlready === 0 ? '' : `; ${ranAlready} had run already (--again runs them, too)`}`,
+  );
+  return EXIT.done;
+}
+
+async function stopBackfill(id: string, client: ApiClient, { terminal }: CommandContext): Promise<ExitCode> {
+  const { response } = await sendWithRetries(client, { method: 'DELETE', path: `${taskPath(id)}/backfill` });
+  if (!response.ok) return printFailure(terminal, response);
+  terminal.out('stopped; runs that have begun go on');
+  return EXIT.done;
+}

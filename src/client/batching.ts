@@ -1,0 +1,110 @@
+import { type Problem, XcronError } from './errors.ts';
+import { type ClientRequest, isRetryable, type JsonResponse } from './retry.ts';
+import type { Task } from './types.ts';
+
+/**
+ * Client-side batching of creates. Concurrent calls share one bulk request, which the node writes to disk in one batch.
+ * Each create has its own Idempotency-Key, so any of them can be retried individually.
+ */
+export interface CreateRequest {
+  /** The task as JSON. */
+  readonly text: string;
+  readonly idempotencyKey: string;
+}
+
+interface PendingCreate extends CreateRequest {
+  readonly resolve: (task: Task | null) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+interface BulkItemResult {
+  readonly task?: Task;
+  readonly error?: Problem;
+}
+
+/** A node accepts 1,000 tasks and 2 MiB per request. A UTF-16 code unit takes at most three bytes in UTF-8. */
+const BATCH_TASKS_MAX = 1_000;
+const BATCH_CHARS_MAX = 640 * 1_024;
+/** Larger tasks are sent individually, because different limits apply to them. */
+const BATCHABLE_TASK_CHARS_MAX = 32 * 1_024;
+
+/** Splits tasks into batches that each fit into one request. */
+export function splitIntoBatches<Item extends { readonly text: string }>(
+  items: readonly Item[],
+  tasksMax: number = BATCH_TASKS_MAX,
+): readonly (readonly Item[])[] {
+  const batches: Item[][] = [];
+  let chars = 0;
+  for (const item of items) {
+    const batch = batches.at(-1);
+    chars += item.text.length;
+    if (batch !== undefined && batch.length < tasksMax && chars <= BATCH_CHARS_MAX) batch.push(item);
+    else {
+      batches.push([item]);
+      chars = item.text.length;
+    }
+  }
+  return batches;
+}
+
+/** The number of tasks that a node writes in one batch. Any excess is sent in concurrent requests. */
+const CREATE_BATCH_SIZE = 125;
+
+/**
+ * Defers a function to the end of the current event loop iteration. The reference is captured here, so fake timers in
+ * tests do not affect it.
+ */
+const defer: (run: () => void) => unknown = globalThis.setImmediate ?? queueMicrotask;
+
+/**
+ * Adds a create to the current batch. Resolves to the task, or to null if the caller must send an individual request.
+ */
+export type BatchedCreate = (creation: CreateRequest) => Promise<Task | null>;
+
+export function createTaskBatcher(
+  path: string,
+  call: (request: ClientRequest) => Promise<JsonResponse>,
+): BatchedCreate {
+  let pending: PendingCreate[] = [];
+
+  function flush(): void {
+    const flushed = pending;
+    pending = [];
+    for (const batch of splitIntoBatches(flushed, CREATE_BATCH_SIZE)) void sendBatch(batch);
+  }
+
+  async function sendBatch(creations: readonly PendingCreate[]): Promise<void> {
+    let items: readonly BulkItemResult[] = [];
+    try {
+      if (creations.length > 1) items = await postBulk(creations);
+    } catch (error) {
+      // A retryable error means that the retries are exhausted, so all creates fail. Other errors fall back to
+      // individual requests, because older nodes reject this bulk request.
+      if (!(error instanceof XcronError) || isRetryable(error, true)) {
+        for (const { reject } of creations) reject(error);
+        return;
+      }
+    }
+    for (const [at, { resolve, reject }] of creations.entries()) {
+      const { task = null, error } = items[at] ?? {};
+      const refusal = error === undefined ? null : new XcronError(error.detail ?? '', error);
+      if (refusal === null || isRetryable(refusal, true)) resolve(task);
+      else reject(refusal);
+    }
+  }
+
+  async function postBulk(creations: readonly PendingCreate[]): Promise<readonly BulkItemResult[]> {
+    const tasks = creations.map(({ text }) => text).join();
+    const keys = JSON.stringify(creations.map(({ idempotencyKey }) => idempotencyKey));
+    const text = `{"tasks":[${tasks}],"idempotency_keys":${keys}}`;
+    const { json } = await call({ method: 'POST', path, text, isIdempotent: true });
+    return (json as { readonly items?: readonly BulkItemResult[] }).items ?? [];
+  }
+
+  return ({ text, idempotencyKey }) =>
+    text.length > BATCHABLE_TASK_CHARS_MAX
+      ? Promise.resolve(null)
+      : new Promise((resolve, reject) => {
+          if (pending.push({ text, idempotencyKey, resolve, reject }) === 1) defer(flush);
+        });
+}

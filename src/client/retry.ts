@@ -1,0 +1,156 @@
+import { type Problem, XcronError } from './errors.ts';
+import type { AttemptResult, NodePool } from './node-pool.ts';
+import type { CallOptions } from './types.ts';
+
+/**
+ * The client's retry loop: sends a request to the nodes, with exponential backoff, until it succeeds, fails permanently
+ * or times out.
+ */
+export interface ClientRequest {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly path: string;
+  /** The serialized request body. */
+  readonly text?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** Whether the request is idempotent, and can therefore be retried even if its outcome is unknown. */
+  readonly isIdempotent: boolean;
+}
+
+export interface JsonResponse {
+  readonly json: unknown;
+  readonly headers: Headers;
+}
+
+interface RequestSenderOptions {
+  readonly nodes: NodePool;
+  readonly token: string | undefined;
+  readonly namespace: string | undefined;
+  readonly timeoutMs: number;
+  readonly closing: AbortSignal | undefined;
+}
+
+/** The maximum delay of setTimeout. A longer delay would fire immediately. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const BACKOFF_INITIAL_MS = 200;
+const BACKOFF_MS_MAX = 2_000;
+
+export function createRequestSender({
+  nodes,
+  token,
+  namespace,
+  timeoutMs: defaultTimeoutMs,
+  closing,
+}: RequestSenderOptions) {
+  return async function call(
+    request: ClientRequest,
+    { signal, timeoutMs = defaultTimeoutMs }: CallOptions = {},
+  ): Promise<JsonResponse> {
+    const deadline = performance.now() + timeoutMs;
+    const controller = new AbortController();
+    const onAbort = (): void => controller.abort(signal?.reason);
+    signal?.addEventListener('abort', onAbort);
+    const onTimeout = (): void => controller.abort(new DOMException('the time is over', 'TimeoutError'));
+    const timer = setTimeout(onTimeout, Math.min(timeoutMs, TIMER_MS_MAX));
+    const throwIfAborted = (): void => {
+      signal?.throwIfAborted();
+      closing?.throwIfAborted();
+    };
+    try {
+      for (let backoffMs = BACKOFF_INITIAL_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
+        throwIfAborted();
+        const result = await nodes.request(
+          (node, attemptSignal) => attemptOnNode(request, node, attemptSignal),
+          request.isIdempotent,
+          controller.signal,
+        );
+        if (!(result instanceof XcronError)) return result;
+        throwIfAborted();
+        if (!isRetryable(result, request.isIdempotent) || performance.now() + backoffMs >= deadline) throw result;
+        await sleep(backoffMs, [controller.signal, closing]);
+      }
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', onAbort);
+    }
+  };
+
+  async function attemptOnNode(
+    request: ClientRequest,
+    node: string,
+    signal: AbortSignal,
+  ): Promise<AttemptResult<JsonResponse | XcronError>> {
+    if (closing?.aborted) return { result: new XcronError('this client is closed', {}), isRetryable: false };
+    const result = await fetchJson(request, node, signal);
+    return { result, isRetryable: result instanceof XcronError && isRetryable(result, request.isIdempotent) };
+  }
+
+  async function fetchJson(
+    { method, path, text: body, headers }: ClientRequest,
+    node: string,
+    signal: AbortSignal,
+  ): Promise<JsonResponse | XcronError> {
+    let response: Response;
+    let text: string;
+    try {
+      response = await fetch(node + path, {
+        method,
+        headers: {
+          ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+          ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+          ...headers,
+        },
+        body: body ?? null,
+        // Nodes never redirect. A redirect must come from another server, and following it could leak the token.
+        redirect: 'error',
+        signal,
+      });
+      text = await response.text();
+    } catch (error) {
+      return new XcronError(`there is no answer from an xcron node at ${node}`, {}, error);
+    }
+    const json = tryParseJson(text);
+    if (response.ok && json !== undefined) return { json, headers: response.headers };
+    const problem: Problem = typeof json === 'object' && json !== null ? json : {};
+    const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
+    const isTooOld = namespace !== undefined && problem.code === 'route_not_found';
+    return new XcronError(isTooOld ? `the node at ${node} knows no namespaces: its xcron is too old` : detail, {
+      ...problem,
+      status: response.status,
+    });
+  }
+}
+
+/**
+ * Whether a failed request can be retried. After 503, 429 or a refused connection, it was certainly not executed. After
+ * a network or gateway error, only idempotent requests are retried.
+ */
+export const isRetryable = ({ status, cause }: XcronError, isIdempotent: boolean): boolean =>
+  status === 503 ||
+  status === 429 ||
+  (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED') ||
+  (isIdempotent && (status === null || status === 502 || status === 504));
+
+/** Returns the system error code of a failed `fetch`. Node provides it in `cause`; other platforms do not. */
+const systemErrorCodeOf = (error: unknown): unknown =>
+  (error as { cause?: { code?: unknown } } | undefined)?.cause?.code;
+
+/** Sleeps for `ms`, or until one of the signals aborts. */
+async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
+  await new Promise<void>((resolve) => {
+    const timer = setTimeout(done, ms);
+    function done(): void {
+      clearTimeout(timer);
+      for (const signal of signals) signal?.removeEventListener('abort', done);
+      resolve();
+    }
+    for (const signal of signals) signal?.addEventListener('abort', done);
+  });
+}
+
+function tryParseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,372 @@
+import type {
+  LocalOperationOutcome,
+  LocalOperationResult,
+  OperationOutcome,
+  UnavailableReason,
+} from '../../node/api.ts';
+import type { NodeEvents } from '../../node/dependencies.ts';
+import { featureLevelOf } from '../../raft/membership.ts';
+import { memberIdOf } from '../../raft/quorum.ts';
+import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
+import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
+import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
+import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
+import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS, RETRY_AFTER_MS } from '../../service/limits.ts';
+import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
+import { type CommandId, commandResultKey } from '../../tasks/command.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import {
+  DAYS_OFF_LEVEL,
+  FIRST_RELEASED_ENTRY_VERSION,
+  HEALTH_CHECKS_LEVEL,
+  NAMESPACES_LEVEL,
+  RUNS_LEVEL,
+  TARGETS_LEVEL,
+} from '../../tasks/entry-version.ts';
+import type { TaskEvent } from '../../tasks/event.ts';
+import { operationOf } from '../../tasks/evolve.ts';
+import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
+import {
+  type AdminOperationOutcome,
+  type ClusterOperation,
+  isNodeLocalOperation,
+  type OperationRecord,
+  redactForAudit,
+} from '../../tasks/operation.ts';
+import {
+  AdminExecutor,
+  type AdminExecutorOptions,
+  OPERATION_DONE,
+  OPERATION_UNKNOWN,
+  OperationResultRecorder,
+  type OperationResultRecorderOptions,
+} from './executor.ts';
+import { chooseSuccessor, type OperationContext, validateOperation } from './validate.ts';
+
+/**
+ * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
+ * log, and executes it. A request that is repeated with the same id is not executed twice.
+ */
+export interface AdminServiceOptions extends AdminExecutorOptions, OperationResultRecorderOptions {
+  readonly events: Pick<NodeEvents, 'operationStarted' | 'operationFinished'>;
+}
+
+/** The feature level of a cluster until its leader has heard from all members. */
+const NEW_CLUSTER_LEVEL = 1;
+
+const featureLevelTooLow = (level: number): OperationOutcome => ({
+  outcome: 'refused',
+  code: 'feature_level_too_low',
+  message: `a member still runs a version that cannot read this operation (feature level ${level}): finish the upgrade first`,
+});
+
+const unavailable = (reason: UnavailableReason): OperationOutcome => ({
+  outcome: 'unavailable',
+  reason,
+  retryAfterMs: RETRY_AFTER_MS,
+});
+const TOO_LARGE: OperationOutcome = {
+  outcome: 'refused',
+  code: 'operation_refused',
+  message: 'it is too large for the log',
+};
+interface ApprovedOperation {
+  readonly operation: ClusterOperation;
+  readonly events: readonly TaskEvent[];
+}
+interface ImmediateResult {
+  readonly respond: () => Promise<OperationOutcome>;
+}
+
+const nodeIdOf = (id: MemberId): string => id.split('/')[0] ?? '';
+
+export class AdminService {
+  readonly #options: AdminServiceOptions;
+  /** Resolves when the last operation decided on this node has been committed or has definitely failed. */
+  #previousCommit: Promise<void> = Promise.resolve();
+  readonly #executor: AdminExecutor;
+  readonly results: OperationResultRecorder;
+
+  constructor(options: AdminServiceOptions) {
+    this.#options = options;
+    this.#executor = new AdminExecutor(options);
+    this.results = new OperationResultRecorder(options);
+  }
+
+  operate(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+    const { core } = this.#options.replica;
+    const level = featureLevelOf(core.configuration);
+    // An older leader would not respond. In a new cluster, the leader may not know the members' feature levels yet.
+    if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
+      return Promise.resolve(featureLevelTooLow(level));
+    if (level < HEALTH_CHECKS_LEVEL && requiredFeatureLevel(operation) >= HEALTH_CHECKS_LEVEL)
+      return this.#waitForFeatureLevel(requiredFeatureLevel(operation)).then(
+        (refusal) => refusal ?? this.#submit(operation, by, requestId),
+      );
+    return this.#submit(operation, by, requestId);
+  }
+
+  /**
+   * Resolves to null once this node sees the feature level, or to a refusal. A leader of version 9 would accept
+   * `set-target` and ignore its health check, so the operation must not be forwarded while the level is unknown.
+   */
+  async #waitForFeatureLevel(needed: number): Promise<OperationOutcome | null> {
+    const { replica, clock } = this.#options;
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
+      if (replica.core.leading !== null) return this.#checkFeatureLevel(needed);
+      const level = featureLevelOf(replica.core.configuration);
+      if (level >= needed) return null;
+      if (clock.monotonicMs() >= untilMs)
+        return replica.core.leaderContact === null ? unavailable('no_leader') : featureLevelTooLow(level);
+      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
+    }
+  }
+
+  #submit(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+    return this.#options.leaderForwarder.execute<OperationOutcome>({
+      rpcId: requestId,
+      body: { type: 'operate', operation, by },
+      runLocally: () => this.decide(operation, by, requestId),
+      parseResponse: (response) => (response.type === 'operated' ? response.outcome : null),
+      unavailable,
+      unknown: () => OPERATION_UNKNOWN,
+    });
+  }
+
+  /**
+   * Executes a node-local operation and records it in the audit log. The operation runs even if there is no leader to
+   * record it. The result is reported to the leader in the background.
+   */
+  async operateLocally<T>(
+    operation: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    work: () => Promise<LocalOperationResult<T>>,
+  ): Promise<LocalOperationOutcome<T>> {
+    const audit = await this.operate(operation, by, requestId);
+    const { result, end } = await work();
+    const { outcome } = audit;
+    this.#options.events.operationFinished({ operation, by, end });
+    // An operation that is not in the audit log has no result to report.
+    if (outcome === 'done' || outcome === 'unknown') void this.results.report(requestId, end);
+    return { audited: outcome === 'done', result };
+  }
+
+  /**
+   * Decides an operation on the leader. Operations are serialized: two concurrent drains could each be valid and
+   * together leave no node to send callbacks.
+   */
+  async decide(requested: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+    const previous = this.#previousCommit;
+    const { promise, resolve: settled } = Promise.withResolvers<void>();
+    this.#previousCommit = promise;
+    await previous;
+    const verdict = await this.#validate(requested, requestId).catch((error: unknown) => {
+      settled();
+      throw error;
+    });
+    if (!('operation' in verdict)) {
+      settled();
+      return verdict.respond();
+    }
+    const { events } = verdict;
+    const operation = redactForAudit(verdict.operation);
+    const audited = await this.#commit({ type: 'OperationRequested', requestId, operation }, events, by, settled);
+    switch (audited.kind) {
+      case 'applied':
+        return this.#execute(operation, by, requestId, audited.index);
+      case 'not-applied':
+        // This is a duplicate request. The outcome depends on what the state shows of the first one.
+        return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#executor.waitForEffect(operation, OPERATION_DONE);
+      case 'refused':
+        return audited.why === 'too_large' ? TOO_LARGE : unavailable(audited.why);
+      case 'unknown':
+        return OPERATION_UNKNOWN;
+    }
+  }
+
+  async #execute(
+    operation: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    index: LogIndex,
+  ): Promise<OperationOutcome> {
+    const { events } = this.#options;
+    events.operationStarted({ operation, by });
+    const outcome = await this.#executor.execute(operation, index);
+    if (isNodeLocalOperation(operation)) return outcome;
+    const end = toOperationEnd(outcome);
+    events.operationFinished({ operation, by, end });
+    if (!takesEffectOnApply(operation)) await this.results.report(requestId, end);
+    return outcome;
+  }
+
+  /** Returns the operation to commit and execute, or an immediate result if there is nothing to do. */
+  async #validate(requested: ClusterOperation, requestId: CommandId): Promise<ApprovedOperation | ImmediateResult> {
+    const { replica, meta } = this.#options;
+    const refusal = await this.#checkFeatureLevel(requiredFeatureLevel(requested));
+    if (refusal !== null) return { respond: async () => refusal };
+    // After the barrier, all previously acknowledged writes are applied. A follower could get that far too, but does
+    // not know which nodes are alive.
+    const isFresh = await replica.readBarrier();
+    if (!isFresh || replica.core.leading === null) return { respond: async () => unavailable('no_leader') };
+    const earlier = operationOf(meta(), requestId);
+    const isRepeated = isRaftOperation(requested) && earlier !== undefined && isWithinDedupWindow(earlier, meta());
+    const ended = isRepeated
+      ? (recordedOutcomeOf(earlier) ?? (this.#isTransferToSelf(earlier) ? OPERATION_DONE : null))
+      : null;
+    if (ended !== null) return { respond: () => this.#executor.waitForEffect(requested, ended) };
+    const view: OperationContext = {
+      self: nodeIdOf(replica.core.self),
+      members: replica.core.configuration.members,
+      meta: meta(),
+      nowMs: this.#options.clock.nowMs(),
+      isAlive: (nodeId) => this.#isAlive(nodeId),
+    };
+    const operation =
+      requested.type === 'transfer-leadership' && requested.to === null
+        ? { ...requested, to: chooseSuccessor(view, (nodeId) => this.#matchIndexOf(nodeId)) }
+        : requested;
+    const verdict = validateOperation(operation, view);
+    // A repeated request gets the same response as the first.
+    if (verdict.kind === 'already')
+      return {
+        respond: () => this.#executor.waitForEffect(operation, { outcome: 'done', changed: earlier !== undefined }),
+      };
+    // The first request's outcome is not known yet, and an operator may have reverted its effect, so it is not executed
+    // again. Its result may still be reported later.
+    if (isRepeated) return { respond: async () => OPERATION_UNKNOWN };
+    if (verdict.kind === 'go') {
+      if (!takesEffectOnApply(operation)) return { operation, events: verdict.events };
+      const end: TaskEvent = { type: 'OperationEnded', requestId, operation, end: { kind: 'done' } };
+      return { operation, events: [...verdict.events, end] };
+    }
+    const { code, message } = verdict;
+    return { respond: async () => ({ outcome: 'refused', code, message }) };
+  }
+
+  /**
+   * Returns a refusal if some member cannot read the operation, otherwise null. Waits briefly, because a new leader
+   * needs a few heartbeats to learn the members' feature levels.
+   */
+  async #checkFeatureLevel(needed: number): Promise<OperationOutcome | null> {
+    const { replica, clock } = this.#options;
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
+      const { configuration, leading } = replica.core;
+      const level = Math.max(FIRST_RELEASED_ENTRY_VERSION, featureLevelOf(configuration));
+      if (leading === null) return unavailable('no_leader');
+      if (level >= needed) return null;
+      const featureLevelOfMember = (member: Member): number | null | undefined =>
+        leading.peers.get(memberIdOf(member))?.featureLevel;
+      const isOld = configuration.members.some((member) => (featureLevelOfMember(member) ?? needed) < needed);
+      if (isOld || clock.monotonicMs() >= untilMs) {
+        const unknownMembers = configuration.members
+          .filter((member) => featureLevelOfMember(member) === null)
+          .map(({ nodeId }) => nodeId);
+        if (isOld || unknownMembers.length === 0) return featureLevelTooLow(level);
+        const message = `the leader has not heard yet whether ${unknownMembers.join(', ')} can read operations: start them if they are not running`;
+        return { outcome: 'refused', code: 'feature_level_too_low', message };
+      }
+      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
+    }
+  }
+
+  /** A leadership transfer may have elected this node, in which case the retried request has come back to it. */
+  #isTransferToSelf({ operation }: OperationRecord): boolean {
+    return operation.type === 'transfer-leadership' && operation.to === nodeIdOf(this.#options.replica.core.self);
+  }
+
+  #commit(
+    audit: Extract<TaskEvent, { type: 'OperationRequested' }>,
+    events: readonly TaskEvent[],
+    by: string,
+    settled: () => void,
+  ): Promise<ProposeOutcome> {
+    const { replica, clock } = this.#options;
+    return new Promise((settle) => {
+      const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
+      replica.propose(
+        {
+          requires: [{ type: 'key-is-free', key: commandResultKey(audit.requestId) }],
+          events: [audit, ...events],
+          by,
+        },
+        (outcome) => {
+          deadline.cancel();
+          // This can run after the deadline, because the entry may still be committed.
+          settled();
+          settle(outcome);
+        },
+        'client',
+      );
+    });
+  }
+
+  #matchIndexOf(nodeId: string): LogIndex {
+    const { core } = this.#options.replica;
+    const member = core.configuration.members.find((one) => one.nodeId === nodeId && one.kind === 'voter');
+    return (member === undefined ? undefined : core.leading?.peers.get(memberIdOf(member))?.matchIndex) ?? 0;
+  }
+
+  #isAlive(nodeId: string): boolean {
+    const { core } = this.#options.replica;
+    return core.configuration.members.some((member) => {
+      const id = memberIdOf(member);
+      if (member.nodeId !== nodeId) return false;
+      const heardAtMs = core.leading?.peers.get(id)?.lastContactAtMs;
+      return id === core.self || (heardAtMs !== undefined && core.monotonicMs - heardAtMs < NODE_LOST_TIMEOUT_MS);
+    });
+  }
+}
+
+/** Returns the entry version that every member must be able to read for this operation. */
+const requiredFeatureLevel = (operation: ClusterOperation): number => {
+  const { type } = operation;
+  if (type === 'set-target') return operation.healthCheck === undefined ? TARGETS_LEVEL : HEALTH_CHECKS_LEVEL;
+  if (type === 'set-calendar' || type === 'remove-calendar') return DAYS_OFF_LEVEL;
+  if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined) return NAMESPACES_LEVEL;
+  return ['set-limit', 'remove-limit', 'create-token', 'revoke-token'].includes(type)
+    ? RUNS_LEVEL
+    : FIRST_RELEASED_ENTRY_VERSION;
+};
+
+/** Whether the operation is complete as soon as its entry is applied. */
+const takesEffectOnApply = ({ type }: ClusterOperation): boolean =>
+  [
+    'drain-node',
+    'undrain-node',
+    'resume-scheduling',
+    'set-limit',
+    'remove-limit',
+    'set-target',
+    'set-calendar',
+    'remove-calendar',
+    'create-token',
+  ].includes(type);
+
+function toOperationEnd(outcome: OperationOutcome): AdminOperationOutcome {
+  switch (outcome.outcome) {
+    case 'done':
+      return { kind: 'done' };
+    case 'refused':
+      return { kind: 'refused', reason: outcome.message };
+    case 'unavailable':
+    case 'unknown':
+      return { kind: 'unknown' };
+  }
+}
+
+/** Returns the recorded outcome of an operation, or null if it is not known. */
+function recordedOutcomeOf(record: OperationRecord | undefined): OperationOutcome | null {
+  const end = record?.ended?.end;
+  if (end?.kind === 'done') return OPERATION_DONE;
+  return end?.kind === 'refused' ? { outcome: 'refused', code: 'operation_refused', message: end.reason } : null;
+}
+
+/** Audit records outlive request ids. Once an id has expired, the same id counts as a new request. */
+const isWithinDedupWindow = ({ atMs }: OperationRecord, { logTimeMs, leaps }: StateMeta): boolean =>
+  atMs > ageCutoffMs(logTimeMs, COMMAND_RESULT_RETENTION_MS, leaps);
+
+/** Whether Raft executes the operation: membership changes and leadership transfers. */
+const isRaftOperation = ({ type }: ClusterOperation): boolean =>
+  type === 'add-member' || type === 'promote-member' || type === 'remove-member' || type === 'transfer-leadership';

@@ -1,0 +1,229 @@
+import { unreachable } from '../../invariant.ts';
+import type { OperationRefusalCode } from '../../node/api.ts';
+import type { LogIndex, Member } from '../../raft/types.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import type { TaskEvent } from '../../tasks/event.ts';
+import { isExpired } from '../../tasks/grant.ts';
+import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
+import { CALENDARS_CHARS_MAX, CALENDARS_MAX, LIMITS_MAX } from '../../tasks/named-limits.ts';
+import type { ClusterOperation } from '../../tasks/operation.ts';
+import { TOKENS_MAX, tokenOf } from '../../tasks/tokens.ts';
+
+/** The input for validating an admin operation on the leader. Validation is a pure function of it. */
+export interface OperationContext {
+  readonly self: string;
+  readonly members: readonly Member[];
+  readonly meta: StateMeta;
+  readonly nowMs: number;
+  /** Whether the given node has responded recently. */
+  readonly isAlive: (nodeId: string) => boolean;
+}
+
+export type OperationVerdict =
+  /** The operation is a no-op. */
+  | { readonly kind: 'already' }
+  | { readonly kind: 'refused'; readonly code: OperationRefusalCode; readonly message: string }
+  /** `events` are written in the same entry as the audit record, and take effect with it. */
+  | { readonly kind: 'go'; readonly events: readonly TaskEvent[] };
+
+const NO_CHANGE: OperationVerdict = { kind: 'already' };
+const approve = (...events: readonly TaskEvent[]): OperationVerdict => ({ kind: 'go', events });
+const refuse = (code: OperationRefusalCode, message: string): OperationVerdict => ({ kind: 'refused', code, message });
+
+/**
+ * Chooses the next leader if the operator named none: the voter with the longest log among those that are alive and not
+ * drained.
+ */
+export function chooseSuccessor(
+  { self, members, meta, isAlive }: OperationContext,
+  matchIndexOf: (nodeId: string) => LogIndex,
+): string | null {
+  const eligible = members.filter(
+    ({ nodeId, kind }) =>
+      kind === 'voter' && nodeId !== self && isAlive(nodeId) && meta.drained?.includes(nodeId) !== true,
+  );
+  const best = eligible.toSorted((a, b) => matchIndexOf(b.nodeId) - matchIndexOf(a.nodeId))[0];
+  return best?.nodeId ?? null;
+}
+
+export function validateOperation(operation: ClusterOperation, view: OperationContext): OperationVerdict {
+  const { members, meta, self, isAlive } = view;
+  const named = 'nodeId' in operation ? members.filter(({ nodeId }) => nodeId === operation.nodeId) : [];
+  const memberNotFound = (nodeId: string): OperationVerdict =>
+    refuse(
+      'member_not_found',
+      `${nodeId} is not a member; the members are ${members.map((member) => member.nodeId).join(', ')}`,
+    );
+  switch (operation.type) {
+    case 'add-member': {
+      const same = named.find(({ instance }) => instance === operation.instance);
+      if (same === undefined && named.some(({ kind }) => kind !== 'learner') && isAlive(operation.nodeId))
+        return refuse('operation_refused', `${operation.nodeId} is already a running member: remove it first`);
+      if (same === undefined) return approve();
+      // A member that was added as a learner may have been promoted since.
+      const matchesRequest = same.kind === operation.kind || (operation.kind === 'learner' && same.kind === 'voter');
+      return matchesRequest
+        ? NO_CHANGE
+        : refuse('operation_refused', `${operation.nodeId} is already a member, as a ${same.kind}: remove it first`);
+    }
+    case 'promote-member':
+      if (named.length === 0) return memberNotFound(operation.nodeId);
+      if (named.every(({ kind }) => kind === 'voter')) return NO_CHANGE;
+      return named.some(({ kind }) => kind === 'learner')
+        ? approve()
+        : refuse('operation_refused', `${operation.nodeId} is a worker, and workers cannot be promoted`);
+    case 'remove-member': {
+      if (named.length === 0)
+        return meta.nodes[operation.nodeId] === undefined ? memberNotFound(operation.nodeId) : NO_CHANGE;
+      const { nodeId, acceptLostMajority } = operation;
+      const problem = acceptLostMajority ? null : (checkMajority(nodeId, view) ?? checkLastSenderRemoval(nodeId, view));
+      const drained = meta.drained?.includes(operation.nodeId) === true;
+      return problem ?? (drained ? approve({ type: 'NodeUndrained', nodeId: operation.nodeId }) : approve());
+    }
+    case 'transfer-leadership':
+      if (operation.to === null)
+        return refuse('operation_refused', 'there is no other voter that answers and is not drained');
+      if (operation.to === self) return NO_CHANGE;
+      if (!members.some(({ nodeId }) => nodeId === operation.to)) return memberNotFound(operation.to);
+      return meta.drained?.includes(operation.to) === true
+        ? refuse('operation_refused', `${operation.to} is drained, so it cannot be the leader: undrain it first`)
+        : approve();
+    case 'drain-node': {
+      if (named.length === 0) return memberNotFound(operation.nodeId);
+      if (meta.drained?.includes(operation.nodeId) === true) return NO_CHANGE;
+      const problem = operation.acceptNoSender ? null : checkLastSenderDrain(operation.nodeId, view);
+      return problem ?? approve({ type: 'NodeDrained', nodeId: operation.nodeId });
+    }
+    case 'undrain-node':
+      if (meta.drained?.includes(operation.nodeId) === true)
+        return approve({ type: 'NodeUndrained', nodeId: operation.nodeId });
+      return named.length === 0 ? memberNotFound(operation.nodeId) : NO_CHANGE;
+    case 'pause-scheduling':
+      return meta.schedulingPaused === true ? NO_CHANGE : approve({ type: 'SchedulingPaused' });
+    case 'resume-scheduling':
+      return meta.schedulingPaused === true ? approve({ type: 'SchedulingResumed' }) : NO_CHANGE;
+    case 'set-limit': {
+      const { name, limit: requested } = operation;
+      if (requested.concurrency === undefined && requested.rate === undefined)
+        return refuse('operation_refused', 'a limit needs a concurrency, a rate, or both');
+      const limits = meta.limits ?? {};
+      // An omitted value keeps its current setting.
+      const { concurrency, rate } = { ...(Object.hasOwn(limits, name) ? limits[name] : {}), ...requested };
+      const limit = { ...(concurrency === undefined ? {} : { concurrency }), ...(rate === undefined ? {} : { rate }) };
+      if (JSON.stringify(limits[name]) === JSON.stringify(limit)) return NO_CHANGE;
+      if (!Object.hasOwn(limits, name) && Object.keys(limits).length >= LIMITS_MAX)
+        return refuse('operation_refused', `there are already ${LIMITS_MAX} limits, which is the maximum`);
+      return approve({ type: 'LimitSet', name, limit });
+    }
+    case 'remove-limit':
+      return Object.hasOwn(meta.limits ?? {}, operation.name)
+        ? approve({ type: 'LimitRemoved', name: operation.name })
+        : NO_CHANGE;
+    case 'set-target':
+      return validateSetTarget(operation, meta);
+    case 'set-calendar':
+      return validateSetCalendar(operation, meta);
+    case 'remove-calendar':
+      return Object.hasOwn(meta.calendars ?? {}, operation.name)
+        ? approve({ type: 'CalendarRemoved', name: operation.name })
+        : NO_CHANGE;
+    case 'create-token':
+      return validateCreateToken(operation, view);
+    case 'revoke-token':
+      return tokenOf(meta, operation.name) === undefined
+        ? NO_CHANGE
+        : approve({ type: 'TokenRevoked', name: operation.name });
+    case 'compact-log':
+    case 'back-up':
+    case 'set-log-level':
+    case 'set-trace':
+      return approve();
+    default:
+      return unreachable(operation);
+  }
+}
+
+function validateSetTarget(
+  operation: Extract<ClusterOperation, { type: 'set-target' }>,
+  { targets = {}, healthChecks = {} }: StateMeta,
+): OperationVerdict {
+  const { target, healthCheck } = operation;
+  const known = targets[target]?.concurrency ?? null;
+  const { concurrency = known } = operation;
+  if (known === null && concurrency !== null && Object.keys(targets).length >= LIMITS_MAX)
+    return refuse('operation_refused', `${LIMITS_MAX} targets already have their own, which is the maximum`);
+  if (healthCheck === undefined || healthCheck.url === (healthChecks[healthCheck.prefix] ?? null))
+    return concurrency === known ? NO_CHANGE : approve({ type: 'TargetSet', target, concurrency });
+  if (!Object.hasOwn(healthChecks, healthCheck.prefix) && Object.keys(healthChecks).length >= HEALTH_CHECKS_MAX)
+    return refuse(
+      'operation_refused',
+      `there are already ${HEALTH_CHECKS_MAX} health checks, which is the maximum: remove one, or use a shorter prefix for several`,
+    );
+  return approve({ type: 'TargetSet', target, concurrency, healthCheck });
+}
+
+function validateSetCalendar(
+  { name, days = '' }: Extract<ClusterOperation, { type: 'set-calendar' }>,
+  { calendars = {} }: StateMeta,
+): OperationVerdict {
+  const others = Object.entries(calendars).filter(([other]) => other !== name);
+  if (calendars[name] === days) return NO_CHANGE;
+  if (others.length >= CALENDARS_MAX)
+    return refuse('operation_refused', `there are already ${CALENDARS_MAX} calendars, which is the maximum`);
+  if (others.reduce((sum, [, text]) => sum + text.length, days.length) > CALENDARS_CHARS_MAX)
+    return refuse(
+      'operation_refused',
+      'all calendars together have too many days: remove some, or join neighbouring days',
+    );
+  return approve({ type: 'CalendarSet', name, days });
+}
+
+function validateCreateToken(
+  operation: Extract<ClusterOperation, { type: 'create-token' }>,
+  { meta, nowMs }: OperationContext,
+): OperationVerdict {
+  const { type: _, hash = '', ...granted } = operation;
+  const known = tokenOf(meta, granted.name);
+  if (known?.hash === hash) return NO_CHANGE;
+  if (known !== undefined && !isExpired(known, nowMs))
+    return refuse('token_exists', `there is already a token ${granted.name}: revoke it first, or choose another name`);
+  if (Object.values(meta.tokens ?? {}).filter((one) => !isExpired(one, nowMs)).length >= TOKENS_MAX)
+    return refuse('operation_refused', `there are already ${TOKENS_MAX} tokens, which is the maximum: revoke some`);
+  return approve({ type: 'TokenCreated', hash, ...granted });
+}
+
+function checkMajority(removed: string, { members, isAlive }: OperationContext): OperationVerdict | null {
+  const remaining = members.filter(({ nodeId, kind }) => kind === 'voter' && nodeId !== removed);
+  // Raft itself refuses to remove the last voter.
+  const alive = remaining.filter(({ nodeId }) => isAlive(nodeId)).length;
+  const needed = Math.floor(remaining.length / 2) + 1;
+  if (remaining.length === 0 || alive >= needed) return null;
+  return refuse(
+    'would_lose_majority',
+    `${remaining.length} voters would be left, and ${alive} of them answer, but ${needed} are needed for a majority; use accept_lost_majority (--accept-lost-majority) to do it anyway`,
+  );
+}
+
+/** Lists the nodes that can be assigned claims. */
+const listSenders = ({ members, meta, isAlive }: OperationContext): readonly string[] =>
+  members
+    .filter(({ nodeId, kind }) => kind !== 'learner' && isAlive(nodeId) && meta.drained?.includes(nodeId) !== true)
+    .map(({ nodeId }) => nodeId);
+
+function checkLastSenderRemoval(removed: string, view: OperationContext): OperationVerdict | null {
+  const { drained = [] } = view.meta;
+  const [last, ...others] = listSenders(view);
+  if (drained.length === 0 || last !== removed || others.length > 0) return null;
+  return refuse(
+    'would_leave_no_sender',
+    `no other node could send callbacks, because all others are drained or do not answer; undrain one of ${drained.join(', ')} first`,
+  );
+}
+
+function checkLastSenderDrain(drained: string, view: OperationContext): OperationVerdict | null {
+  if (listSenders(view).some((nodeId) => nodeId !== drained)) return null;
+  return refuse(
+    'would_leave_no_sender',
+    'no other node answers and is not drained, so nobody could send callbacks; use accept_no_sender (--accept-no-sender) to do it anyway',
+  );
+}

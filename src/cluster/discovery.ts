@@ -1,0 +1,245 @@
+import type { Clock, Timer } from '../clock.ts';
+import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, ReadOutcome, SchedulerNode } from '../node/api.ts';
+import { type EventFeed, UNAVAILABLE_FEED } from '../observability/events/event-feed.ts';
+import type { StatisticsReport, StatisticsWindow } from '../observability/statistics.ts';
+import type { Tracer } from '../observability/tracer.ts';
+import {
+  createDiscoveryRequest,
+  decideBootstrap,
+  type JoinIntent,
+  onDiscoveryMessage,
+  parseDiscoveryMessage,
+  startBootstrap,
+} from '../raft/bootstrap.ts';
+import type { ClusterId, Configuration, InstanceId, NodeId } from '../raft/types.ts';
+import { refused } from '../result.ts';
+import { RETRY_AFTER_MS } from '../service/limits.ts';
+import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../service/token-authenticator.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+import { maxPayloadWarning } from '../transport/counts.ts';
+import type { Transport } from '../transport/transport.ts';
+import { DISCOVERY_INTERVAL_MS } from './limits.ts';
+
+/**
+ * Cluster discovery for a node with an empty data directory. The node either bootstraps a new cluster with its listed
+ * peers, or finds an existing one.
+ */
+interface DiscoveryOptions {
+  readonly self: { readonly nodeId: NodeId; readonly instance: InstanceId };
+  /** The value of `--peers`. Used only if the data directory is empty. */
+  readonly peers: readonly NodeId[];
+  readonly wants: JoinIntent;
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly digest: (text: string) => string;
+  /** Called whenever the set of awaited nodes changes. */
+  readonly onWaiting: (nodeIds: readonly NodeId[]) => void;
+}
+
+export interface DiscoveredCluster {
+  readonly clusterId: ClusterId;
+  /**
+   * The configuration for the first log entry. Null when joining: the log then starts empty and is replicated from the
+   * leader.
+   */
+  readonly configuration: Configuration | null;
+}
+
+export interface Discovery {
+  /** Resolves to the cluster, or to null if discovery was stopped. */
+  readonly found: Promise<DiscoveredCluster | null>;
+  stop(): void;
+}
+
+export function discoverCluster(options: DiscoveryOptions): Discovery {
+  const { self, peers, wants, transport, clock, digest, onWaiting } = options;
+  const bootstrap = startBootstrap(self, peers, wants);
+  const { promise, resolve } = Promise.withResolvers<DiscoveredCluster | null>();
+  let timer: Timer | null = null;
+  let awaited = '';
+  let ended = false;
+
+  function finish(found: DiscoveredCluster | null): void {
+    ended = true;
+    timer?.cancel();
+    resolve(found);
+  }
+
+  function checkOutcome(): void {
+    const outcome = decideBootstrap(bootstrap, digest);
+    if (outcome.kind === 'found') {
+      // The maximum message size is too small for a cluster, which the node's health reports. The check is repeated
+      // after the NATS server restarts.
+      if (maxPayloadWarning(transport.counts()) !== null) return;
+      // Broadcast once more, because the peers may not know yet that this node agrees. Otherwise they would wait for a
+      // node that has stopped broadcasting.
+      transport.broadcast(createDiscoveryRequest(bootstrap));
+      finish(outcome);
+    } else if (outcome.kind === 'join') finish({ clusterId: outcome.clusterId, configuration: null });
+    else if (outcome.for.join() !== awaited) {
+      awaited = outcome.for.join();
+      onWaiting(outcome.for);
+    }
+  }
+
+  function broadcast(): void {
+    transport.broadcast(createDiscoveryRequest(bootstrap));
+    timer = clock.setTimer(DISCOVERY_INTERVAL_MS, broadcast);
+  }
+
+  transport.listen({
+    received() {},
+    unreachable() {},
+    absent() {},
+    onDiscovery(message) {
+      const request = parseDiscoveryMessage(message);
+      if (request === null || ended) return;
+      onDiscoveryMessage(bootstrap, request);
+      checkOutcome();
+    },
+  });
+  broadcast();
+  checkOutcome();
+  return { found: promise, stop: () => finish(null) };
+}
+
+interface PendingNodeOptions {
+  /** Resolves to the real node, or to null if the node was stopped first. */
+  readonly startedNode: Promise<SchedulerNode | null>;
+  cancel(): void;
+  /** Describes what the node is waiting for. */
+  describeWait(): string;
+  /** Returns the metrics of a node that has done nothing yet. */
+  metrics(): NodeMetrics;
+  status(): ClusterStatus;
+  statistics(window: StatisticsWindow): StatisticsReport;
+  /** A placeholder tracer, which stays empty. */
+  readonly tracer: Tracer;
+  readonly planner: SchedulePlanner;
+  failed(error: Error): void;
+  /** Closes the resources if the real node never took them over. */
+  close(): Promise<void>;
+}
+
+/**
+ * A proxy for a node that cannot start until it has discovered its cluster or fetched a replacement for its corrupt
+ * state. Until then, it refuses all requests and reports what it is waiting for. Afterwards it delegates to the real
+ * node.
+ */
+export class PendingNode implements SchedulerNode {
+  readonly #options: PendingNodeOptions;
+  readonly #started: Promise<void>;
+  #node: SchedulerNode | null = null;
+  #ended: { readonly state: 'storageFailed' | 'draining' | 'stopped'; readonly reason: string } | null = null;
+  #stopping: Promise<void> | null = null;
+
+  constructor(options: PendingNodeOptions) {
+    this.#options = options;
+    this.#started = options.startedNode.then(
+      (node) => {
+        this.#node = node;
+      },
+      (error: unknown) => this.#fail(error instanceof Error ? error : new Error(String(error))),
+    );
+  }
+
+  submit: SchedulerNode['submit'] = (command, context) =>
+    this.#node?.submit(command, context) ?? Promise.resolve(STARTING_OUTCOME);
+  submitMany: SchedulerNode['submitMany'] = (commands, context) =>
+    this.#node?.submitMany(commands, context) ?? Promise.resolve(commands.map(() => STARTING_OUTCOME));
+  report: SchedulerNode['report'] = (...args) => this.#node?.report(...args) ?? Promise.resolve(STARTING_OUTCOME);
+  dryRun: SchedulerNode['dryRun'] = (...args) => this.#node?.dryRun(...args) ?? unavailableRead();
+  readTask: SchedulerNode['readTask'] = (...args) => this.#node?.readTask(...args) ?? unavailableRead();
+  listTasks: SchedulerNode['listTasks'] = (...args) => this.#node?.listTasks(...args) ?? unavailableRead();
+  listExecutions: SchedulerNode['listExecutions'] = (...args) =>
+    this.#node?.listExecutions(...args) ?? unavailableRead();
+  listVisibleExecutions: SchedulerNode['listVisibleExecutions'] = (...args) =>
+    this.#node?.listVisibleExecutions(...args) ?? unavailableRead();
+  listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) =>
+    this.#node?.listDeadLetters(...args) ?? unavailableRead();
+  listMissed: SchedulerNode['listMissed'] = (...args) => this.#node?.listMissed(...args) ?? unavailableRead();
+  readExecution: SchedulerNode['readExecution'] = (...args) => this.#node?.readExecution(...args) ?? unavailableRead();
+  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node?.readTaskViews(...args) ?? unavailableRead();
+  operate: SchedulerNode['operate'] = (operation, context, requestId) =>
+    this.#node?.operate(operation, context, requestId) ?? Promise.resolve(STARTING_OUTCOME);
+  operateLocally: SchedulerNode['operateLocally'] = async (operation, context, requestId, work) =>
+    this.#node?.operateLocally(operation, context, requestId, work) ?? {
+      audited: false,
+      result: (await work()).result,
+    };
+  targets: SchedulerNode['targets'] = () => this.#node?.targets() ?? unavailableRead();
+  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? unavailableRead();
+  healthChecks: SchedulerNode['healthChecks'] = () => this.#node?.healthChecks() ?? {};
+  calendars: SchedulerNode['calendars'] = () => this.#node?.calendars() ?? { days: {}, changing: [] };
+  history: SchedulerNode['history'] = () => this.#node?.history() ?? [];
+  operations: SchedulerNode['operations'] = () => this.#node?.operations() ?? [];
+  compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_STARTED_MESSAGE);
+  backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
+  readTrace: SchedulerNode['readTrace'] = (...args) => this.#node?.readTrace(...args) ?? Promise.resolve(null);
+  waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>
+    this.#node?.waitUntilIdle(untilMs) ?? Promise.resolve(null);
+  status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
+  metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
+  queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
+
+  statistics: SchedulerNode['statistics'] = (window) =>
+    this.#node?.statistics(window) ?? this.#options.statistics(window);
+
+  get planner(): SchedulePlanner {
+    return this.#node?.planner ?? this.#options.planner;
+  }
+  get tokens(): TokenVerifier {
+    return this.#node?.tokens ?? UNAVAILABLE_TOKEN_VERIFIER;
+  }
+  get feed(): EventFeed {
+    return this.#node?.feed ?? UNAVAILABLE_FEED;
+  }
+
+  get overview(): Overview {
+    return this.#node?.overview ?? UNAVAILABLE_OVERVIEW;
+  }
+
+  get tracer(): Tracer {
+    return this.#node?.tracer ?? this.#options.tracer;
+  }
+
+  health(): NodeHealth {
+    if (this.#node !== null) return this.#node.health();
+    if (this.#ended !== null) return { ...this.#ended, ready: false };
+    return { state: 'booting', ready: false, reason: this.#options.describeWait() };
+  }
+
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  #fail(failure: Error): void {
+    this.#ended = { state: 'storageFailed', reason: `it could not begin: ${failure.message}` };
+    this.#options.failed(failure);
+  }
+
+  async #stop(): Promise<void> {
+    this.#options.cancel();
+    await this.#started;
+    if (this.#node !== null) return this.#node.stop();
+    this.#ended ??= { state: 'draining', reason: 'stopping' };
+    await this.#options.close();
+    if (this.#ended.state === 'draining') this.#ended = { state: 'stopped', reason: 'stopped' };
+  }
+}
+
+const NOT_STARTED_MESSAGE = 'this node has not begun yet';
+
+const STARTING_OUTCOME = { outcome: 'unavailable', reason: 'starting', retryAfterMs: RETRY_AFTER_MS } as const;
+
+const unavailableRead = <T>(): Promise<ReadOutcome<T>> =>
+  Promise.resolve({ ok: false, reason: 'starting', retryAfterMs: RETRY_AFTER_MS });
+
+const UNAVAILABLE_OVERVIEW: Overview = {
+  failing: unavailableRead,
+  soonest: unavailableRead,
+  failures: unavailableRead,
+  running: unavailableRead,
+  forecast: unavailableRead,
+};

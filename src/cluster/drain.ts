@@ -1,0 +1,198 @@
+import type { Clock, Timer } from '../clock.ts';
+import { allMemberIds } from '../raft/membership.ts';
+import { isRecentlyActive } from '../raft/progress.ts';
+import { memberIdOf } from '../raft/quorum.ts';
+import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../raft/types.ts';
+import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
+import type { Replica } from '../replication/replica.ts';
+import { type SizedRpcMessage, withSize } from '../rpc/messages.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import {
+  DRAIN_ACK_TIMEOUT_MS,
+  DRAIN_ANNOUNCE_INTERVAL_MS,
+  DRAIN_PROPAGATION_MS,
+  LEADERSHIP_TRANSFER_RETRY_MS,
+  LEADERSHIP_TRANSFER_TIMEOUT_MS,
+} from './limits.ts';
+
+/**
+ * Drains a node: a node that is shutting down, was drained by an operator, or lacks an intact state gives up leadership
+ * and gets no more claims. A shutdown is announced repeatedly, because it is not persisted. An operator's drain is
+ * recorded in the state.
+ */
+interface DrainerOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly incarnation: Incarnation;
+  readonly meta: () => StateMeta;
+  /** Whether this node's state is corrupt and must be fetched from another member. */
+  readonly lacksState: () => boolean;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+}
+
+export class Drainer {
+  readonly #options: DrainerOptions;
+  readonly #leadershipTransfer: LeadershipTransfer;
+  /** Peers that are shutting down, with the incarnation that announced it. Later incarnations are not affected. */
+  readonly #drainingPeers = new Map<MemberId, number>();
+  #isShuttingDown = false;
+  /**
+   * The last log index in each peer's acknowledgement. If that peer is the leader, this node has no claim after that
+   * index.
+   */
+  readonly #claimsThrough = new Map<MemberId, LogIndex>();
+  #timer: Timer | null = null;
+
+  constructor(options: DrainerOptions) {
+    this.#options = options;
+    const { replica, clock, lacksState } = options;
+    const { self } = replica.core;
+    this.#leadershipTransfer = new LeadershipTransfer({
+      replica,
+      clock,
+      shouldTransfer: () => this.#isShuttingDown || lacksState() || this.#isDrained(self.split('/')[0] ?? ''),
+      mayLead: (member) => !this.isDraining(member) && !this.#isDrained(member.nodeId),
+    });
+  }
+
+  /** Whether this member must not get any more claims. */
+  isDraining(member: Member): boolean {
+    const id = memberIdOf(member);
+    const { replica, meta } = this.#options;
+    if (id === replica.core.self) return this.#isShuttingDown;
+    const announcedIncarnation = this.#drainingPeers.get(id);
+    return announcedIncarnation !== undefined && announcedIncarnation === meta().nodes[member.nodeId]?.incarnation;
+  }
+
+  handleAnnouncement(from: MemberId, incarnation: number): void {
+    const members = allMemberIds(this.#options.replica.core.configuration);
+    for (const known of this.#drainingPeers.keys()) if (!members.includes(known)) this.#drainingPeers.delete(known);
+    if (!members.includes(from)) return;
+    this.#drainingPeers.set(from, incarnation);
+    const { replica, send } = this.#options;
+    send(from, withSize({ kind: 'retired', lastIndex: replica.core.log.lastIndex }));
+  }
+
+  /** Records a peer's acknowledgement that this node is shutting down. */
+  handleAck(from: MemberId, lastIndex: LogIndex): void {
+    if (!this.#claimsThrough.has(from)) this.#claimsThrough.set(from, lastIndex);
+  }
+
+  /** Called after each turn. */
+  poll(): void {
+    this.#leadershipTransfer.poll();
+  }
+
+  /**
+   * Starts draining for a shutdown. Resolves when this node is no longer the leader, or when no other node can take
+   * over.
+   */
+  async start(): Promise<void> {
+    const { replica, clock } = this.#options;
+    const wait = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
+    this.#isShuttingDown = true;
+    replica.enqueue({ type: 'retire' });
+    this.#announce();
+    // Wait for announcements from peers that are shutting down too. Transferring leadership to one of them would take
+    // longer than just stopping.
+    await wait(DRAIN_PROPAGATION_MS);
+    await this.#leadershipTransfer.transferNow();
+    // Claims assigned before the leader saw the announcement should still be sent from here. Releasing them would make
+    // them late.
+    const untilMs = clock.monotonicMs() + DRAIN_ACK_TIMEOUT_MS;
+    while (this.#isAwaitingClaims && clock.monotonicMs() < untilMs) await wait(DRAIN_PROPAGATION_MS);
+  }
+
+  get #isAwaitingClaims(): boolean {
+    const { core, appliedIndex } = this.#options.replica;
+    const leader = core.role.context.leader as MemberId | null;
+    if (leader === null || leader === core.self) return false;
+    const throughIndex = this.#claimsThrough.get(leader);
+    return throughIndex === undefined || appliedIndex < throughIndex;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #announce(): void {
+    const { replica, clock, incarnation, send } = this.#options;
+    const { configuration, self } = replica.core;
+    const message = withSize({ kind: 'retiring', incarnation });
+    for (const member of allMemberIds(configuration)) if (member !== self) send(member, message);
+    this.#timer = clock.setTimer(DRAIN_ANNOUNCE_INTERVAL_MS, () => this.#announce());
+  }
+
+  #isDrained(nodeId: string): boolean {
+    return this.#options.meta().drained?.includes(nodeId) === true;
+  }
+}
+
+interface LeadershipTransferOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  /** Whether this node must give up leadership. */
+  readonly shouldTransfer: () => boolean;
+  /** Whether a member is eligible to lead. A draining member would transfer leadership again immediately. */
+  readonly mayLead: (member: Member) => boolean;
+}
+
+/**
+ * Transfers leadership away from a node that must not lead. Tries the voters, most up-to-date log first (thesis §3.10),
+ * until one takes over.
+ */
+class LeadershipTransfer {
+  readonly #options: LeadershipTransferOptions;
+  #running = false;
+
+  constructor(options: LeadershipTransferOptions) {
+    this.#options = options;
+  }
+
+  /** Starts a transfer in the background if one is needed, and retries while it is. Safe to call at any time. */
+  poll(): void {
+    if (this.#running || !this.#needsTransfer) return;
+    this.#running = true;
+    void this.#transferWhile(() => this.#needsTransfer).then(() => {
+      this.#running = false;
+    });
+  }
+
+  /** Resolves when another node is the leader, when no node is eligible, or after LEADERSHIP_TRANSFER_TIMEOUT_MS. */
+  async transferNow(): Promise<void> {
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + LEADERSHIP_TRANSFER_TIMEOUT_MS;
+    await this.#transferWhile(
+      () => this.#needsTransfer && this.#candidates().length > 0 && clock.monotonicMs() < untilMs,
+    );
+  }
+
+  get #needsTransfer(): boolean {
+    return this.#options.replica.isLeading && this.#options.shouldTransfer();
+  }
+
+  async #transferWhile(shouldContinue: () => boolean): Promise<void> {
+    const { replica, clock } = this.#options;
+    for (let attempts = 0; shouldContinue(); attempts += 1) {
+      const candidates = this.#candidates();
+      // If a candidate does not take over, try the next.
+      const nodeId = candidates[attempts % candidates.length];
+      if (nodeId !== undefined && (await replica.transferTo(nodeId)).kind === 'done') return;
+      await new Promise<void>((resolve) => clock.setTimer(LEADERSHIP_TRANSFER_RETRY_MS, resolve));
+    }
+  }
+
+  #candidates(): readonly NodeId[] {
+    const { replica, mayLead } = this.#options;
+    const { configuration, leading, self, monotonicMs } = replica.core;
+    const reachable = configuration.members.flatMap((member) => {
+      const progress = leading?.peers.get(memberIdOf(member));
+      if (member.kind !== 'voter' || memberIdOf(member) === self || progress === undefined || !mayLead(member))
+        return [];
+      return isRecentlyActive(progress, monotonicMs, ELECTION_TIMEOUT_MIN_MS)
+        ? [{ nodeId: member.nodeId, progress }]
+        : [];
+    });
+    return reachable.sort((a, b) => b.progress.matchIndex - a.progress.matchIndex).map(({ nodeId }) => nodeId);
+  }
+}

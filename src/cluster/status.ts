@@ -1,0 +1,208 @@
+import type { Clock } from '../clock.ts';
+import type { ClusterStatus } from '../node/api.ts';
+import type { NodeDeps } from '../node/dependencies.ts';
+import type { RaftCore } from '../raft/core.ts';
+import { allMemberIds, isJoint } from '../raft/membership.ts';
+import { isRecentlyActive } from '../raft/progress.ts';
+import { memberIdOf } from '../raft/quorum.ts';
+import { roleOf } from '../raft/role.ts';
+import type { Configuration, LogIndex, MemberId } from '../raft/types.ts';
+import type { Leadership } from '../replication/leadership.ts';
+import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
+import { type InFlightLimit, type PeerStatus, type SizedRpcMessage, withSize } from '../rpc/messages.ts';
+import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+
+interface StatusSource {
+  readonly core: RaftCore;
+  readonly identity: NodeDeps['identity'];
+  readonly replica: { readonly appliedIndex: LogIndex };
+  readonly meta: () => StateMeta;
+}
+
+/** Builds the cluster status from this node's own view and the leader's latest report. */
+export function buildClusterStatus(
+  { core, identity, replica, meta }: StatusSource,
+  peerStatuses: PeerStatuses,
+): ClusterStatus {
+  const { schedulingPaused, limits, drained = [] } = meta();
+  const { term, leader } = core.role.context;
+  const role = roleOf(core.role);
+  return {
+    clusterId: identity.clusterId,
+    nodeId: identity.nodeId,
+    role,
+    term,
+    leaderId: leader === null ? null : (leader.split('/')[0] ?? null),
+    commitIndex: core.commitIndex,
+    appliedIndex: replica.appliedIndex,
+    schedulingPaused: schedulingPaused === true,
+    ...(limits === undefined ? {} : { limits }),
+    members: core.configuration.members.map((member) => {
+      const { nodeId, instance, kind } = member;
+      const id = memberIdOf(member);
+      const { httpUrl, matchIndex, lagMs, alive } = peerStatuses.get(id);
+      return {
+        nodeId,
+        instance,
+        drained: drained.includes(nodeId),
+        kind,
+        role: id === core.self ? role : id === leader ? 'leader' : null,
+        httpUrl,
+        matchIndex,
+        lagMs,
+        alive,
+      };
+    }),
+  };
+}
+
+/** The status of a node that has not started yet. */
+export const createInitialStatus = ({ nodeId }: Pick<NodeDeps['identity'], 'nodeId'>): ClusterStatus => ({
+  clusterId: '',
+  nodeId,
+  role: 'learner',
+  term: 0,
+  leaderId: null,
+  commitIndex: 0,
+  appliedIndex: 0,
+  schedulingPaused: false,
+  members: [],
+});
+
+interface PeerStatusesOptions {
+  readonly core: RaftCore;
+  readonly clock: Clock;
+  readonly leadership: Leadership;
+  readonly httpUrl: (() => string | null) | null;
+  /** The limit that this node advertises to the leader, if any. */
+  readonly inFlight?: InFlightLimit | undefined;
+  /** Unless `isUrgent` is set, the message waits for the next batch. */
+  readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
+}
+
+/** Older versions advertise their listen address. A wildcard address would point each client at its own machine. */
+const WILDCARD_URL = /^http:\/\/(?:0\.0\.0\.0|\[::\])(?=[:/]|$)/;
+/** Sent by a node that has a limit to advertise but no URL. Every version requires a URL, and ignores this one. */
+const NO_URL = 'http://0.0.0.0';
+
+/**
+ * Tracks the status of every member, so that any node can report it. Only the leader is in contact with all members:
+ * each node sends it its HTTP URL, and the leader broadcasts all statuses. The broadcast also confirms to a node that
+ * the leader receives its messages.
+ */
+export class PeerStatuses {
+  readonly #options: PeerStatusesOptions;
+  /** The members' HTTP URLs. They survive leader changes, so that the next leader can broadcast them. */
+  readonly #urls = new Map<MemberId, string>();
+  #leaderReport: { readonly by: MemberId; readonly atMs: number; readonly all: readonly PeerStatus[] } | null = null;
+  #nextSendAtMs = 0;
+  /** The last term whose leader was sent this node's limit. */
+  #advertisedTerm: number | null = null;
+
+  constructor(options: PeerStatusesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Sends the periodic status message. It is piggybacked on the next heartbeat or heartbeat response. Only this node's
+   * limit for a new leader is sent immediately.
+   */
+  afterTurn(): void {
+    const { core, leadership, httpUrl, inFlight, send } = this.#options;
+    const { remoteLeader, term } = leadership;
+    const isUrgent = inFlight !== undefined && remoteLeader !== null && term !== this.#advertisedTerm;
+    if (core.monotonicMs < this.#nextSendAtMs && !isUrgent) return;
+    this.#nextSendAtMs = core.monotonicMs + PEER_STATUS_INTERVAL_MS;
+    const url = httpUrl?.() ?? null;
+    if (remoteLeader !== null) {
+      this.#advertisedTerm = term;
+      if (inFlight !== undefined)
+        send(remoteLeader, withSize({ kind: 'here', httpUrl: url ?? NO_URL, inFlight }), isUrgent);
+      else if (url !== null) send(remoteLeader, withSize({ kind: 'here', httpUrl: url }), false);
+    } else if (core.leading !== null) {
+      const members = allMemberIds(core.configuration).map((member) => this.get(member));
+      const message = withSize({ kind: 'seen', members });
+      for (const peer of core.leading.peers.keys()) send(peer, message, false);
+    }
+  }
+
+  recordUrl(from: MemberId, httpUrl: string): void {
+    const members = allMemberIds(this.#options.core.configuration);
+    if (!members.includes(from) || WILDCARD_URL.test(httpUrl)) return;
+    this.#urls.set(from, httpUrl);
+    for (const known of this.#urls.keys()) if (!members.includes(known)) this.#urls.delete(known);
+  }
+
+  handleLeaderReport(from: MemberId, all: readonly PeerStatus[]): void {
+    const { core, leadership, clock } = this.#options;
+    if (from !== leadership.remoteLeader) return;
+    this.#leaderReport = { by: from, atMs: clock.monotonicMs(), all };
+    const own = all.find(({ member }) => member === core.self);
+    // Until this node has acknowledged an entry, the leader's `lagMs` only measures the time since its election.
+    if (own?.matchIndex && own.lagMs !== null) leadership.recordContact(own.lagMs);
+    for (const { member, httpUrl } of all) if (httpUrl !== null) this.recordUrl(member, httpUrl);
+  }
+
+  get(member: MemberId): PeerStatus {
+    const { core, httpUrl } = this.#options;
+    if (member === core.self) {
+      return { member, httpUrl: httpUrl?.() ?? null, matchIndex: core.durableIndex, lagMs: 0, alive: true };
+    }
+    const url = this.#urls.get(member) ?? null;
+    const progress = core.leading?.peers.get(member);
+    if (progress !== undefined) {
+      const lagMs = Math.round(core.monotonicMs - progress.lastContactAtMs);
+      const alive = isRecentlyActive(progress, core.monotonicMs, NODE_LOST_TIMEOUT_MS);
+      return { member, httpUrl: url, matchIndex: progress.matchIndex, lagMs, alive };
+    }
+    if (member === this.#options.leadership.remoteLeader) return this.#getLeaderStatus(member, url);
+    const reported = this.#freshReport?.all.find((one) => one.member === member);
+    return { ...(reported ?? { member, matchIndex: null, lagMs: null, alive: false }), httpUrl: url };
+  }
+
+  #getLeaderStatus(member: MemberId, httpUrl: string | null): PeerStatus {
+    const { core, clock } = this.#options;
+    // A follower's Raft core gets the time only occasionally, so read the clock directly.
+    const lagMs = core.leaderContact === null ? null : Math.round(clock.monotonicMs() - core.leaderContact.atMs);
+    const matchIndex = this.#freshReport?.all.find((one) => one.member === member)?.matchIndex ?? null;
+    return { member, httpUrl, matchIndex, lagMs, alive: lagMs !== null && lagMs < NODE_LOST_TIMEOUT_MS };
+  }
+
+  /** The current leader's latest report, or null if it has expired. */
+  get #freshReport() {
+    const { leadership, clock } = this.#options;
+    const leaderReport = this.#leaderReport;
+    if (leaderReport === null || leaderReport.by !== leadership.remoteLeader) return null;
+    return clock.monotonicMs() - leaderReport.atMs < PEER_STATUS_TTL_MS ? leaderReport : null;
+  }
+}
+
+interface MembershipNotifierOptions {
+  readonly core: Pick<RaftCore, 'configuration' | 'configurations' | 'commitIndex' | 'leading'>;
+  readonly events: { membersChanged(configuration: Configuration): void };
+}
+
+/**
+ * Reports each committed membership change. Only the leader reports; followers just record the change, so that the next
+ * leader does not report it again.
+ */
+export class MembershipNotifier {
+  readonly #options: MembershipNotifierOptions;
+  #lastReported: Configuration;
+
+  constructor(options: MembershipNotifierOptions) {
+    this.#options = options;
+    this.#lastReported = options.core.configuration;
+  }
+
+  /** Called after each turn. */
+  poll(): void {
+    const { core, events } = this.#options;
+    const { configuration } = core;
+    if (configuration === this.#lastReported) return;
+    if (isJoint(configuration) || (core.configurations.at(-1)?.index ?? 0) > core.commitIndex) return;
+    this.#lastReported = configuration;
+    if (core.leading !== null) events.membersChanged(configuration);
+  }
+}

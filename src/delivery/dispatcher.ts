@@ -1,0 +1,447 @@
+import { hash } from 'node:crypto';
+import type { Clock, Timer } from '../clock.ts';
+import { createHistogram, type HistogramRecorder } from '../histogram.ts';
+import type { SharedDeps } from '../node/context.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { AttemptReport } from '../rpc/messages.ts';
+import { nominalFireMs } from '../schedule/next-fire.ts';
+import type { Projection, RunRef } from '../store/state/projection.ts';
+import { overrideCallbackBody, toWirePayload } from '../tasks/callback-text.ts';
+import { isFromEarlierIncarnation } from '../tasks/claim.ts';
+import { runExpiresAtMs, type SchedulePlanner } from '../tasks/due-times.ts';
+import { type ApplyResult, type EntryContent, refsOfRun } from '../tasks/entry.ts';
+import type { ClaimHolder, TaskEvent } from '../tasks/event.ts';
+import type { Execution } from '../tasks/execution.ts';
+import { jobDeadlineOf } from '../tasks/job.ts';
+import { DEFAULT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../tasks/limits.ts';
+import { isPreclaimed } from '../tasks/preclaim.ts';
+import { effectiveCallbackUrl, isReceiverUrl } from '../tasks/receiver.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
+import type { Sender } from './http/sender.ts';
+import {
+  attemptKeyOf,
+  type InFlightAttempt,
+  InFlightAttempts,
+  isAttemptOpen,
+  isResultUrgent,
+  Preclaims,
+} from './in-flight-attempts.ts';
+import { CLAIM_RELEASE_TIMEOUT_MS, OWN_CLAIMS_PAGE_SIZE } from './limits.ts';
+import { createReportToken } from './report-tokens.ts';
+import { outcomeFreesSlot, ResultReporter, toAttemptOutcome } from './result-reporter.ts';
+
+/**
+ * The dispatcher sends the callbacks that were claimed for this incarnation of this node, and no others (I6), while it
+ * holds the send lease. It reports each result to the leader until the replicated state shows that the attempt has
+ * ended.
+ */
+interface DispatcherOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly sender: Sender;
+  readonly clock: Clock;
+  readonly self: Required<ClaimHolder>;
+  readonly identity: Pick<SharedDeps['identity'], 'clusterId'>;
+  readonly lease: Lease;
+  readonly health: { breakerOf(definition: Task['definition']): object | null };
+  readonly planner: Pick<SchedulePlanner, 'resolveCalendars'>;
+  /**
+   * Resolves to true if the leader has accepted the report, and to false after a timeout or a possible leader change.
+   */
+  readonly report: (report: AttemptReport) => Promise<boolean>;
+  /**
+   * Called when a request has ended or was withheld, so that the next request to the target need not wait for the
+   * commit.
+   */
+  readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean) => void;
+  readonly failed: (error: Error) => void;
+  /** This node's in-flight request limit. */
+  readonly maxInFlight?: number;
+  /** The secret that signs the callbacks of tasks without a `signature`. */
+  readonly signature?: string | null;
+  /** Returns this node's advertised HTTP URL, or null if it has none. */
+  readonly httpUrl?: (() => string | null) | null;
+}
+
+/** The time-limited right to send callbacks; see `send-lease.ts`. */
+export interface Lease {
+  readonly isHeld: boolean;
+  renewIfNeeded(): boolean;
+  acquire(): Promise<boolean>;
+}
+
+export class Dispatcher {
+  readonly #options: DispatcherOptions;
+  readonly #inFlight = new InFlightAttempts();
+  /**
+   * Claims that were applied in this turn. A claim that also ends in the same turn, as when a node catches up, is not
+   * sent.
+   */
+  #claimed: { readonly taskId: TaskId; readonly run: number; readonly attempt: number }[] = [];
+  readonly #preclaims: Preclaims;
+  readonly #reporter: ResultReporter;
+  #acceptsPreclaims = true;
+  #shutdownTimer: Timer | null = null;
+  readonly attempts = { succeeded: 0, failed: 0, error: 0, withheld: 0, lost: 0 };
+  readonly latenessSeconds: HistogramRecorder = createHistogram([
+    0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60,
+  ]);
+  fires = 0;
+  /** The number of permanently failed executions in the cluster that this process has applied. */
+  deadLetters = 0;
+
+  constructor(options: DispatcherOptions) {
+    this.#options = options;
+    this.#preclaims = new Preclaims(options.clock, () => options.replica.readBarrier(), options.maxInFlight);
+    this.#reporter = new ResultReporter(options);
+  }
+
+  get inFlightCount(): number {
+    return this.#inFlight.size;
+  }
+  /** The number of preclaims that wait for their due time. */
+  get preclaimCount(): number {
+    return this.#preclaims.size;
+  }
+
+  /**
+   * Part of the graceful shutdown: returns all claims that are not due yet or wait for a lease, and any that arrive
+   * later. If no leader accepts them, the node stops anyway and the next leader reclaims them.
+   */
+  returnUnsentClaims(isAlone: boolean): void {
+    this.#acceptsPreclaims = false;
+    for (const entry of this.#inFlight.all) this.#returnClaim(entry);
+    this.#shutdownTimer = this.#options.clock.setTimer(CLAIM_RELEASE_TIMEOUT_MS, () => {
+      // Requests that are still queued by now are waiting for a slow target. Other nodes can send them.
+      if (!isAlone) for (const entry of this.#inFlight.all) this.#options.sender.withhold(attemptKeyOf(entry));
+      this.#reporter.abandonReturned(this.#inFlight.all);
+    });
+  }
+
+  /** Stops reporting. The next leader reclaims the remaining claims. */
+  stop(): void {
+    this.#preclaims.stop();
+    this.#reporter.stop(this.#inFlight.all);
+  }
+
+  /** Reports the batched results immediately. */
+  flushResults(): void {
+    this.#reporter.flush();
+  }
+
+  /** Resolves when the results of everything that was sent are committed. */
+  async idle(): Promise<void> {
+    await this.#reporter.idle();
+    this.#shutdownTimer?.cancel();
+  }
+
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    for (const [index, pair] of content.pairs.entries()) {
+      if (results[index]?.applied !== true) continue;
+      for (const event of pair.events) this.#handleEvent(event);
+    }
+  }
+
+  /**
+   * A snapshot does not show which tasks have changed, so all waiting attempts are superseded. Claims that were made
+   * for this node in the meantime are read from the new state.
+   */
+  onSnapshotInstalled(): void {
+    for (const entry of this.#inFlight.all) this.#supersede(entry);
+    this.#claimed = [];
+    this.#findClaims().catch(this.#options.failed);
+  }
+
+  async #findClaims(): Promise<void> {
+    const { projection, replica } = this.#options;
+    let after: RunRef | null = null;
+    for (;;) {
+      const claims: readonly RunRef[] = await projection.openClaims(after, OWN_CLAIMS_PAGE_SIZE);
+      const last = claims.at(-1);
+      if (last === undefined) return;
+      for (const { taskId, run } of claims) {
+        const execution = await projection.readExecution(taskId, run);
+        const lastAttempt = execution?.attempts.at(-1);
+        if (lastAttempt === undefined || execution?.state === 'running' || !this.#isOwn(lastAttempt)) continue;
+        if (isFromEarlierIncarnation(lastAttempt, projection.entities.meta())) continue;
+        const claim = { taskId, run, attempt: lastAttempt.number };
+        if (this.#inFlight.get(claim) === undefined) this.#claimed.push(claim);
+      }
+      after = last;
+      replica.wake();
+    }
+  }
+
+  /** Sends the claims that are still open at the end of a turn, after all known committed entries are applied. */
+  afterTurn(): void {
+    if (this.#claimed.length === 0) return;
+    const claimed = this.#claimed;
+    this.#claimed = [];
+    for (const { taskId, run, attempt } of claimed) this.#startAttempt(taskId, run, attempt);
+  }
+
+  #startAttempt(taskId: TaskId, run: number, attempt: number): void {
+    const { projection, failed } = this.#options;
+    const refs = refsOfRun(taskId, run);
+    if (projection.findMissing(refs).length > 0) {
+      projection.load(refs, false).then(() => this.#startAttempt(taskId, run, attempt), failed);
+      return;
+    }
+    const task = projection.entities.task(taskId);
+    const execution = projection.entities.execution(taskId, run);
+    const existing = this.#inFlight.get({ taskId, run, attempt });
+    if (existing !== undefined) {
+      // The attempt may be waiting for a due time that a clock correction has made obsolete.
+      if (isAttemptOpen(execution, attempt) && !isPreclaimed(execution)) existing.makeDue?.();
+      return;
+    }
+    if (task === undefined || !isAttemptOpen(execution, attempt)) {
+      this.#options.onRequestEnded(taskId, run, false);
+      return;
+    }
+    const entry = this.#track(task, execution, attempt);
+    if (isPreclaimed(execution)) this.#holdUntilDue(task, execution, entry);
+    else this.#sendUnderLease(task, execution, entry);
+  }
+
+  /**
+   * Holds a preclaim until its due time, by cluster time. The lease is renewed in the meantime, because there may be no
+   * leader to grant one later.
+   */
+  #holdUntilDue(task: Task, execution: Execution, entry: InFlightAttempt): void {
+    const { lease, clock, failed } = this.#options;
+    const send = (): void => this.#sendUnderLease(task, execution, entry);
+    const cancelWait = this.#preclaims.hold(execution.scheduledAtMs, () => {
+      if (clock.nowMs() - execution.scheduledAtMs <= MISFIRE_AFTER_MS) return send();
+      // The machine was suspended or its clock was stepped, so the run is a misfire. The leader applies the `misfire`
+      // policy.
+      entry.cancelWait = () => !entry.isReturned;
+      this.#returnClaim(entry);
+    });
+    entry.cancelWait = cancelWait;
+    entry.makeDue = () => {
+      if (cancelWait()) send();
+    };
+    if (entry.isSuperseded || !this.#acceptsPreclaims) this.#returnClaim(entry);
+    else lease.acquire().catch(failed);
+  }
+
+  /** Returns an unsent claim that waits for its due time or for a lease. */
+  #returnClaim(entry: InFlightAttempt): void {
+    if (entry.cancelWait?.() !== true) return;
+    entry.isReturned = true;
+    const { taskId, run, attempt } = entry;
+    const report: AttemptReport = { taskId, run, attempt, outcome: { kind: 'withheld', changed: true } };
+    // Wait until the current entry is completely applied.
+    queueMicrotask(() => this.#handleOutcome(entry, report, { kind: 'withheld', reason: 'may_not_send' }));
+  }
+
+  #sendUnderLease(task: Task, execution: Execution, entry: InFlightAttempt): void {
+    const { lease, failed } = this.#options;
+    if (lease.renewIfNeeded()) this.#send(task, execution, entry);
+    else {
+      entry.cancelWait = () => !entry.isReturned;
+      // Without a lease, the sender withholds the request and another node gets the claim.
+      lease.acquire().then(() => {
+        entry.cancelWait = null;
+        if (!entry.isReturned) this.#send(task, execution, entry);
+      }, failed);
+      if (!this.#acceptsPreclaims) this.#returnClaim(entry);
+    }
+  }
+
+  #handleEvent(event: TaskEvent): void {
+    if (event.type === 'ExecutionFailed') this.deadLetters += 1;
+    switch (event.type) {
+      case 'ExecutionClaimed':
+      case 'AttemptClaimed': {
+        if (!this.#isOwn(event)) return;
+        this.#claimed.push(event);
+        return;
+      }
+      case 'TaskPaused':
+      case 'TaskUpdated':
+        for (const entry of this.#inFlight.ofTask(event.taskId)) this.#supersede(entry);
+        return;
+      // A leader that has not applied this event may still make claims. `#track` then finds the pause in the state.
+      case 'SchedulingPaused':
+        for (const entry of this.#inFlight.all) this.#supersede(entry);
+        return;
+      case 'TaskReplanned':
+        // After a backward clock step, runs that were due by the wrong clock are sent without waiting for the corrected
+        // one.
+        if (event.setRight !== undefined) this.#claimed.push(...this.#inFlight.ofTask(event.taskId));
+        return;
+      case 'TaskCancelled':
+        for (const entry of this.#inFlight.ofTask(event.taskId)) {
+          this.#finish(entry);
+          // The request may have ended before the current term, whose leader counted it as open. No result will follow
+          // to correct that.
+          if (entry.isEnded) this.#options.onRequestEnded(entry.taskId, entry.run, false);
+        }
+        return;
+      case 'ExecutionsWithdrawn':
+        for (const entry of this.#inFlight.ofTask(event.taskId))
+          if (event.runs.includes(entry.run)) this.#finish(entry, this.#isReplaced(event.taskId));
+        return;
+      case 'ExecutionSucceeded':
+      case 'ExecutionFailed':
+      case 'ExecutionDoubted':
+      case 'JobAwaited':
+      case 'AttemptFailed':
+      case 'AttemptLost':
+      case 'AttemptWithheld': {
+        const entry = this.#inFlight.get(event);
+        if (entry !== undefined) this.#finish(entry);
+        return;
+      }
+      default:
+        return;
+    }
+  }
+
+  /**
+   * Prevents an attempt from being sent. A queued callback is withheld immediately, or repeated claims could fill the
+   * sender (I10).
+   */
+  #supersede(entry: InFlightAttempt): void {
+    entry.isSuperseded = true;
+    this.#options.sender.withhold(attemptKeyOf(entry));
+    this.#returnClaim(entry);
+  }
+
+  /** A claim without an instance belongs to the instance that was recorded when it was applied. */
+  #isOwn({ nodeId, incarnation, instance }: ClaimHolder): boolean {
+    const { self, projection } = this.#options;
+    if (nodeId !== self.nodeId || incarnation !== self.incarnation) return false;
+    return (instance ?? projection.entities.meta().nodes[nodeId]?.instance) === self.instance;
+  }
+
+  /**
+   * Whether the task has `overlap: replace`. With other policies, runs are withdrawn only before they are sent, or
+   * because their task was paused.
+   */
+  #isReplaced(taskId: TaskId): boolean {
+    return this.#options.projection.entities.task(taskId)?.definition.overlap === 'replace';
+  }
+
+  /** Marks an attempt as finished. If another run replaces it, its request is cancelled as well. */
+  #finish(entry: InFlightAttempt, isReplaced = false): void {
+    entry.isFinished = true;
+    this.#supersede(entry);
+    if (isReplaced) this.#options.sender.cancel(attemptKeyOf(entry));
+    entry.notifyFinished?.();
+  }
+
+  #track(task: Task, execution: Execution, attempt: number): InFlightAttempt {
+    const { taskId, run } = execution;
+    const isPaused = this.#options.projection.entities.meta().schedulingPaused === true;
+    const isSuperseded = isPaused || task.state !== 'scheduled' || execution.attempts.at(-1)?.version !== task.version;
+    const state = {
+      isSuperseded,
+      isFinished: false,
+      notifyFinished: null,
+      cancelWait: null,
+      makeDue: null,
+      isReturned: false,
+      isEnded: false,
+    };
+    const entry: InFlightAttempt = { taskId, run, attempt, isUrgent: isResultUrgent(task, execution), ...state };
+    this.#inFlight.add(entry);
+    return entry;
+  }
+
+  #send(task: Task, execution: Execution, entry: InFlightAttempt): void {
+    const { sender, clock, replica, lease, health, planner } = this.#options;
+    const { taskId, run, attempt } = entry;
+    const { callback, timeoutMs = DEFAULT_TIMEOUT_MS, limit } = task.definition;
+    const signature = task.definition.signature ?? this.#options.signature ?? undefined;
+    const report = this.#reportEndpointOf(task, execution, attempt);
+    const { headers, body } = toWirePayload(overrideCallbackBody(callback, execution.own));
+    const url = effectiveCallbackUrl(task.definition);
+    const { trigger, scheduledAtMs } = execution;
+    const plannedAtMs =
+      trigger === 'manual'
+        ? scheduledAtMs
+        : nominalFireMs(planner.resolveCalendars(task.definition.schedule), scheduledAtMs);
+    if (attempt === 1) this.fires += 1;
+    sender.send(
+      {
+        key: attemptKeyOf(entry),
+        executionId: execution.executionId,
+        taskId,
+        scheduledAtMs,
+        ...(plannedAtMs === scheduledAtMs ? {} : { plannedAtMs }),
+        ...(task.lastSuccessMs === undefined ? {} : { lastSuccessMs: task.lastSuccessMs }),
+        trace: traceOf(task, execution, this.#options.identity.clusterId),
+        attempt,
+        term: replica.core.role.context.term,
+        url,
+        method: callback.method,
+        headers,
+        body,
+        ...(signature === undefined ? {} : { signature }),
+        ...(limit === undefined ? {} : { limit }),
+        ...(report === undefined ? {} : { report }),
+        atMostOnce: task.definition.delivery === 'at_most_once',
+        timeoutMs,
+        ...(isReceiverUrl(url) ? { deadlineMs: jobDeadlineOf(task.definition) } : {}),
+      },
+      () => {
+        // The attempt may have been superseded, lost its lease or expired while it was queued.
+        if (entry.isSuperseded || !lease.isHeld || clock.nowMs() >= runExpiresAtMs(task, execution)) return false;
+        // Backfills and runs that waited behind a circuit breaker are late by design, so they are not measured.
+        if (attempt === 1 && execution.trigger !== 'backfill' && health.breakerOf(task.definition) === null)
+          this.latenessSeconds.observe(Math.max(0, clock.nowMs() - execution.scheduledAtMs) / 1_000);
+        return true;
+      },
+      (outcome) =>
+        this.#handleOutcome(
+          entry,
+          { taskId, run, attempt, outcome: toAttemptOutcome(outcome, report !== undefined) },
+          outcome,
+        ),
+    );
+    // The attempt may have been superseded while it waited for the lease.
+    if (entry.isSuperseded) sender.withhold(attemptKeyOf(entry));
+  }
+
+  /**
+   * Returns the URL and token with which the target reports the end of a job. Undefined if the response ends the run.
+   */
+  #reportEndpointOf({ definition }: Task, { executionId, run }: Execution, attempt: number): CallbackRequest['report'] {
+    const { projection, httpUrl } = this.#options;
+    const { reportKey } = projection.entities.meta();
+    if (definition.completion !== 'report' || reportKey === undefined) return undefined;
+    const url = httpUrl?.() ?? null;
+    return {
+      url: url === null ? null : `${url.replace(/\/+$/, '')}/v1/executions/${executionId}/report`,
+      token: createReportToken(reportKey, executionId, run, attempt),
+    };
+  }
+
+  #handleOutcome(entry: InFlightAttempt, report: AttemptReport, outcome: CallbackOutcome): void {
+    this.#countOutcome(outcome);
+    entry.isEnded = true;
+    if (entry.isFinished || outcomeFreesSlot(report.outcome))
+      this.#options.onRequestEnded(entry.taskId, entry.run, outcome.kind === 'response');
+    this.#reporter.submit(entry, report, () => this.#inFlight.remove(entry));
+  }
+
+  #countOutcome(outcome: CallbackOutcome): void {
+    if (outcome.kind === 'response')
+      this.attempts[outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] += 1;
+    else this.attempts[outcome.kind] += 1;
+  }
+}
+
+/**
+ * Continues the trace of the request that created the run. Other runs start a new trace, which all of their attempts
+ * share.
+ */
+function traceOf(task: Task, { executionId, trigger, trace = task.trace }: Execution, clusterId: string): string {
+  if (trace !== undefined && trigger !== 'backfill') return trace;
+  const ids = hash('sha256', `${clusterId}/${executionId}`);
+  return `00-${ids.slice(0, 32)}-${ids.slice(32, 48)}-01`;
+}

@@ -1,0 +1,375 @@
+import type { Dispatcher } from 'undici';
+import { transition } from 'xstate';
+import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } from '../../../machines/attempt.ts';
+import type { Clock, Timer } from '../../clock.ts';
+import { InvariantBroken } from '../../invariant.ts';
+import type { CallbackErrorCode, CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
+import { callbackErrorCodeOf, formatErrorDetail } from './callback-error.ts';
+import { buildRequestHeaders } from './callback-headers.ts';
+import type { Connection } from './connection-pools.ts';
+import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
+import { type ExposedSecrets, redactSecrets } from './redact-secrets.ts';
+import {
+  createExcerptReader,
+  EXCERPT_BYTES_MAX,
+  type ExcerptReader,
+  parseRetryAfterMs,
+  redirectUrlOf,
+  SUCCESS_EXCERPT_BYTES_MAX,
+  truncateToBytes,
+} from './response.ts';
+import type { Secrets } from './secrets.ts';
+
+export interface AttemptTransition {
+  readonly key: string;
+  readonly from: AttemptState;
+  readonly to: AttemptState;
+  readonly event: AttemptEvent['type'];
+  readonly atMs: number;
+}
+
+interface AttemptOptions {
+  readonly request: CallbackRequest;
+  /** The path and query of the request's URL. */
+  readonly path: string;
+  readonly connection: Connection;
+  readonly clock: Clock;
+  readonly userAgent: string;
+  readonly secrets: Secrets;
+  readonly connectMsMax: number;
+  readonly responseBytesMax: number;
+  readonly mayStillSend: () => boolean;
+  readonly onTransition: ((transition: AttemptTransition) => void) | undefined;
+  /** See SenderOptions. */
+  readonly timestampMs: (() => number) | undefined;
+  readonly broken: (error: unknown) => void;
+  /**
+   * Called once, and never from inside undici's parser. `reusable` is true if the connection may carry another request.
+   */
+  readonly onFinished: (outcome: CallbackOutcome, reusable: boolean) => void;
+}
+
+/**
+ * One HTTP attempt. It drives the attempt state machine with the events of its connection, and ignores everything after
+ * the final state, so that there is exactly one outcome. For example, undici reports errors for aborted requests, and a
+ * timer may fire just after the response.
+ *
+ * A target may close an idle connection just as a request is written to it. It is then unknown whether the target has
+ * read the request, so it is never resent as the same attempt; the task's retry policy decides (I6). Three things make
+ * this race rare:
+ *
+ * - An `at_most_once` callback gets a new connection, and so does every retry.
+ * - Other callbacks reuse a connection only within `keepAliveMs` of its last response, or within the keep-alive timeout
+ *   that the target has announced.
+ * - undici 8 waits for one turn of the event loop before it writes to an idle connection. If the close has already
+ *   arrived, it uses a new connection.
+ *
+ * This is one object without closures, because one is allocated per attempt, and garbage collection dominates the cost
+ * of a burst (decision 0019).
+ */
+export class Attempt implements Dispatcher.DispatchHandler {
+  readonly #options: AttemptOptions;
+  readonly #startedAtMs: number;
+  readonly #startedMs: number;
+  #finalDeadlineMs: number;
+  #state: AttemptState = 'waiting';
+  #isFinished = false;
+  #status = 0;
+  #retryMs: number | null = null;
+  #excerpt: ExcerptReader | null = null;
+  /** The location of a redirect, which is not followed. */
+  #redirectUrl: string | null = null;
+  #exposedSecrets: ExposedSecrets | null = null;
+  #bodyBytes = 0;
+  /** Set when a worker that is shutting down responds that it has not started the run. */
+  #isDeclined = false;
+  #timer: Timer | null = null;
+  #timerDeadlineMs = Number.POSITIVE_INFINITY;
+
+  constructor(options: AttemptOptions) {
+    const { request, clock } = options;
+    this.#options = options;
+    this.#startedAtMs = clock.nowMs();
+    this.#startedMs = clock.monotonicMs();
+    this.#finalDeadlineMs = this.#startedMs + request.timeoutMs;
+  }
+
+  start(): void {
+    const { request, connection } = this.#options;
+    const prepared = this.#prepare();
+    if (prepared === null) return;
+    this.#watchDeadline();
+    if (connection.isReceiver === true) connection.onHeartbeat = () => this.#onWorkerHeartbeat();
+    const { proxied } = connection;
+    connection.client.dispatch(
+      {
+        path: proxied == null ? prepared.path : proxied.origin + prepared.path,
+        method: request.method,
+        headers: proxied == null ? prepared.wire : [...prepared.wire, ...proxied.headers],
+        body: request.body === null ? null : Buffer.from(request.body, 'utf8'),
+        // Sends `Connection: close`, because no other request will follow on this connection.
+        reset: request.atMostOnce && connection.isReceiver !== true,
+      },
+      this,
+    );
+  }
+
+  /**
+   * Builds the path and headers, with secrets interpolated. If a secret is missing, fails the attempt and returns null.
+   */
+  #prepare(): { readonly path: string; readonly wire: string[] } | null {
+    const { request, path, userAgent, secrets, timestampMs } = this.#options;
+    const atMs = timestampMs?.() ?? this.#startedAtMs;
+    if (!needsSecrets(request)) return { path, wire: buildRequestHeaders(request, atMs, userAgent) };
+    const found = interpolateAndSign(request, path, atMs, userAgent, secrets);
+    if (!found.ok) {
+      this.#fail('failed', 'secret_missing', found.error);
+      return null;
+    }
+    this.#exposedSecrets = found.value.exposed;
+    return found.value;
+  }
+
+  #redact(text: string): string {
+    return this.#exposedSecrets === null
+      ? text
+      : truncateToBytes(redactSecrets(text, this.#exposedSecrets), EXCERPT_BYTES_MAX);
+  }
+
+  /**
+   * Ends the attempt. The outcome is `withheld` with this reason if nothing was sent yet, else the error `cancelled`.
+   */
+  cancel(reason: WithheldReason): void {
+    if (this.#isFinished) return;
+    if (this.#state === 'waiting') {
+      this.#transitionOn('cancelled');
+      this.#finish({ kind: 'withheld', reason }, false);
+    } else {
+      this.#fail('cancelled', 'cancelled', reason === 'closed' ? 'the sender closed' : 'cancelled');
+    }
+  }
+
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    if (this.#isFinished) {
+      controller.abort(new Error('the attempt is over'));
+      return;
+    }
+    // undici must never send one attempt twice.
+    if (this.#state !== 'waiting') {
+      controller.abort(new Error('sent already'));
+      this.#options.broken(new InvariantBroken('I6', `attempt ${this.#options.request.key} would be sent twice`));
+      return;
+    }
+    if (this.#transitionOn(this.#isAllowed() ? 'released' : 'refused') === 'withheld') {
+      this.#finish({ kind: 'withheld', reason: 'may_not_send' }, false);
+      controller.abort(new Error('withheld'));
+      return;
+    }
+    this.#options.connection.expectResponse();
+  }
+
+  onResponseStart(
+    controller: Dispatcher.DispatchController,
+    statusCode: number,
+    headers: Record<string, string | string[] | undefined>,
+  ): void {
+    // Ignores 1xx responses, which come before the final response (RFC 9110 §15.2).
+    if (this.#isFinished || statusCode < 200) return;
+    if (statusCode === 407 && this.#options.connection.proxied != null) {
+      // The request never reached the target.
+      this.#fail('failed', 'connect_failed', 'the proxy wants a login: see callback_proxy_login', false);
+      controller.abort(new Error('no login'));
+      return;
+    }
+    this.#transitionOn('answered');
+    this.#options.connection.onResponseHeaders(headers);
+    this.#status = statusCode;
+    this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
+    if (this.#isSuccess) return;
+    this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs());
+    this.#redirectUrl = redirectUrlOf(headers.location, this.#options.request.url);
+  }
+
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+    if (this.#isFinished) return;
+    this.#bodyBytes += chunk.length;
+    // Most successful responses have no body, so they need no reader.
+    this.#excerpt ??= createExcerptReader();
+    this.#excerpt.append(chunk);
+    if (this.#bodyBytes > this.#options.responseBytesMax) {
+      this.#finishWithResponse(false);
+      controller.abort(new Error('enough was read'));
+    }
+  }
+
+  onResponseEnd(): void {
+    if (!this.#isFinished) this.#finishWithResponse(true);
+  }
+
+  onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
+    // The worker disconnected before anything was written. Another worker may be connected.
+    if (this.#state === 'waiting' && this.#options.connection.isReceiver === true) this.cancel('given_back');
+    if (!this.#isFinished)
+      this.#fail('failed', callbackErrorCodeOf(error, this.#state !== 'waiting'), formatErrorDetail(error));
+  }
+
+  #transitionOn(event: AttemptEvent['type']): AttemptState {
+    const from = this.#state;
+    const to = nextAttemptState(from, event);
+    const { request, onTransition, clock, broken } = this.#options;
+    if (to === null) {
+      broken(new InvariantBroken('I6', `attempt ${request.key}: ${event} in state ${from}`));
+      return from;
+    }
+    this.#state = to;
+    onTransition?.({ key: request.key, from, to, event, atMs: clock.nowMs() });
+    return to;
+  }
+
+  #finish(outcome: CallbackOutcome, reusable: boolean): void {
+    this.#isFinished = true;
+    this.#timer?.cancel();
+    // Wait until undici has left its parser, because `onFinished` may pass the connection to the next attempt.
+    queueMicrotask(() => this.#options.onFinished(outcome, reusable));
+  }
+
+  get #endedAtMs(): number {
+    return this.#startedAtMs + Math.round(this.#options.clock.monotonicMs() - this.#startedMs);
+  }
+
+  #fail(event: AttemptEvent['type'], error: CallbackErrorCode, detail: string, sent = this.#state !== 'waiting'): void {
+    this.#transitionOn(event);
+    // This is checked only now, because undici may have replaced a closed connection before the request was sent.
+    const redacted = this.#redact(detail);
+    const fullDetail = sent && this.#options.connection.reused ? `${redacted} (on a kept connection)` : redacted;
+    const times = { startedAtMs: this.#startedAtMs, endedAtMs: this.#endedAtMs };
+    this.#finish({ kind: 'error', error, detail: fullDetail, sent, ...times }, false);
+  }
+
+  get #isSuccess(): boolean {
+    return this.#status < 300;
+  }
+
+  /**
+   * Builds the response excerpt. Secrets are redacted before truncation, because a partial secret would not be found.
+   */
+  #excerptOf(complete: boolean): string | null {
+    const body = this.#excerpt?.text(complete) ?? null;
+    const lines = [this.#redirectUrl === null ? [] : `It leads to ${this.#redirectUrl}`, body ?? []].flat();
+    if (lines.length === 0) return null;
+    return truncateToBytes(
+      this.#redact(lines.join('\n')),
+      this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : EXCERPT_BYTES_MAX,
+    );
+  }
+
+  #finishWithResponse(complete: boolean): void {
+    this.#transitionOn('ended');
+    if (this.#isDeclined) {
+      this.#finish({ kind: 'withheld', reason: 'given_back' }, false);
+      return;
+    }
+    const outcome: CallbackOutcome = {
+      kind: 'response',
+      status: this.#status,
+      retryAfterMs: this.#retryMs,
+      excerpt: this.#excerptOf(complete),
+      startedAtMs: this.#startedAtMs,
+      endedAtMs: this.#endedAtMs,
+    };
+    this.#finish(outcome, complete);
+  }
+
+  /**
+   * Extends the deadline when the worker signals progress. `timeoutMs` then limits the gap between signals, and
+   * `deadlineMs` the whole run.
+   */
+  #onWorkerHeartbeat(): void {
+    const { request, clock } = this.#options;
+    const deadlineMs = this.#startedMs + (request.deadlineMs ?? request.timeoutMs);
+    this.#finalDeadlineMs = Math.min(deadlineMs, clock.monotonicMs() + request.timeoutMs);
+  }
+
+  get #nextDeadlineMs(): number {
+    if (this.#state !== 'waiting') return this.#finalDeadlineMs;
+    return Math.min(this.#startedMs + this.#options.connectMsMax, this.#finalDeadlineMs);
+  }
+
+  /**
+   * Sets a single timer for the nearest deadline. The timer is not reset when the deadline is extended, so most
+   * attempts set it only once.
+   */
+  #watchDeadline(): void {
+    const due = this.#nextDeadlineMs;
+    if (due >= this.#timerDeadlineMs) return;
+    const { clock } = this.#options;
+    this.#timer?.cancel();
+    this.#timerDeadlineMs = due;
+    this.#timer = clock.setTimer(due - clock.monotonicMs(), () => {
+      this.#timerDeadlineMs = Number.POSITIVE_INFINITY;
+      if (this.#isFinished) return;
+      // After the event loop was blocked, timers run before sockets. So data that has already arrived is read first.
+      if (clock.monotonicMs() < this.#nextDeadlineMs) this.#watchDeadline();
+      else setImmediate(() => this.#onTimeout());
+    });
+  }
+
+  #onTimeout(): void {
+    if (this.#isFinished) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs < this.#nextDeadlineMs) {
+      this.#watchDeadline();
+      return;
+    }
+    const { deadlineMs = Number.POSITIVE_INFINITY, ...request } = this.#options.request;
+    const timeoutMs = nowMs - this.#startedMs < deadlineMs ? request.timeoutMs : deadlineMs;
+    if (this.#state === 'waiting') {
+      const connectMs = Math.min(this.#options.connectMsMax, timeoutMs);
+      this.#fail('timedOut', 'connect_timeout', `no connection within ${connectMs} ms`);
+    } else if (this.#state === 'requesting') {
+      this.#fail('timedOut', 'headers_timeout', `no response within ${timeoutMs} ms`);
+    } else {
+      this.#fail('timedOut', 'total_timeout', `not finished within ${timeoutMs} ms`);
+    }
+  }
+
+  /**
+   * Calls `mayStillSend`, which should never throw. If it does, nothing is sent and the node stops. The error must not
+   * reach undici, which would report it as a network error.
+   */
+  #isAllowed(): boolean {
+    try {
+      return this.#options.mayStillSend();
+    } catch (error) {
+      this.#options.broken(error);
+      return false;
+    }
+  }
+}
+
+type Transitions = Readonly<Partial<Record<AttemptEvent['type'], AttemptState>>>;
+
+const STATES = Object.keys(attemptMachine.states) as AttemptState[];
+
+/**
+ * The transition table, precomputed from the attempt machine (decision 0004). Running the machine itself took 16 to 24
+ * µs for the three events of an attempt. An XState actor around this table left 3 KB of long-lived garbage per attempt.
+ */
+const TRANSITION_TABLE = Object.fromEntries(STATES.map((state) => [state, transitionsFrom(state)])) as Readonly<
+  Record<AttemptState, Transitions>
+>;
+
+function transitionsFrom(state: AttemptState): Transitions {
+  const transitions: Partial<Record<AttemptEvent['type'], AttemptState>> = {};
+  if (attemptMachine.states[state]?.type === 'final') return transitions;
+  const from = attemptMachine.resolveState({ value: state });
+  for (const type of ATTEMPT_EVENTS) {
+    const [to] = transition(attemptMachine, from, { type });
+    if (to.value !== state) transitions[type] = to.value;
+  }
+  return transitions;
+}
+
+/** Returns null if the machine does not accept the event in this state. */
+export const nextAttemptState = (state: AttemptState, event: AttemptEvent['type']): AttemptState | null =>
+  TRANSITION_TABLE[state][event] ?? null;

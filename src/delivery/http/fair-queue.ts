@@ -1,0 +1,147 @@
+import { YoungMap } from '../../young-map.ts';
+import { freeTargetSlots } from './slots.ts';
+
+/**
+ * The sender's local fair queue, which decides which attempt gets the next free slot. Each target has a FIFO queue, and
+ * targets are served round robin. The leader divides the node's slots among targets and namespaces
+ * (`src/scheduler/limits/concurrency-limiter.ts`).
+ *
+ * Each named limit has its own lane at a target, which gets three quarters of the slots that other lanes leave. So does
+ * each lane of slow paths (see `PathSpeeds`).
+ */
+interface FairQueue<T> {
+  /** `limit` is the name of the task's limit or lane. Omit it for the default lane. */
+  add(origin: string, key: string, item: T, limit?: string): void;
+  /** Returns null if the item is not waiting. */
+  remove(origin: string, key: string, limit?: string): T | null;
+  /** Returns the next item whose target has a free slot, and acquires that slot. Null if there is none. */
+  take(): T | null;
+  /** Frees a slot of the target. */
+  release(origin: string, limit?: string): void;
+  /** Re-evaluates a target whose concurrency may have increased. */
+  refresh(origin: string): void;
+  /** Returns the number of items of one target, in flight and queued together. */
+  countOf(origin: string): number;
+  /** The number of targets that have anything in flight or waiting. */
+  readonly targets: number;
+  readonly inFlight: number;
+}
+
+interface LaneQueue<T> {
+  readonly waiting: YoungMap<string, T>;
+  inFlight: number;
+}
+
+interface Target<T> {
+  /** The lanes, by limit name. */
+  readonly lanes: Map<string, LaneQueue<T>>;
+  inFlight: number;
+}
+
+const DEFAULT_LANE = '';
+
+export function createFairQueue<T>(limits: {
+  readonly inFlightMax: number;
+  readonly perTargetMax: number;
+  /** Returns a target's own concurrency, which overrides `perTargetMax`. */
+  readonly concurrencyOf?: (origin: string) => number | undefined;
+}): FairQueue<T> {
+  const targets = new Map<string, Target<T>>();
+  /** Targets that have queued items and a free slot, in round-robin order. */
+  const ready = new Set<string>();
+  let inFlight = 0;
+
+  function nextLane(origin: string, target: Target<T>): [string, LaneQueue<T>] | null {
+    const slots = limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
+    for (const [limit, lane] of target.lanes) {
+      const inLane = limit === DEFAULT_LANE ? null : lane.inFlight;
+      const free = freeTargetSlots({ slots, inFlight: target.inFlight, inLane });
+      if (lane.waiting.size > 0 && free > 0) return [limit, lane];
+    }
+    return null;
+  }
+
+  function updateReadiness(origin: string, target: Target<T>): void {
+    if (nextLane(origin, target) === null) ready.delete(origin);
+    else ready.add(origin);
+    if (target.lanes.size === 0) targets.delete(origin);
+  }
+
+  function removeIfEmpty(target: Target<T>, limit: string, lane: LaneQueue<T>): void {
+    if (lane.waiting.size === 0 && lane.inFlight === 0) target.lanes.delete(limit);
+  }
+
+  return {
+    add(origin, key, item, limit = DEFAULT_LANE) {
+      let target = targets.get(origin);
+      if (target === undefined) {
+        target = { lanes: new Map(), inFlight: 0 };
+        targets.set(origin, target);
+      }
+      let lane = target.lanes.get(limit);
+      if (lane === undefined) {
+        lane = { waiting: new YoungMap(), inFlight: 0 };
+        target.lanes.set(limit, lane);
+      }
+      lane.waiting.set(key, item);
+      updateReadiness(origin, target);
+    },
+    remove(origin, key, limit = DEFAULT_LANE) {
+      const target = targets.get(origin);
+      const lane = target?.lanes.get(limit);
+      const item = lane?.waiting.get(key);
+      if (target === undefined || lane === undefined || item === undefined) return null;
+      lane.waiting.delete(key);
+      removeIfEmpty(target, limit, lane);
+      updateReadiness(origin, target);
+      return item;
+    },
+    take() {
+      if (inFlight >= limits.inFlightMax) return null;
+      for (const origin of ready) {
+        const target = targets.get(origin);
+        const next = target === undefined ? null : nextLane(origin, target);
+        if (target === undefined || next === null) continue;
+        const [limit, lane] = next;
+        const [first] = lane.waiting;
+        if (first === undefined) continue;
+        lane.waiting.delete(first[0]);
+        lane.inFlight += 1;
+        target.inFlight += 1;
+        inFlight += 1;
+        // Move the lane and the target to the end of the round robin.
+        target.lanes.delete(limit);
+        target.lanes.set(limit, lane);
+        ready.delete(origin);
+        updateReadiness(origin, target);
+        return first[1];
+      }
+      return null;
+    },
+    release(origin, limit = DEFAULT_LANE) {
+      const target = targets.get(origin);
+      const lane = target?.lanes.get(limit);
+      if (target === undefined || lane === undefined) return;
+      lane.inFlight -= 1;
+      target.inFlight -= 1;
+      inFlight -= 1;
+      removeIfEmpty(target, limit, lane);
+      updateReadiness(origin, target);
+    },
+    refresh(origin) {
+      const target = targets.get(origin);
+      if (target !== undefined) updateReadiness(origin, target);
+    },
+    countOf(origin) {
+      const target = targets.get(origin);
+      if (target === undefined) return 0;
+      return [...target.lanes.values()].reduce((sum, { waiting }) => sum + waiting.size, target.inFlight);
+    },
+    get targets() {
+      return targets.size;
+    },
+    get inFlight() {
+      return inFlight;
+    },
+  };
+}

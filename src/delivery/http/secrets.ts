@@ -1,0 +1,102 @@
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Clock } from '../../clock.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import { decodeText } from '../../text-encoding.ts';
+import { describeInvalidCharacter, isQuoted, splitSecretLines } from './secret-text.ts';
+import { groupWrappedLines } from './signatures.ts';
+
+/**
+ * The secrets that tasks reference by name. Each is a file in one directory, or an environment variable. Files are
+ * re-read on demand, so rotation needs no restart and no file watcher that could fail silently.
+ */
+export interface Secrets {
+  /**
+   * Returns the lines of a secret, or the reason why it is unavailable. The first line is the current value, and the
+   * others are also accepted during a rotation.
+   */
+  read(name: string): Result<readonly string[], string>;
+}
+
+export const NO_SECRETS: Secrets = { read: (name) => refused(`there is no secret "${name}"`) };
+
+interface SecretsOptions {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** If this is null, only environment variables are used. */
+  readonly directory: string | null;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Called with a warning when a secret is usable but probably malformed. */
+  readonly onWarning?: (name: string, warning: string) => void;
+}
+
+/** No separators and no leading dot, which prevents path traversal. */
+export const SECRET_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/;
+const SECRET_NAME_DESCRIPTION = 'up to 100 letters, digits, dots, dashes and underscores, without a dot or dash first';
+const SECRET_BYTES_MAX = 16_384;
+const SECRET_LINES_MAX = 8;
+/** How long a secret is cached, so that a burst of callbacks reads it from disk only once. */
+const CACHE_TTL_MS = 1_000;
+const CACHE_SIZE_MAX = 1_000;
+
+/** `billing-key` is XCRON_SECRET_BILLING_KEY. */
+const VARIABLE_PREFIX = 'XCRON_SECRET_';
+export const secretEnvVarOf = (name: string): string => `${VARIABLE_PREFIX}${name.replace(/[.-]/g, '_').toUpperCase()}`;
+
+export function createSecrets({ clock, directory, environment, onWarning }: SecretsOptions): Secrets {
+  const cache = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
+  const loadSecret = (name: string): Result<readonly string[], string> => {
+    if (!SECRET_NAME.test(name)) return refused(`a secret's name has ${SECRET_NAME_DESCRIPTION}`);
+    const inFile = directory === null ? null : readSecretFile(directory, name);
+    if (inFile !== null) return inFile.ok ? parseSecret(name, inFile.value) : inFile;
+    const inVariable = environment[secretEnvVarOf(name)] ?? '';
+    if (inVariable !== '') return parseSecret(name, inVariable);
+    const where = directory === null ? 'secrets_dir is not set' : 'secrets_dir has no such file';
+    return refused(`there is no secret "${name}": ${where}, and ${secretEnvVarOf(name)} is not set`);
+  };
+  return {
+    read(name) {
+      const cached = cache.get(name);
+      if (cached !== undefined && clock.monotonicMs() < cached.untilMs) return cached.found;
+      if (cache.size >= CACHE_SIZE_MAX) cache.clear();
+      const found = loadSecret(name);
+      const warning = found.ok ? warningFor(name, found.value) : null;
+      if (warning !== null) onWarning?.(name, warning);
+      cache.set(name, { untilMs: clock.monotonicMs() + CACHE_TTL_MS, found });
+      return found;
+    },
+  };
+}
+
+/** Returns null if there is no such file. */
+function readSecretFile(directory: string, name: string): Result<string, string> | null {
+  const path = join(directory, name);
+  try {
+    const found = statSync(path, { throwIfNoEntry: false });
+    if (found === undefined) return null;
+    // Reading a pipe would block the whole node until a writer appears.
+    if (!found.isFile()) return refused(`the secret "${name}" is not a regular file`);
+    if (found.size > SECRET_BYTES_MAX) return refused(`the secret "${name}" has more than ${SECRET_BYTES_MAX} bytes`);
+    return ok(decodeText(readFileSync(path)));
+  } catch (error) {
+    const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error';
+    return refused(`the secret "${name}" cannot be read: ${code}`);
+  }
+}
+
+function parseSecret(name: string, text: string): Result<readonly string[], string> {
+  const lines = splitSecretLines(text);
+  const [first] = lines;
+  if (first === undefined) return refused(`the secret "${name}" is empty`);
+  if (lines.length > SECRET_LINES_MAX) return refused(`the secret "${name}" has more than ${SECRET_LINES_MAX} lines`);
+  // Only the first line is used in headers.
+  const invalid = describeInvalidCharacter(first);
+  return invalid === null ? ok(lines) : refused(`the secret "${name}" has ${invalid}`);
+}
+
+function warningFor(name: string, lines: readonly string[]): string | null {
+  if (isQuoted(lines[0] ?? ''))
+    return `the quotation marks around the secret "${name}" count as part of it; remove them if they are not`;
+  if (groupWrappedLines(lines).length < lines.length)
+    return `the lines of the secret "${name}" may be one text that was wrapped; if so, write it on one line, because headers have only the first`;
+  return null;
+}

@@ -1,0 +1,394 @@
+import type { Clock, Timer } from '../../clock.ts';
+import { invariant } from '../../invariant.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import { YoungMap } from '../../young-map.ts';
+import { Attempt, type AttemptTransition } from './attempt.ts';
+import { BusiestTargets, type TargetRequestStats } from './busiest-targets.ts';
+import type { TrustEnvironment } from './ca-certificates.ts';
+import type { CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
+import type { CallbackProxy } from './callback-proxy.ts';
+import { type CallbackUrl, createCachingUrlParser } from './callback-url.ts';
+import { createConnectionPools } from './connection-pools.ts';
+import { createConnectionProbes } from './connection-probes.ts';
+import type { Lookup } from './dns-lookup.ts';
+import { createFairQueue } from './fair-queue.ts';
+import { createGuardedConnector } from './guarded-connector.ts';
+import { lookupConcurrencyOf, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
+import type { Receivers } from './receivers.ts';
+import { NO_SECRETS, type Secrets } from './secrets.ts';
+import { PathSpeeds, slotsPerNode } from './slots.ts';
+import type { SsrfGuard } from './ssrf-guard.ts';
+
+/**
+ * The HTTP sender. It accepts attempts, queues them fairly per target, enforces the concurrency limits, and runs each
+ * one on a pooled connection or a worker's connection. Every accepted attempt gets exactly one outcome.
+ */
+
+export interface Sender {
+  /**
+   * Makes one attempt. `mayStillSend` is called just before the request is written to a live connection; if it returns
+   * false, nothing is sent. `settled` is called exactly once, and never synchronously.
+   *
+   * Throws if the key is already in use (I6) or if there are more than `acceptedMax` attempts (I10). The caller has to
+   * limit its claims.
+   */
+  send(request: CallbackRequest, mayStillSend: () => boolean, settled: (outcome: CallbackOutcome) => void): void;
+  /**
+   * Tests whether a callback to the URL's origin could be written now: connects as a callback would, within
+   * `connectMsMax`, and closes the connection. It writes no request to the target and takes no slot. An `xcron:` URL is
+   * reachable if its worker is connected to this node. `done` is called exactly once, and never during this call.
+   * `close` aborts the probe without a grace period, and the result is then `false`.
+   */
+  connect(url: string, done: (isReachable: boolean) => void): void;
+  /** The number of accepted attempts without an outcome, both in flight and queued. */
+  readonly inFlight: number;
+  /** For metrics and tests. `targets` and `connections` reveal leaks. */
+  readonly counts: SenderCounts;
+  /** Statistics of the targets that have recently had the most requests. */
+  readonly busiest: readonly TargetRequestStats[];
+  /**
+   * Prevents an attempt from being sent. A queued attempt is withheld now. For one that already has a connection,
+   * `mayStillSend` is called before the request is written.
+   */
+  withhold(key: string): void;
+  /** Withholds an unsent attempt, or aborts one that is in flight. Unknown keys are ignored. */
+  cancel(key: string): void;
+  /**
+   * Shuts down gracefully: accepts no new attempts, and resolves when all accepted ones have an outcome. Attempts that
+   * are unfinished after `graceMs` are cancelled.
+   */
+  close(graceMs: number): Promise<void>;
+}
+
+interface SenderCounts {
+  readonly sending: number;
+  readonly waiting: number;
+  readonly targets: number;
+  readonly connections: number;
+  readonly idleConnections: number;
+}
+
+export interface SenderOptions {
+  readonly clock: Clock;
+  readonly guard: SsrfGuard;
+  readonly limits?: Partial<SenderLimits>;
+  /**
+   * The number of nodes that send to the same targets. `perTargetMax` applies to all of them
+   * together, and this node uses its share.
+   */
+  readonly sharedBy?: () => number;
+  /** Per-target concurrency settings, which override `perTargetMax`. */
+  readonly targets?: () => StateMeta['targets'];
+  readonly userAgent: string;
+  /** The connections that workers have opened. Defaults to none. */
+  readonly receivers?: Receivers;
+  /** Defaults to no secrets. */
+  readonly secrets?: Secrets | undefined;
+  /**
+   * The clock for `webhook-timestamp`, if it differs from `clock`. Targets compare the timestamp with their own clocks.
+   */
+  readonly timestampMs?: (() => number) | undefined;
+  /** Called when an invariant is violated. By default the error is thrown as an uncaught exception. */
+  readonly broken?: (error: unknown) => void;
+  /** Called for each state transition of an attempt, for the debugger. */
+  readonly onTransition?: (transition: AttemptTransition) => void;
+  /** Without a proxy, targets are called directly. */
+  readonly proxy?: CallbackProxy | null;
+  /** Replaces the system's resolver. */
+  readonly lookup?: Lookup;
+  /** Replaces the environment variables of the process that name trusted certificate authorities. */
+  readonly environment?: TrustEnvironment;
+}
+
+interface AcceptedAttempt {
+  readonly request: CallbackRequest;
+  readonly url: CallbackUrl;
+  readonly mayStillSend: () => boolean;
+  readonly settled: (outcome: CallbackOutcome) => void;
+  /** The attempt's lane at its target. Undefined for the shared default lane. */
+  lane: string | undefined;
+  /** When the wait for a slot times out, by the monotonic clock. */
+  waitsUntilMs: number;
+  /** Null while the attempt waits. */
+  attempt: Attempt | null;
+}
+
+export function createSender(options: SenderOptions): Sender {
+  const { clock, sharedBy = () => 1, targets = () => undefined, secrets = NO_SECRETS, receivers } = options;
+  const lookupsMax = lookupConcurrencyOf(process.env.UV_THREADPOOL_SIZE);
+  const limits = validateSenderLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
+  const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
+  const pools = createConnectionPools(connector, limits, clock, options.proxy);
+  const probes = createConnectionProbes(connector, clock, limits.connectMsMax);
+  const queue = createFairQueue<AcceptedAttempt>({
+    inFlightMax: limits.inFlightMax,
+    get perTargetMax() {
+      return slotsPerNode(limits.perTargetMax, sharedBy());
+    },
+    concurrencyOf(origin) {
+      if (receivers !== undefined && origin.startsWith(RECEIVER_PREFIX))
+        return receivers.usableSlotsOf(origin.slice(RECEIVER_PREFIX.length));
+      const own = targets()?.[origin];
+      return own && slotsPerNode(own.concurrency, sharedBy());
+    },
+  });
+  const parseUrl = createCachingUrlParser();
+  const accepted = new YoungMap<string, AcceptedAttempt>();
+  const speeds = new PathSpeeds();
+  const busiest = new BusiestTargets();
+  /** The single timer for queue timeouts, and its due time. */
+  let waitTimer: { readonly atMs: number; readonly timer: Timer } | null = null;
+  /** The waiting attempts, by the length of their timeout. Each map is therefore in deadline order. */
+  const shortWaits = new YoungMap<string, AcceptedAttempt>();
+  const longWaits = new YoungMap<string, AcceptedAttempt>();
+  let closed: Promise<void> | null = null;
+  let drained: (() => void) | null = null;
+
+  function clearDeadline({ request }: AcceptedAttempt): void {
+    shortWaits.delete(request.key);
+    longWaits.delete(request.key);
+  }
+
+  function settle(item: AcceptedAttempt, outcome: CallbackOutcome): void {
+    clearDeadline(item);
+    accepted.delete(item.request.key);
+    if (accepted.size === 0) setWaitTimer(null);
+    try {
+      item.settled(outcome);
+    } finally {
+      if (accepted.size === 0) drained?.();
+    }
+  }
+
+  function withhold(item: AcceptedAttempt, reason: WithheldReason): void {
+    if (queue.remove(item.url.origin, item.request.key, item.lane) === null) return;
+    queueMicrotask(() => settle(item, { kind: 'withheld', reason }));
+  }
+
+  /**
+   * Returns the lane of a request. Limit names contain no spaces, so they cannot collide with the names of speed lanes.
+   */
+  function laneOf({ protocol, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
+    // A worker sets its own concurrency, so it needs no lanes to protect its slots.
+    if (protocol === 'xcron:') return undefined;
+    return request.limit ?? speeds.laneOf(origin, request.url, clock.monotonicMs());
+  }
+
+  function startNext(): void {
+    for (let item = queue.take(); item !== null; item = queue.take()) {
+      const lane = laneOf(item.url, item.request);
+      if (lane === item.lane) {
+        start(item);
+        continue;
+      }
+      // The speed class of the path has changed while the attempt was queued.
+      queue.release(item.url.origin, item.lane);
+      item.lane = lane;
+      queue.add(item.url.origin, item.request.key, item, lane);
+    }
+  }
+
+  function start(item: AcceptedAttempt): void {
+    const { request, url } = item;
+    clearDeadline(item);
+    const pool = url.protocol === 'xcron:' ? receivers : pools;
+    // A retry also gets a new connection, because a reused one may have caused the failure.
+    const connection =
+      url.protocol === 'xcron:'
+        ? receivers?.acquire(url.hostname)
+        : pools.acquire(url.origin, request.atMostOnce || request.attempt > 1);
+    if (pool === undefined || connection == null) {
+      queue.release(url.origin, item.lane);
+      queueMicrotask(() => settle(item, { kind: 'withheld', reason: 'no_receiver' }));
+      return;
+    }
+    item.attempt = new Attempt({
+      request,
+      path: url.path,
+      connection,
+      clock,
+      userAgent: options.userAgent,
+      secrets,
+      connectMsMax: limits.connectMsMax,
+      responseBytesMax: limits.responseBytesMax,
+      mayStillSend: item.mayStillSend,
+      onTransition: options.onTransition,
+      timestampMs: options.timestampMs,
+      broken: options.broken ?? throwUncaught,
+      onFinished(outcome, reusable) {
+        if (reusable) pool.release(connection);
+        else pool.drop(connection);
+        queue.release(url.origin, item.lane);
+        // Requeue the attempt, because another worker of this node may be able to take it.
+        if (outcome.kind === 'withheld' && outcome.reason === 'given_back' && closed === null && isAvailable(url)) {
+          item.attempt = null;
+          enqueue(item);
+          return;
+        }
+        busiest.record(url.origin, outcome);
+        if (outcome.kind !== 'withheld')
+          speeds.record(url.origin, request.url, outcome.endedAtMs - outcome.startedAtMs, clock.monotonicMs());
+        try {
+          settle(item, outcome);
+        } finally {
+          startNext();
+        }
+      },
+    });
+    item.attempt.start();
+  }
+
+  receivers?.onChanged((receiver) => {
+    const origin = RECEIVER_PREFIX + receiver;
+    // Withhold the queued attempts, because another node may have a worker with this name.
+    if (!receivers.has(receiver))
+      for (const item of accepted.values())
+        if (item.url.origin === origin && item.attempt === null) withhold(item, 'no_receiver');
+    queue.refresh(origin);
+    startNext();
+  });
+
+  const isAvailable = ({ protocol, hostname }: CallbackUrl): boolean =>
+    protocol !== 'xcron:' || receivers?.has(hostname) === true;
+
+  function enqueue(item: AcceptedAttempt): void {
+    const { url, request, lane } = item;
+    queue.add(url.origin, request.key, item, lane);
+    startNext();
+    if (item.attempt !== null) return;
+    const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
+    const waitMs = isShort ? limits.atMostOnceWaitMsMax : limits.waitMsMax;
+    item.waitsUntilMs = clock.monotonicMs() + waitMs;
+    (isShort ? shortWaits : longWaits).set(request.key, item);
+    if (waitTimer === null || item.waitsUntilMs < waitTimer.atMs) setWaitTimer(item.waitsUntilMs);
+  }
+
+  /** Sets the timer for queue timeouts, or cancels it if `atMs` is null. */
+  function setWaitTimer(atMs: number | null): void {
+    waitTimer?.timer.cancel();
+    waitTimer = null;
+    if (atMs === null) return;
+    const timer = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
+      let nextMs: number | null = null;
+      const nowMs = Math.max(atMs, clock.monotonicMs());
+      for (const waits of [shortWaits, longWaits])
+        for (const item of waits.values()) {
+          if (item.waitsUntilMs > nowMs) {
+            nextMs = Math.min(nextMs ?? item.waitsUntilMs, item.waitsUntilMs);
+            break;
+          }
+          withhold(item, 'waited_too_long');
+        }
+      setWaitTimer(nextMs);
+    });
+    waitTimer = { atMs, timer };
+  }
+
+  function cancel(item: AcceptedAttempt, reason: WithheldReason): void {
+    if (item.attempt === null) withhold(item, reason);
+    else item.attempt.cancel(reason);
+  }
+
+  return {
+    send(request, mayStillSend, settled) {
+      invariant(!accepted.has(request.key), 'I6', `attempt ${request.key} is in hand already`);
+      invariant(
+        accepted.size < limits.acceptedMax,
+        'I10',
+        `more than ${limits.acceptedMax} attempts given to the sender`,
+      );
+      const url = parseUrl(request.url);
+      if (!url.ok) {
+        const atMs = clock.nowMs();
+        const times = { startedAtMs: atMs, endedAtMs: atMs };
+        const { message } = url.error;
+        queueMicrotask(() =>
+          settled({ kind: 'error', error: 'request_invalid', detail: message, sent: false, ...times }),
+        );
+        return;
+      }
+      const reason = reasonToWithhold(url.value);
+      if (reason !== null) {
+        queueMicrotask(() => settled({ kind: 'withheld', reason }));
+        return;
+      }
+      const lane = laneOf(url.value, request);
+      const item: AcceptedAttempt = {
+        request,
+        url: url.value,
+        mayStillSend,
+        settled,
+        lane,
+        waitsUntilMs: Number.POSITIVE_INFINITY,
+        attempt: null,
+      };
+      accepted.set(request.key, item);
+      enqueue(item);
+    },
+    connect(text, done) {
+      const url = parseUrl(text);
+      if (!url.ok || closed !== null) queueMicrotask(() => done(false));
+      else if (url.value.protocol === 'xcron:') queueMicrotask(() => done(isAvailable(url.value)));
+      else probes.start(url.value, done);
+    },
+    get inFlight() {
+      return accepted.size;
+    },
+    get counts() {
+      return {
+        sending: queue.inFlight,
+        waiting: accepted.size - queue.inFlight,
+        targets: queue.targets,
+        connections: pools.open,
+        idleConnections: pools.idle,
+      };
+    },
+    get busiest() {
+      return busiest.read();
+    },
+    withhold(key) {
+      const item = accepted.get(key);
+      if (item?.attempt === null) withhold(item, 'may_not_send');
+    },
+    cancel(key) {
+      const item = accepted.get(key);
+      if (item !== undefined) cancel(item, 'cancelled');
+    },
+    close(graceMs) {
+      closed ??= drain(graceMs);
+      return closed;
+    },
+  };
+
+  function reasonToWithhold(url: CallbackUrl): WithheldReason | null {
+    if (closed !== null) return 'closed';
+    if (!isAvailable(url)) return 'no_receiver';
+    return queue.countOf(url.origin) < limits.perTargetAcceptedMax ? null : 'target_line_full';
+  }
+
+  async function drain(graceMs: number): Promise<void> {
+    probes.abortAll();
+    receivers?.close();
+    if (accepted.size > 0) {
+      const grace = clock.setTimer(graceMs, () => {
+        // Waiting attempts are withheld first. Otherwise each one that ends would start the next.
+        for (const item of [...accepted.values()]) if (item.attempt === null) withhold(item, 'closed');
+        for (const item of [...accepted.values()]) cancel(item, 'closed');
+      });
+      await new Promise<void>((resolve) => {
+        drained = resolve;
+      });
+      grace.cancel();
+    }
+    await pools.close();
+  }
+}
+
+const RECEIVER_PREFIX = 'xcron://';
+
+/** Throws in a microtask. If it were thrown directly, undici would catch it and report a failed request. */
+function throwUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error;
+  });
+}

@@ -1,0 +1,95 @@
+import type { Clock } from '../clock.ts';
+import type { RaftCore } from '../raft/core.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import type { LogDecision } from '../tasks/entry.ts';
+import { OUTAGES_LEVEL, RUNS_LEVEL } from '../tasks/entry-version.ts';
+import type { Execution } from '../tasks/execution.ts';
+import type { NotificationFormat } from '../tasks/fields/choices.ts';
+import { decideJob, type JobOutcome } from '../tasks/job.ts';
+import { addNotifications } from '../tasks/notification.ts';
+import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
+import type { TargetView } from '../tasks/retry-policy.ts';
+import { isLaterTaskId, nextTaskId, type Task, type TaskId, timeOfTaskId } from '../tasks/task.ts';
+import type { EndedRun } from '../tasks/unsent-runs.ts';
+
+interface DeciderOptions {
+  readonly core: RaftCore;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly random: () => number;
+  readonly meta: () => StateMeta;
+  readonly group: number;
+  readonly onFailureUrl?: string | null;
+  readonly onTargetUrl?: string | null;
+  readonly notificationFormat?: NotificationFormat;
+  readonly health: { viewOf(definition: Task['definition']): TargetView };
+}
+
+/**
+ * Decides on the leader what follows from an attempt's result. The caller must propose the decisions immediately,
+ * because each new task id must be higher than all earlier ones.
+ */
+export type OutcomeDecider = (
+  task: Task,
+  execution: Execution,
+  outcome: AttemptOutcome | JobOutcome,
+) => readonly LogDecision[];
+
+/** Adds a notification about a finished run to a decision, if a notification is configured. */
+export type NotificationAppender = (pair: LogDecision, task: Task, run: EndedRun) => LogDecision;
+
+/** The id range that a new leader skips. It covers more ids than any leader has in flight. */
+const SKIPPED_ID_RANGE_MS = 1_000;
+
+/**
+ * Creates a generator of task ids that exceed all applied and all pending ids, so ids stay unique if the clock goes
+ * back. A new leader skips a range, because its predecessor may have handed out those ids for tasks that were never
+ * created. A client that retried with such an id would mistake another task for its own (`command-handler.ts`).
+ */
+export function createTaskIdGenerator({
+  meta,
+  group,
+}: Pick<DeciderOptions, 'meta' | 'group'>): (nowMs: number) => TaskId {
+  let lastIssued = '0' as TaskId;
+  return (nowMs) => {
+    const { lastTaskId } = meta();
+    lastIssued = isLaterTaskId(lastTaskId, lastIssued)
+      ? nextTaskId(lastTaskId, Math.max(nowMs, timeOfTaskId(lastTaskId) + SKIPPED_ID_RANGE_MS), group)
+      : nextTaskId(lastIssued, nowMs, group);
+    return lastIssued;
+  };
+}
+
+export function createNotificationAppender(
+  { core, clock, onFailureUrl = null, notificationFormat = 'json' }: DeciderOptions,
+  taskIdAt: (nowMs: number) => TaskId,
+): NotificationAppender {
+  return (pair, task, run) => {
+    // Members on an older version cannot read notification events.
+    if (featureLevelOf(core.configuration) < RUNS_LEVEL) return pair;
+    const nowMs = clock.nowMs();
+    const common = { url: onFailureUrl, format: notificationFormat };
+    return addNotifications(pair, task, run, { nowMs, common, nextTaskId: () => taskIdAt(nowMs) });
+  };
+}
+
+export function createOutcomeDecider(
+  options: DeciderOptions,
+  appendNotifications: NotificationAppender,
+): OutcomeDecider {
+  const { core, clock, random, health } = options;
+  return (task, execution, outcome) => {
+    const nowMs = clock.nowMs();
+    const jitter = random();
+    // Until all members support outages, a failed run only uses its retries.
+    const context =
+      featureLevelOf(core.configuration) < OUTAGES_LEVEL
+        ? { nowMs, random: jitter }
+        : { nowMs, random: jitter, target: health.viewOf(task.definition) };
+    const pairs =
+      outcome.kind === 'job' || outcome.kind === 'silent'
+        ? [decideJob(task, execution, outcome, context)]
+        : decideOutcome(task, execution, outcome, context);
+    return pairs.map((pair) => appendNotifications(pair, task, execution));
+  };
+}

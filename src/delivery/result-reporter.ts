@@ -1,0 +1,329 @@
+import type { Clock, Timer } from '../clock.ts';
+import type { Leadership } from '../replication/leadership.ts';
+import type { ProposeOutcome } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { LeaderClient } from '../rpc/leader-rpc.ts';
+import type { AttemptReport } from '../rpc/messages.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { CommandId } from '../tasks/command.ts';
+import { refsOfRun } from '../tasks/entry.ts';
+import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
+import { progressThrottleMs } from '../tasks/job.ts';
+import type { AttemptOutcome } from '../tasks/outcome.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
+import { attemptKeyOf, type InFlightAttempt, isAttemptOpen } from './in-flight-attempts.ts';
+import { REPORT_RETRY_MS, RESULT_BATCH_WINDOW_MS } from './limits.ts';
+import type { OutcomeDecider } from './outcome-deciders.ts';
+
+/**
+ * The result reporter sends the results of this node's attempts to the leader, and retries until the replicated state
+ * shows that the attempt has ended. A failover therefore loses no result (I7).
+ */
+export interface ResultReporterOptions {
+  readonly projection: Projection;
+  readonly clock: Clock;
+  /**
+   * Resolves to true if the leader has accepted the report, and to false after a timeout or a possible leader change.
+   */
+  readonly report: (report: AttemptReport) => Promise<boolean>;
+  readonly failed: (error: Error) => void;
+}
+
+export class ResultReporter {
+  readonly #options: ResultReporterOptions;
+  readonly #batcher: ResultBatcher;
+  #stopped = false;
+  #abandonsReturned = false;
+  /** The number of results that are not committed yet. */
+  #pendingCount = 0;
+  #idleWaiters: (() => void)[] = [];
+
+  constructor(options: ResultReporterOptions) {
+    this.#options = options;
+    this.#batcher = new ResultBatcher(options.clock);
+  }
+
+  submit(entry: InFlightAttempt, report: AttemptReport, onFinished: () => void): void {
+    this.#pendingCount += 1;
+    const send = (): void => {
+      this.#reportUntilFinished(entry, report).then(() => {
+        onFinished();
+        this.#onReportDone();
+      }, this.#onReportError);
+    };
+    // A withheld run is waiting to be reassigned, so its result is not batched.
+    if (report.outcome.kind === 'withheld' || entry.isUrgent) send();
+    else this.#batcher.add(send);
+  }
+
+  /** Reports the batched results immediately. */
+  flush(): void {
+    this.#batcher.flush();
+  }
+
+  /** Resolves when all results are committed. */
+  async idle(): Promise<void> {
+    if (this.#pendingCount > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
+  }
+
+  /** Stops reporting returned claims. The next leader reclaims them. */
+  abandonReturned(attempts: Iterable<InFlightAttempt>): void {
+    this.#abandonsReturned = true;
+    for (const { isReturned, notifyFinished } of attempts) if (isReturned) notifyFinished?.();
+  }
+
+  /** Stops reporting altogether. The next leader reclaims the remaining claims. */
+  stop(attempts: Iterable<InFlightAttempt>): void {
+    this.#stopped = true;
+    this.#batcher.flush();
+    for (const { notifyFinished } of attempts) notifyFinished?.();
+  }
+
+  readonly #onReportError = (error: Error): void => {
+    this.#options.failed(error);
+    this.#onReportDone();
+  };
+
+  #onReportDone(): void {
+    this.#pendingCount -= 1;
+    if (this.#pendingCount === 0) for (const resolve of this.#idleWaiters.splice(0)) resolve();
+  }
+
+  /** Retries the report until this node has applied the result, whichever leader committed it. */
+  async #reportUntilFinished(entry: InFlightAttempt, report: AttemptReport): Promise<void> {
+    while (!entry.isFinished && !this.#isAbandoned(entry)) {
+      const wasAccepted = await this.#options.report(report);
+      if (entry.isFinished || this.#isAbandoned(entry)) return;
+      // Retry immediately with the next leader. The slot stays occupied until then, and in a burst all slots are.
+      if (!wasAccepted) continue;
+      await this.#waitUntilFinished(entry, REPORT_RETRY_MS);
+      if (!entry.isFinished && !(await this.#isStillOpen(entry))) return;
+    }
+  }
+
+  #isAbandoned({ isReturned }: InFlightAttempt): boolean {
+    return this.#stopped || (isReturned && this.#abandonsReturned);
+  }
+
+  #waitUntilFinished(entry: InFlightAttempt, maxMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.setTimer(maxMs, resolve);
+      entry.notifyFinished = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+
+  async #isStillOpen({ taskId, run, attempt }: InFlightAttempt): Promise<boolean> {
+    return isAttemptOpen(await this.#options.projection.readExecution(taskId, run), attempt);
+  }
+}
+
+/**
+ * Converts the sender's outcome to the form that is reported to the leader. `isJob` means that the target may accept
+ * the run and report later.
+ */
+export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): AttemptOutcome {
+  if (outcome.kind === 'withheld') return { kind: 'withheld', changed: IMMEDIATE_RETRY_REASONS.has(outcome.reason) };
+  const isAccepted = isJob && outcome.kind === 'response' && outcome.status >= 200 && outcome.status < 300;
+  return isAccepted ? { ...outcome, isAccepted } : outcome;
+}
+
+/**
+ * Whether this outcome frees the target's slot immediately. The slot of an accepted job is freed only on commit,
+ * because a named limit has to count the run until it ends.
+ */
+export const outcomeFreesSlot = (outcome: AttemptReport['outcome']): boolean =>
+  outcome.kind === 'response' ? outcome.isAccepted !== true : outcome.kind !== 'job';
+
+export interface ResultHandlerOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly failed: (error: Error) => void;
+  readonly leadership: Leadership;
+  readonly leaderClient: LeaderClient;
+  readonly decideResult: OutcomeDecider;
+  readonly nextRpcId: () => CommandId;
+  /** Called when the request has ended, so that the next request to the target need not wait for the commit. */
+  readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean, nodeId: string) => void;
+}
+
+const isNotificationConflict = (outcome: ProposeOutcome): boolean =>
+  outcome.kind === 'not-applied' &&
+  (outcome.failed.type === 'failure-untold' || outcome.failed.type === 'failure-told');
+
+/** Routes the result of an attempt to the leader, and on the leader decides and proposes its consequences (I3). */
+export class ResultHandler {
+  readonly #options: ResultHandlerOptions;
+  readonly #progress: ProgressThrottle;
+  /** Incremented when a target accepts a job or reports on one, and again when that is applied. */
+  jobActivityCount = 0;
+
+  constructor(options: ResultHandlerOptions) {
+    this.#options = options;
+    this.#progress = new ProgressThrottle(options.clock);
+  }
+
+  stop(): void {
+    this.#progress.stop();
+  }
+
+  /**
+   * Reports a result from this node. Resolves to true if no retry is needed for a while, and to false if the leader may
+   * have changed and the report must be resent.
+   */
+  async report(report: AttemptReport): Promise<boolean> {
+    const { leadership, leaderClient, nextRpcId } = this.#options;
+    if (leadership.mayDecide) {
+      const wasAccepted = await this.decide(report);
+      if (!wasAccepted && leadership.mayDecide) await leadership.waitForChange(REPORT_RETRY_MS);
+      return wasAccepted;
+    }
+    const { kind } = await leaderClient.call(nextRpcId(), { type: 'report', report }, REPORT_RETRY_MS);
+    // An overloaded leader does not count for a job report: the target would get an acknowledgement and might not
+    // retry.
+    return kind === 'answered' || (kind === 'overloaded' && report.outcome.kind !== 'job');
+  }
+
+  /**
+   * Decides and proposes the consequences of a result, on the leader. Resolves to true once they are committed, now or
+   * earlier, and to false if this node can no longer commit.
+   */
+  decide(report: AttemptReport): Promise<boolean> {
+    const { outcome } = report;
+    const isJobReport = outcome.kind === 'job' || (outcome.kind === 'response' && outcome.isAccepted === true);
+    if (!isJobReport) return this.#decide(report);
+    this.jobActivityCount += 1;
+    return this.#decide(report).finally(() => {
+      this.jobActivityCount += 1;
+    });
+  }
+
+  /** This is the hot path of every run, so it creates as few promises as possible (decision 0019). */
+  #decide(report: AttemptReport): Promise<boolean> {
+    const { projection, replica, decideResult } = this.#options;
+    const refs = refsOfRun(report.taskId, report.run);
+    if (projection.findMissing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
+    return new Promise((resolve) => {
+      const found = this.#findAndRelease(report);
+      if (found === null || this.#deferProgress(report, found.task, found.execution)) return resolve(true);
+      const pairs = decideResult(found.task, found.execution, report.outcome);
+      const outcomes: ProposeOutcome[] = [];
+      const settle = (outcome: ProposeOutcome): void => {
+        if (outcomes.push(outcome) < pairs.length) return;
+        // Another execution of the task ended concurrently and changed its notification state first. Decide again after
+        // the whole entry is applied.
+        if (outcomes.some(isNotificationConflict)) resolve(Promise.resolve().then(() => this.#decide(report)));
+        else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
+      };
+      for (const pair of pairs) replica.propose(pair, settle);
+    });
+  }
+
+  /**
+   * Defers a progress report that closely follows the previous one; a newer report replaces it. Returns whether it was
+   * deferred.
+   */
+  #deferProgress(report: AttemptReport, task: Task, execution: Execution): boolean {
+    const { clock, leadership, failed } = this.#options;
+    if (report.outcome.kind !== 'job' || report.outcome.status !== 'running') return false;
+    const delayMs = progressThrottleMs(task, execution, clock.nowMs());
+    if (delayMs <= 0) return false;
+    this.#progress.defer(report, delayMs, (latest) => {
+      if (leadership.mayDecide) this.decide(latest).catch(failed);
+    });
+    return true;
+  }
+
+  /** Finds the attempt of a report and frees its slot. Returns null if the attempt has already ended. */
+  #findAndRelease({ taskId, run, attempt, outcome }: AttemptReport): { task: Task; execution: Execution } | null {
+    const { projection, replica, onRequestEnded } = this.#options;
+    const task = projection.entities.task(taskId);
+    const execution = projection.entities.execution(taskId, run);
+    // The task may have been cancelled or removed, or the attempt reclaimed as lost.
+    const acceptsReport = hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
+    if (task === undefined || !acceptsReport) return null;
+    const lastAttempt = execution.attempts.at(-1);
+    if (lastAttempt?.number !== attempt) return null;
+    // During a leadership transfer nothing is committed, so the claim stays counted. If its node is lost before it
+    // reports again, the leader must still know about it.
+    if (replica.core.transfer === null && outcomeFreesSlot(outcome))
+      onRequestEnded(taskId, run, outcome.kind === 'response', lastAttempt.nodeId);
+    return { task, execution };
+  }
+}
+
+/**
+ * Throttles progress reports. Only the latest report of each attempt is kept, and written after a delay, so a target
+ * may report at any rate without filling the log (I10).
+ */
+class ProgressThrottle {
+  readonly #clock: Clock;
+  readonly #deferred = new Map<string, { report: AttemptReport; readonly timer: Timer }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  defer(report: AttemptReport, delayMs: number, write: (latest: AttemptReport) => void): void {
+    const key = attemptKeyOf(report);
+    const existing = this.#deferred.get(key);
+    if (existing !== undefined) {
+      existing.report = report;
+      return;
+    }
+    const timer = this.#clock.setTimer(delayMs, () => {
+      const latest = this.#deferred.get(key)?.report;
+      this.#deferred.delete(key);
+      if (latest !== undefined) write(latest);
+    });
+    this.#deferred.set(key, { report, timer });
+  }
+
+  /** Drops the deferred reports, which is safe because they only contain progress. */
+  stop(): void {
+    for (const { timer } of this.#deferred.values()) timer.cancel();
+    this.#deferred.clear();
+  }
+}
+
+/**
+ * Batches results that arrive close together. Each alone would cost the leader a turn, a log entry and a flush, plus
+ * messages to every node. An isolated result is reported immediately.
+ */
+export class ResultBatcher {
+  readonly #clock: Clock;
+  #waiting: (() => void)[] = [];
+  #timer: Timer | null = null;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(report: () => void): void {
+    this.#waiting.push(report);
+    if (this.#timer === null) this.flush();
+  }
+
+  /** Reports the current batch now, and restarts the batching window. */
+  flush(): void {
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return;
+    this.#waiting = [];
+    this.#timer?.cancel();
+    this.#timer = this.#clock.setTimer(RESULT_BATCH_WINDOW_MS, () => {
+      this.#timer = null;
+      this.flush();
+    });
+    for (const report of waiting) report();
+  }
+}
+
+/**
+ * Reasons for which a withheld run is retried without delay. For example, a worker at another node may be able to take
+ * it.
+ */
+const IMMEDIATE_RETRY_REASONS: ReadonlySet<WithheldReason> = new Set(['may_not_send', 'given_back', 'no_receiver']);

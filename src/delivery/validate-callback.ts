@@ -1,0 +1,157 @@
+import { type Clock, systemClock } from '../clock.ts';
+import { checkCallbackHeaders } from './http/callback-headers.ts';
+import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
+import { validateSecretReferences } from './http/interpolate-secrets.ts';
+import { NO_SECRETS, type Secrets } from './http/secrets.ts';
+import { parseSigningKeys } from './http/signatures.ts';
+import { createSsrfGuard, type OwnAddress, parseCidrs, type SsrfGuard } from './http/ssrf-guard.ts';
+
+export { createSecrets, SECRET_NAME, secretEnvVarOf } from './http/secrets.ts';
+export { parseSigningKeys } from './http/signatures.ts';
+export { isLoopback, parseCidrs } from './http/ssrf-guard.ts';
+
+/** Validates callbacks when a task is created. */
+export interface CallbackRules {
+  /** Returns why the URL is rejected, for example a forbidden address, or null if it is valid. */
+  validateUrl(url: string): string | null;
+  /** Returns the validation errors of the headers. Paths are JSON Pointers inside the headers object. */
+  validateHeaders(
+    headers: Readonly<Record<string, string>>,
+  ): readonly { readonly path: string; readonly message: string }[];
+  /** Returns why the named secret cannot sign callbacks, or null if it can. */
+  validateSignature(secret: string): string | null;
+}
+
+interface CallbackGuardOptions {
+  /** True if this node's own HTTP server listens only on loopback. */
+  readonly allowLoopback: boolean;
+  /** Networks in CIDR notation. */
+  readonly allow: readonly string[];
+  readonly deny: readonly string[];
+  /** Returns the current HTTP addresses of all nodes. The array keeps its identity until they change. */
+  readonly ownAddresses: () => readonly OwnAddress[];
+  /** Defaults to no secrets. */
+  readonly secrets?: Secrets;
+}
+
+/**
+ * Creates the SSRF guard and the validation rules together, so that task creation and each connection apply the same
+ * rules.
+ */
+export function createCallbackGuard({
+  allowLoopback,
+  allow,
+  deny,
+  ownAddresses,
+  secrets = NO_SECRETS,
+}: CallbackGuardOptions): {
+  readonly guard: SsrfGuard;
+  readonly rules: CallbackRules;
+} {
+  const guard = createSsrfGuard({
+    clock: systemClock,
+    allowLoopback,
+    allow: toCidrList(allow),
+    deny: toCidrList(deny),
+    ownAddresses,
+  });
+  const allowed = createAllowedUrlCache(ownAddresses);
+  return {
+    guard,
+    rules: {
+      validateUrl(url) {
+        if (allowed.has(url)) return null;
+        const checked = checkCallbackUrl(url, guard.rules());
+        const refusal = checked.ok ? validateSecretReferences(url, secrets) : checked.error.message;
+        if (refusal === null) allowed.add(url);
+        return refusal;
+      },
+      validateHeaders(headers) {
+        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, secrets));
+        return checked.ok ? [] : checked.error;
+      },
+      validateSignature(name) {
+        const found = secrets.read(name);
+        const keys = found.ok ? parseSigningKeys(name, found.value) : found;
+        return keys.ok ? null : keys.error;
+      },
+    },
+  };
+}
+
+/**
+ * The size of the cache of recently allowed URLs, which helps because clients create many tasks for one target. Every
+ * connection is still checked.
+ */
+const ALLOWED_URLS_MAX = 1_000;
+const ALLOWED_URLS_TTL_MS = 5_000;
+
+function createAllowedUrlCache(ownAddresses: () => readonly OwnAddress[]) {
+  const urls = new Set<string>();
+  let untilMs = 0;
+  let own: readonly OwnAddress[] = [];
+  const refresh = (): void => {
+    if (systemClock.monotonicMs() < untilMs && ownAddresses() === own && urls.size < ALLOWED_URLS_MAX) return;
+    urls.clear();
+    untilMs = systemClock.monotonicMs() + ALLOWED_URLS_TTL_MS;
+    own = ownAddresses();
+  };
+  return {
+    has(url: string): boolean {
+      refresh();
+      return urls.has(url);
+    },
+    add: (url: string) => urls.add(url),
+  };
+}
+
+function toCidrList(cidrs: readonly string[]) {
+  const parsed = parseCidrs(cidrs);
+  // The settings were already validated with this parser.
+  if (!parsed.ok) throw new Error(parsed.error.message);
+  return parsed.value;
+}
+
+/**
+ * How long the member addresses are cached. Members exchange them once a second, and thousands of tasks can be created
+ * in that time.
+ */
+const MEMBER_ADDRESSES_TTL_MS = 1_000;
+
+interface ClusterAddressesOptions {
+  readonly clock: Clock;
+  /** Returns the address of this node's HTTP server, or null if it is not listening yet. */
+  readonly bound: () => OwnAddress | null;
+  /** Whether the nodes serve HTTPS themselves. Otherwise an https URL is that of a proxy. */
+  readonly isSecure?: boolean;
+  /** Returns the HTTP URLs that the members advertise. */
+  readonly httpUrls: () => readonly (string | null)[];
+}
+
+/**
+ * Creates a cached getter for the HTTP addresses of all nodes. The array keeps its identity until they change. Proxy
+ * addresses are omitted, because callbacks to other services behind a proxy must work.
+ */
+export function createClusterAddresses({ clock, bound, isSecure = false, httpUrls }: ClusterAddressesOptions) {
+  let cached: readonly OwnAddress[] = [];
+  let freshUntilMs = Number.NEGATIVE_INFINITY;
+  return (): readonly OwnAddress[] => {
+    const own = bound();
+    if (own === null) return cached;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < freshUntilMs) return cached;
+    freshUntilMs = nowMs + MEMBER_ADDRESSES_TTL_MS;
+    const current = [own, ...httpUrls().flatMap((url) => addressOf(url, isSecure))];
+    const isSame =
+      current.length === cached.length &&
+      current.every(({ host, port }, at) => host === cached[at]?.host && port === cached[at]?.port);
+    if (!isSame) cached = current;
+    return cached;
+  };
+}
+
+function addressOf(httpUrl: string | null, isSecure: boolean): readonly OwnAddress[] {
+  const parsed = parseCallbackUrl(httpUrl ?? '');
+  if (!parsed.ok || (parsed.value.protocol === 'https:' && !isSecure)) return [];
+  return [{ host: parsed.value.hostname, port: parsed.value.port }];
+}

@@ -1,0 +1,172 @@
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Logger, pino } from 'pino';
+import { type ComposedNode, composeNode } from '../cli/serve/compose-node.ts';
+import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
+import { describeListenError, localClientUrl } from '../cli/serve/listen-address.ts';
+import { prettyPrintLogLine } from '../cli/serve/node-log.ts';
+import { diagnoseStorageError, waitForDiskSpace } from '../cli/serve/storage-failure.ts';
+import { readPackageManifest } from '../cli/version.ts';
+import { connect, XcronError } from '../client/client.ts';
+import type { SchedulerNode } from '../node/api.ts';
+import { createTempDir } from '../recovery/offline-commands.ts';
+import { connectInProcessReceivers } from './in-process-receiver.ts';
+import { getClockInternals } from './movable-clock.ts';
+import { type EmbeddedNodeSettings, resolveEmbeddedSettings } from './node-settings.ts';
+import type { EmbeddedNode, LogEntry, NodeOptions } from './types.ts';
+
+/**
+ * Runs a node inside a host program. The node installs no signal handlers, never exits the process, writes nothing to
+ * stdout, and leaves no handles open after it has stopped.
+ */
+export async function runEmbeddedNode(options: NodeOptions, diskPollIntervalMs?: number): Promise<EmbeddedNode> {
+  const settings = resolveEmbeddedSettings(options);
+  if (options.dataDir !== undefined)
+    return runInDirectory(resolve(options.dataDir), settings, options, diskPollIntervalMs);
+  const folder = createTempDir(join(tmpdir(), 'xcron-embedded-'));
+  try {
+    const node = await runInDirectory(folder.path, settings, options);
+    let stopped: Promise<void> | null = null;
+    const stop = (): Promise<void> => {
+      stopped ??= node.stop().finally(folder.remove);
+      return stopped;
+    };
+    return { ...node, stop };
+  } catch (error) {
+    folder.remove();
+    throw error;
+  }
+}
+
+async function runInDirectory(
+  dataDir: string,
+  settings: EmbeddedNodeSettings,
+  options: NodeOptions,
+  diskPollIntervalMs?: number,
+): Promise<EmbeddedNode> {
+  const values = { ...settings.values, dataDir };
+  const log = createEmbeddedLogger(options, settings);
+  const clockInternals = options.clock === undefined ? undefined : getClockInternals(options.clock);
+  let current: ComposedNode | null = null;
+  let stopping: Promise<void> | null = null;
+  /** The most recent start or restart. This promise never rejects. */
+  let starting: Promise<unknown> = Promise.resolve();
+  const closing = new AbortController();
+  const stop = (): Promise<void> => {
+    closing.abort(new XcronError('this node was stopped, and its client with it', { code: 'node_stopped' }));
+    if (current !== null) clockInternals?.nodes.delete(current.node);
+    stopping ??= starting.then(() => current?.stop());
+    return stopping;
+  };
+  let failure: Error | null = null;
+  const onInvariantViolation = (error: Error): void => {
+    if (failure !== null) return;
+    failure = error;
+    log.error({ error: error.message, stack: error.stack ?? '' }, 'this node noticed a bug in itself and stops');
+    // Defer the stop until the code that detected the bug has returned.
+    setImmediate(() => {
+      void stop().finally(() => options.onFailed?.(error));
+    });
+  };
+  const open = async (httpPort: number): Promise<ComposedNode> => {
+    const opened = await composeNode({
+      values: { ...values, httpPort },
+      peering: settings.peering,
+      certificate: settings.certificate,
+      log,
+      manifest: readPackageManifest(),
+      environment: settings.secrets,
+      onInvariantViolation,
+      restartHooks: {
+        onDiskFull: (mayRestart) =>
+          void waitForDiskSpace(dataDir, log, mayRestart, diskPollIntervalMs).then(
+            (shouldRestart) => shouldRestart && restart(),
+          ),
+        onFenced: restart,
+      },
+      ...(clockInternals === undefined ? {} : { clock: clockInternals.clock }),
+    });
+    if (!opened.ok) throw new Error(describeListenError(opened.error, values.httpHost, httpPort));
+    await connectInProcessReceivers(opened.value.receivers, options.receivers ?? {}, options.namespace);
+    return opened.value;
+  };
+  /** Restarts the node on the same port, because the host program keeps using its client. */
+  const restart = (): void => {
+    starting = starting
+      .then(async () => {
+        const previous = current;
+        if (previous === null || stopping !== null) return;
+        clockInternals?.nodes.delete(previous.node);
+        await previous.stop();
+        current = await open(previous.bound.port);
+        // The host program may have stopped the node in the meantime.
+        if (stopping === null) clockInternals?.nodes.add(current.node);
+      })
+      .catch((error) => {
+        failure ??= error instanceof Error ? error : new Error(String(error));
+        log.error({ error: String(error) }, 'the node could not start again');
+      });
+  };
+  /** Returns the current node, which is a new instance after a restart. */
+  const currentNode = (): SchedulerNode | undefined => current?.node;
+  const first = retryWhileLocked(() => open(values.httpPort), settings.waitMs, log).then((opened) => {
+    current = opened;
+    return opened;
+  });
+  starting = first.catch(() => undefined);
+  const { node, bound } = await first.catch((error: unknown) => {
+    const diagnosis = diagnoseStorageError(error, dataDir);
+    if (diagnosis === null) throw error;
+    const remedy = diagnosis.remedy.replace(/--data-dir(?=\.)/, 'dataDir');
+    throw new Error(`${diagnosis.message}. ${remedy}`, { cause: error });
+  });
+  for (;;) {
+    const { ready, state, reason } = (currentNode() ?? node).health();
+    if (failure !== null || state === 'storageFailed' || state === 'halted') {
+      await stop();
+      throw failure ?? new Error(reason ?? state);
+    }
+    // Do not wait for a cluster member to be ready: it may need peers that the same program starts next.
+    if (ready || settings.peering !== null) break;
+    await pause(READY_POLL_INTERVAL_MS);
+  }
+  clockInternals?.nodes.add(currentNode() ?? node);
+  const url = `${localClientUrl(bound, certificateFilesOf(values) !== null)}${values.httpBasePath}`;
+  const { namespace } = options;
+  const token = values.apiToken ?? undefined;
+  return { url, client: connect({ url, token, namespace, closing: closing.signal }), stop };
+}
+
+const READY_POLL_INTERVAL_MS = 2;
+const LOCK_POLL_INTERVAL_MS = 100;
+
+/** Retries `open` for up to `waitMs` while another process holds the lock on the data directory. */
+async function retryWhileLocked<T>(open: () => Promise<T>, waitMs: number, log: Logger): Promise<T> {
+  const untilMs = performance.now() + waitMs;
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await open();
+    } catch (error) {
+      const isInUse = error instanceof Error && 'code' in error && error.code === 'locked';
+      if (!isInUse || performance.now() >= untilMs) throw error;
+      if (attempt === 0) log.info({}, 'another process uses the data directory: waiting until it has ended');
+      await pause(LOCK_POLL_INTERVAL_MS);
+    }
+  }
+}
+
+function createEmbeddedLogger({ log }: NodeOptions, { values }: EmbeddedNodeSettings): Logger {
+  const write = (line: string): void => {
+    if (log === undefined) process.stderr.write(`xcron: ${prettyPrintLogLine(line)}\n`);
+    else log(parseLogEntry(line));
+  };
+  const timestamp = (): string => `,"time":"${new Date().toISOString()}"`;
+  const formatters = { level: (level: string) => ({ level }) };
+  return pino({ level: values.logLevel, base: null, timestamp, formatters }, { write });
+}
+
+function parseLogEntry(line: string): LogEntry {
+  const { level, msg, time: _, ...details } = JSON.parse(line);
+  return { level, message: String(msg ?? ''), details };
+}

@@ -1,0 +1,294 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Clock } from '../../clock.ts';
+import { invariant } from '../../invariant.ts';
+import type { Result } from '../../result.ts';
+import type { Authenticator, Caller } from '../auth/authenticate.ts';
+import { authorize } from '../auth/authorize.ts';
+import { FAST_PATH_HEAD_BYTES_MAX, HEADERS_MAX, REQUEST_BODY_BYTES_MAX } from '../limits.ts';
+import type { JsonBody } from '../requests/json-body.ts';
+import type { ApiError } from '../responses/api-error.ts';
+import { type HandlerDeps, handleRequest } from '../responses/respond.ts';
+import {
+  type ApiResponse,
+  type ApiRoute,
+  isStreamingResponse,
+  JSON_CONTENT_TYPE,
+  type StreamingResponse,
+} from '../route.ts';
+
+/**
+ * The HTTP fast path, for connections that carry only simple requests: a POST to a static path, with known headers,
+ * that arrives in a single read. The usual code authenticates, validates and handles the request, but without
+ * node:http's parser, request object and response object. That saves 6 µs out of 30.
+ *
+ * At the first request that does not qualify or must be rejected, the connection and its unprocessed bytes are handed
+ * to node:http permanently. Rejections are therefore written in only one place.
+ */
+interface FastPath {
+  accept(socket: Socket): void;
+  /**
+   * Called periodically. Hands connections that have sent no data to node:http, which times them out, and closes
+   * connections that exceeded the keep-alive timeout.
+   */
+  poll(): void;
+  /** Whether the fast path has a request in flight on this connection. */
+  isBusy(socket: Socket): boolean;
+  /** Closes all connections without an in-flight request. Called during shutdown. */
+  closeIdle(): void;
+  closeAll(): void;
+}
+
+interface FastPathOptions {
+  readonly handlerDepsFor: (caller: Caller) => HandlerDeps;
+  /** The routes by path, including the base path. */
+  readonly routes: ReadonlyMap<string, FastRoute>;
+  readonly authenticator: Authenticator;
+  readonly clock: Clock;
+  readonly keepAliveMs: number;
+  readonly serializeResponse: ResponseSerializer;
+  readonly isClosing: () => boolean;
+  /** Hands a connection to node:http. */
+  readonly toHttp: (socket: Socket) => void;
+}
+
+interface FastConnection {
+  readonly socket: Socket;
+  /** The time at which the connection became idle, or null while a request is in flight. */
+  idleSinceMs: number | null;
+  isUnused: boolean;
+  fallBack(): void;
+}
+
+const NO_PARAMS: Readonly<Record<string, string>> = {};
+
+export function createFastPath(options: FastPathOptions): FastPath {
+  const { clock, keepAliveMs } = options;
+  const connections = new Map<Socket, FastConnection>();
+
+  return {
+    accept: (socket) => attach(socket, connections, options),
+    poll() {
+      const nowMs = clock.monotonicMs();
+      for (const connection of connections.values()) {
+        if (connection.isUnused) connection.fallBack();
+        else if (connection.idleSinceMs !== null && nowMs - connection.idleSinceMs > keepAliveMs)
+          connection.socket.destroy();
+      }
+    },
+    isBusy(socket) {
+      return connections.get(socket)?.idleSinceMs === null;
+    },
+    closeIdle() {
+      for (const connection of connections.values()) {
+        if (connection.isUnused) connection.fallBack();
+        else if (connection.idleSinceMs !== null) connection.socket.destroy();
+      }
+    },
+    closeAll() {
+      for (const socket of connections.keys()) socket.destroy();
+    },
+  };
+}
+
+function attach(socket: Socket, connections: Map<Socket, FastConnection>, options: FastPathOptions): void {
+  const { routes, authenticator, clock, serializeResponse, isClosing, toHttp, handlerDepsFor } = options;
+  /** The last validated request head and its route, cached because clients usually repeat the same head. */
+  let head: SimpleHead | null = null;
+  let fastRoute: FastRoute | undefined;
+  let caller: Caller | null = null;
+  /** Pipelined data that arrived before the response to the previous request was sent. */
+  let pipelined: Buffer | null = null;
+
+  const connection: FastConnection = {
+    socket,
+    idleSinceMs: clock.monotonicMs(),
+    isUnused: true,
+    fallBack: () => fallBack(null),
+  };
+
+  function fallBack(received: Buffer | null): void {
+    connections.delete(socket);
+    socket.off('data', onData).off('end', end).off('error', ignore).off('close', untrack);
+    if (received !== null) socket.unshift(received);
+    toHttp(socket);
+    socket.resume();
+  }
+
+  function acceptHead(received: Buffer): boolean {
+    head = parseSimpleHead(received);
+    fastRoute = head === null ? undefined : routes.get(head.path);
+    if (head === null || fastRoute === undefined) return false;
+    const requestHead = { url: head.path, headers: head.headers, rawHeaders: head.rawHeaders };
+    const authResult = authenticator.validateHead(requestHead) ?? authenticator.authenticate(requestHead);
+    // A token that must be verified with the leader does not qualify for the fast path.
+    if (authResult instanceof Promise || 'failed' in authResult) return false;
+    caller = authResult;
+    return authorize(fastRoute.route, caller, { params: NO_PARAMS, query: NO_PARAMS }) === null;
+  }
+
+  /** Handles the request if it qualifies for the fast path. Returns false, without executing it, if it does not. */
+  function tryServe(received: Buffer): boolean {
+    if (isClosing() || !socket.writable || socket.writableLength > 0) return false;
+    const isCachedHead = head !== null && startsWithBytes(received, head.bytes) && caller?.isStillValid() === true;
+    if (!isCachedHead && !acceptHead(received)) return false;
+    if (
+      head === null ||
+      fastRoute === undefined ||
+      caller === null ||
+      received.length !== head.bytes.length + head.bodyBytes
+    )
+      return false;
+    const json = fastRoute.parse(received.subarray(head.bytes.length));
+    if (!json.ok || !fastRoute.isValid(json.value.value)) return false;
+    connection.isUnused = false;
+    connection.idleSinceMs = null;
+    const request = { params: NO_PARAMS, query: NO_PARAMS, headers: head.headers, json: json.value };
+    handleRequest(fastRoute.route, request, handlerDepsFor(caller), respond);
+    return true;
+  }
+
+  function onData(received: Buffer): void {
+    if (connection.idleSinceMs === null) {
+      // The client is pipelining. The first chunk is buffered here, and the rest stays in the socket.
+      pipelined = pipelined === null ? received : Buffer.concat([pipelined, received]);
+      socket.pause();
+    } else if (!tryServe(received)) fallBack(received);
+  }
+
+  function respond(response: ApiResponse | StreamingResponse): void {
+    invariant(!isStreamingResponse(response), 'I10', 'a direct request is never answered with a stream');
+    connection.idleSinceMs = clock.monotonicMs();
+    if (!socket.writable) return;
+    const closing = isClosing();
+    socket.write(serializeResponse(response, closing));
+    if (closing) socket.end();
+    else if (pipelined !== null) fallBack(pipelined);
+  }
+
+  // As in node:http, a client that half-closes the connection gets no response to its in-flight request.
+  const end = (): void => void socket.end();
+  const ignore = (): void => {};
+  const untrack = (): void => void connections.delete(socket);
+
+  connections.set(socket, connection);
+  socket.on('data', onData).on('end', end).on('error', ignore).on('close', untrack);
+}
+
+/** A route that the fast path can serve, with Fastify's validator for its body. */
+export interface FastRoute {
+  readonly route: ApiRoute;
+  readonly parse: (bytes: Buffer) => Result<JsonBody, ApiError>;
+  /** The same validator that Fastify uses for this route. */
+  readonly isValid: (body: unknown) => boolean;
+}
+
+/** Whether a route qualifies for the fast path: a POST with a static path, no query and a required body. */
+export const isFastPathRoute = ({ method, path, body, query, bodyOptional, isBulk, isPublic }: ApiRoute): boolean =>
+  method === 'POST' &&
+  !path.includes('{') &&
+  body !== undefined &&
+  query === undefined &&
+  bodyOptional === undefined &&
+  isBulk === undefined &&
+  isPublic === undefined;
+
+/**
+ * The head of a POST in its simplest form: every header is known and appears once on one line, Content-Length is set,
+ * and nothing affects message framing (RFC 9112). All other requests go to node:http, so the two parsers can never
+ * disagree about where a request ends (request smuggling).
+ */
+interface SimpleHead {
+  /** The raw bytes of the head, including the empty line. An identical head need not be parsed again. */
+  readonly bytes: Buffer;
+  readonly path: string;
+  readonly bodyBytes: number;
+  readonly headers: IncomingHttpHeaders;
+  /** Header names and values, alternating. */
+  readonly rawHeaders: readonly string[];
+}
+
+const HEAD_END = '\r\n\r\n';
+const REQUEST_LINE = /^POST (\/[\w./~-]*) HTTP\/1\.1$/;
+const HEADER_LINE = /^([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)$/;
+const LENGTH = /^[1-9][0-9]{0,8}$/;
+const ALLOWED_HEADERS: ReadonlySet<string> = new Set([
+  'accept',
+  'accept-encoding',
+  'accept-language',
+  'authorization',
+  'connection',
+  'content-length',
+  'content-type',
+  'host',
+  'idempotency-key',
+  'origin',
+  'user-agent',
+]);
+
+/** Parses a request head. Returns null if it is incomplete or does not qualify for the fast path. */
+export function parseSimpleHead(received: Buffer): SimpleHead | null {
+  const end = received.indexOf(HEAD_END);
+  if (end < 0 || end > FAST_PATH_HEAD_BYTES_MAX) return null;
+  const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
+  const [, path] = REQUEST_LINE.exec(first) ?? [];
+  if (path === undefined || lines.length > HEADERS_MAX) return null;
+  const headers: Record<string, string> = {};
+  const rawHeaders: string[] = [];
+  for (const line of lines) {
+    const [, name, value] = HEADER_LINE.exec(line) ?? [];
+    if (name === undefined || value === undefined) return null;
+    const lowerName = name.toLowerCase();
+    if (!ALLOWED_HEADERS.has(lowerName) || headers[lowerName] !== undefined) return null;
+    headers[lowerName] = value;
+    rawHeaders.push(name, value);
+  }
+  const { host, connection = 'keep-alive', 'content-type': type, 'content-length': length = '' } = headers;
+  if (host === undefined || connection.toLowerCase() !== 'keep-alive' || type !== 'application/json') return null;
+  if (!LENGTH.test(length) || Number(length) > REQUEST_BODY_BYTES_MAX) return null;
+  const bytes = Buffer.from(received.subarray(0, end + HEAD_END.length));
+  return { bytes, path, bodyBytes: Number(length), headers, rawHeaders };
+}
+
+export const startsWithBytes = (received: Buffer, bytes: Buffer): boolean =>
+  received.length >= bytes.length && received.compare(bytes, 0, bytes.length, 0, bytes.length) === 0;
+
+/**
+ * Not an `import`, because that would read every export of `node:http`, including the WebSocket client. It would load
+ * Node's own undici and add 25 ms to each start.
+ */
+const { STATUS_CODES } = process.getBuiltinModule('node:http');
+
+export const statusText = (status: number): string => STATUS_CODES[status] ?? '';
+
+/**
+ * Serializes a response with the same headers that node:http would write, so that the fast path is invisible to
+ * clients.
+ */
+export type ResponseSerializer = (response: ApiResponse, closing: boolean) => string;
+
+const VISIBLE = /^[\x20-\x7e]*$/;
+
+export function createResponseSerializer(clock: Clock, keepAliveMs: number): ResponseSerializer {
+  const keepAliveHeaders = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(keepAliveMs / 1_000)}`;
+  let second = -1;
+  let date = '';
+
+  return ({ status, body, headers, contentType = JSON_CONTENT_TYPE }, closing) => {
+    const nowSecond = Math.floor(clock.nowMs() / 1_000);
+    if (nowSecond !== second) {
+      second = nowSecond;
+      date = new Date(second * 1_000).toUTCString();
+    }
+    let extraHeaders = '';
+    for (const name in headers) {
+      const value = headers[name] ?? '';
+      invariant(VISIBLE.test(value), 'I10', `the header ${name} contains a character that would end it`);
+      extraHeaders += `${name}: ${value}\r\n`;
+    }
+    return (
+      `HTTP/1.1 ${status} ${statusText(status)}\r\ncontent-type: ${contentType}\r\n` +
+      `content-length: ${Buffer.byteLength(body)}\r\n${extraHeaders}Date: ${date}\r\n${closing ? 'Connection: close' : keepAliveHeaders}\r\n\r\n${body}`
+    );
+  };
+}

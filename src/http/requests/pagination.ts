@@ -1,0 +1,158 @@
+import { type TSchema, Type } from 'typebox';
+import type { DeadLetter, DuePosition, FailingTask, MissedCursor } from '../../node/api.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import { parseTaskId, type TaskId } from '../../tasks/task.ts';
+import {
+  CURSOR_CHARS_MAX,
+  EXECUTION_PAGE_ITEMS_DEFAULT,
+  EXECUTION_PAGE_ITEMS_MAX,
+  PAGE_ITEMS_DEFAULT,
+  PAGE_ITEMS_MAX,
+} from '../limits.ts';
+import { type ApiError, apiError } from '../responses/api-error.ts';
+import { pageJson } from '../responses/task-json.ts';
+import type { ApiResponse } from '../route.ts';
+import { CONSISTENCY_PARAMETER } from './shared-parameters.ts';
+
+/** Cursor-based pagination: `limit` sets the page size, and `cursor` the start of the page. */
+
+type Query = Readonly<Record<string, string>>;
+
+interface PageLimits {
+  readonly defaultSize: number;
+  readonly max: number;
+}
+
+export const TASK_PAGE_LIMITS: PageLimits = { defaultSize: PAGE_ITEMS_DEFAULT, max: PAGE_ITEMS_MAX };
+export const EXECUTION_PAGE_LIMITS: PageLimits = {
+  defaultSize: EXECUTION_PAGE_ITEMS_DEFAULT,
+  max: EXECUTION_PAGE_ITEMS_MAX,
+};
+
+/**
+ * The schema of a numeric query parameter, which arrives as a string. `max` must be a power of ten, which keeps the
+ * pattern short.
+ */
+export function countParameterSchema(max: number, meaning: string) {
+  const zeros = String(max).length - 1;
+  return Type.Optional(
+    Type.String({
+      pattern: `^0*([1-9][0-9]{0,${zeros - 1}}|1${'0'.repeat(zeros)})$`,
+      description: `a whole number from 1 to ${max}: ${meaning}`,
+    }),
+  );
+}
+
+/** Builds the query schema of a paginated list. */
+export const pageQuerySchema = ({ defaultSize, max }: PageLimits, filters: Record<string, TSchema> = {}): TSchema =>
+  Type.Object(
+    {
+      limit: countParameterSchema(max, `the most items on a page; the default is ${defaultSize}`),
+      cursor: Type.Optional(
+        Type.String({ maxLength: CURSOR_CHARS_MAX, description: '`next_cursor` of the previous page.' }),
+      ),
+      ...CONSISTENCY_PARAMETER,
+      ...filters,
+    },
+    { additionalProperties: false },
+  );
+
+/** Parses `limit` and `cursor`. `after` is null for the first page. */
+export function parsePageQuery<Position>(
+  query: Query,
+  limits: PageLimits,
+  decode: (cursor: string) => Position | null,
+): Result<{ readonly limit: number; readonly after: Position | null }, ApiError> {
+  const limit = Number(query.limit ?? limits.defaultSize);
+  if (query.cursor === undefined) return ok({ limit, after: null });
+  const after = decode(query.cursor);
+  if (after !== null) return ok({ limit, after });
+  return refused(
+    apiError('cursor_refused', 'the cursor does not come from this list', [
+      { path: '/cursor', message: 'must be next_cursor of the previous page' },
+    ]),
+  );
+}
+
+/**
+ * Builds the response for one page. The caller fetches one item more than `limit` to detect a next page. `resumeCursor`
+ * is the cursor for a scan that ended early.
+ */
+export function pageResponse<Item>(
+  items: readonly Item[],
+  limit: number,
+  json: (item: Item) => string,
+  cursorOf: (item: Item) => string,
+  resumeCursor: string | null = null,
+): ApiResponse {
+  const page = items.slice(0, limit);
+  const last = page.at(-1);
+  const next = items.length > limit && last !== undefined ? cursorOf(last) : resumeCursor;
+  return { status: 200, body: pageJson(page.map(json), next) };
+}
+
+/**
+ * The list that a cursor belongs to. Cursors are opaque to clients, and their format may change. Each cursor embeds its
+ * list kind, so that a cursor from another list is rejected instead of misinterpreted.
+ */
+type ListKind = 'tasks' | 'next' | 'failing' | 'executions' | 'letters' | 'missed';
+
+const encodeCursor = (kind: ListKind, after: string): string => Buffer.from(`${kind}:${after}`).toString('base64url');
+
+function decodeCursor(kind: ListKind, cursor: string): string | null {
+  if (cursor.length > CURSOR_CHARS_MAX) return null;
+  const after = Buffer.from(cursor, 'base64url')
+    .toString('latin1')
+    .slice(kind.length + 1);
+  // Re-encoding must yield the same cursor. This checks the list kind and catches input that the lenient base64url
+  // decoder accepts.
+  return encodeCursor(kind, after) === cursor ? after : null;
+}
+
+const parsePositiveInteger = (text: string): number | null => (/^[1-9][0-9]{0,14}$/.test(text) ? Number(text) : null);
+
+export const encodeTaskCursor = (after: TaskId): string => encodeCursor('tasks', after);
+export const decodeTaskCursor = (cursor: string): TaskId | null => parseTaskId(decodeCursor('tasks', cursor) ?? '');
+
+export const encodeExecutionCursor = (beforeRun: number): string => encodeCursor('executions', String(beforeRun));
+export const decodeExecutionCursor = (cursor: string): number | null =>
+  parsePositiveInteger(decodeCursor('executions', cursor) ?? '');
+
+export const encodeDeadLetterCursor = ({ endedAtMs, taskId, run }: DeadLetter): string =>
+  encodeCursor('letters', `${endedAtMs}-${taskId}-${run}`);
+
+export function decodeDeadLetterCursor(cursor: string): DeadLetter | null {
+  const position = decodePosition('letters', cursor);
+  return position === null ? null : { endedAtMs: position.atMs, taskId: position.taskId, run: position.number };
+}
+
+export const encodeMissedCursor = ({ atMs, taskId, fromMs }: MissedCursor): string =>
+  encodeCursor('missed', `${atMs}-${taskId}-${fromMs}`);
+
+export function decodeMissedCursor(cursor: string): MissedCursor | null {
+  const position = decodePosition('missed', cursor);
+  return position === null ? null : { atMs: position.atMs, taskId: position.taskId, fromMs: position.number };
+}
+
+export const encodeDueCursor = ({ dueAtMs, taskId, run }: DuePosition): string =>
+  encodeCursor('next', `${dueAtMs}-${taskId}-${run + 1}`);
+
+export function decodeDueCursor(cursor: string): DuePosition | null {
+  const position = decodePosition('next', cursor);
+  return position === null ? null : { dueAtMs: position.atMs, taskId: position.taskId, run: position.number - 1 };
+}
+
+export const encodeFailingCursor = ({ sinceMs, taskId }: FailingTask): string =>
+  encodeCursor('failing', `${sinceMs}-${taskId}-1`);
+
+export function decodeFailingCursor(cursor: string): FailingTask | null {
+  const position = decodePosition('failing', cursor);
+  return position === null ? null : { sinceMs: position.atMs, taskId: position.taskId };
+}
+
+/** Decodes a cursor made of a time, a task ID and a number that distinguishes the task's entries at that time. */
+function decodePosition(kind: ListKind, cursor: string): { atMs: number; taskId: TaskId; number: number } | null {
+  const [at = '', id = '', count = '', ...more] = decodeCursor(kind, cursor)?.split('-') ?? [];
+  const [atMs, taskId, number] = [parsePositiveInteger(at), parseTaskId(id), parsePositiveInteger(count)];
+  return atMs === null || taskId === null || number === null || more.length > 0 ? null : { atMs, taskId, number };
+}

@@ -1,0 +1,58 @@
+import type { Consistency, SchedulerNode } from '../../node/api.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import { describeTaskName, parseTaskName, type TaskName } from '../../tasks/task-name.ts';
+import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
+import type { ApiRequest } from '../route.ts';
+
+/** Resolves the task that a request refers to by ID or by key. */
+
+/** Parses the `task_id` path parameter. Returns null if it is neither an ID nor a key. */
+export const taskNameFromPath = ({ params }: ApiRequest): TaskName | null => parseTaskName(params.task_id ?? '');
+
+export const requestedTaskNotFound = (request: ApiRequest): ApiError => taskNotFoundError(taskNameFromPath(request));
+
+export const taskNotFoundError = (name: TaskName | null): ApiError =>
+  apiError('task_not_found', `no task has ${describeTaskName(name)}`);
+
+export const findTask = (
+  request: ApiRequest,
+  node: Pick<SchedulerNode, 'readTask'>,
+  consistency?: Consistency,
+): Promise<Task | ApiError> => findTaskByName(taskNameFromPath(request), node, consistency);
+
+async function findTaskByName(
+  name: TaskName | null,
+  node: Pick<SchedulerNode, 'readTask'>,
+  consistency?: Consistency,
+): Promise<Task | ApiError> {
+  if (name === null) return taskNotFoundError(name);
+  const read = await node.readTask(name, consistency);
+  if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+  return read.value ?? taskNotFoundError(name);
+}
+
+export const findTaskId = (
+  request: ApiRequest,
+  node: Pick<SchedulerNode, 'readTask'>,
+  consistency?: Consistency,
+): Promise<TaskId | ApiError> => resolveTaskId(taskNameFromPath(request), node, consistency);
+
+/**
+ * Resolves a task name to an ID. An ID is returned without a lookup; the command that uses it checks that the task
+ * exists.
+ */
+export async function resolveTaskId(
+  name: TaskName | null,
+  node: Pick<SchedulerNode, 'readTask'>,
+  consistency?: Consistency,
+): Promise<TaskId | ApiError> {
+  if (typeof name === 'string') return name;
+  const task = await findTaskByName(name, node, consistency);
+  return 'failed' in task ? task : task.taskId;
+}
+
+/** Returns the client's view of the task, in which a preclaimed run has not started yet. */
+export async function toClientView(task: Task, node: Pick<SchedulerNode, 'readTaskViews'>): Promise<Task> {
+  const views = await node.readTaskViews([task], 1, 'stale');
+  return (views.ok ? views.value[0]?.task : undefined) ?? task;
+}

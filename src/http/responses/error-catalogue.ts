@@ -1,0 +1,360 @@
+import type { AdminErrorCode } from '../../admin/operation.ts';
+import type { UnavailableReason } from '../../node/api.ts';
+import type { RefusalCode } from '../../tasks/command.ts';
+import { ADMIN_OPERATION_ERRORS, type ErrorCatalogueEntry } from './operation-errors.ts';
+import { TASK_ERRORS } from './task-errors.ts';
+
+/**
+ * The catalogue of all HTTP API errors, with their codes, statuses and texts. Clients depend on `code` (/v1) and
+ * `number` (original API), so both are stable. `docs/errors.md` is generated from this file.
+ */
+
+export type ErrorCode = RefusalCode | UnavailableReason | AdminErrorCode | RequestErrorCode;
+
+type RequestErrorCode =
+  | 'json_malformed'
+  | 'json_not_utf8'
+  | 'json_too_deep'
+  | 'body_missing'
+  | 'body_too_large'
+  | 'content_type_refused'
+  | 'content_encoding_refused'
+  | 'validation_failed'
+  | 'type_refused'
+  | 'callback_url_refused'
+  | 'callback_headers_refused'
+  | 'callback_body_too_large'
+  | 'idempotency_key_refused'
+  | 'if_match_refused'
+  | 'cursor_refused'
+  | 'event_id_refused'
+  | 'too_many_subscribers'
+  | 'update_contended'
+  | 'outcome_unknown'
+  | 'execution_not_found'
+  | 'report_token_refused'
+  | 'report_late'
+  | 'upgrade_missing'
+  | 'route_not_found'
+  | 'method_not_allowed'
+  | 'unauthorized'
+  | 'forbidden'
+  | 'host_refused'
+  | 'origin_refused'
+  | 'http_malformed'
+  | 'request_timeout'
+  | 'head_too_large'
+  | 'url_too_long'
+  | 'too_many_connections'
+  | 'internal_error';
+
+const COULD_NOT_COMMIT = 1004;
+const BODY_NOT_UNDERSTOOD = 1000;
+
+export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> = {
+  json_malformed: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The body is not JSON',
+    meaning: 'The request body could not be parsed. The detail names the place and the problem.',
+    remedy: 'Send one JSON value as in RFC 8259: double quotes, no comments, no trailing commas.',
+  },
+  json_not_utf8: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The body is not UTF-8',
+    meaning: 'The body contains bytes that are not UTF-8, such as text in an older Windows code page.',
+    remedy: 'Encode the JSON as UTF-8 (RFC 8259 §8.1).',
+  },
+  json_too_deep: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The JSON is nested too deeply',
+    meaning: 'Arrays and objects are nested more deeply than allowed. Many targets could not parse such a body.',
+    remedy: 'Send flatter JSON, or put the deep part into a string.',
+  },
+  body_missing: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The body is missing',
+    meaning: 'This operation needs a JSON object as its body, and the request has none.',
+    remedy: 'Send the object with `content-type: application/json`.',
+  },
+  body_too_large: {
+    number: 1030,
+    status: 413,
+    title: 'The body is too large',
+    meaning: 'The request body has more bytes than are allowed.',
+    remedy: 'Send less data. For large data, put a reference into the body that the target can fetch.',
+  },
+  content_type_refused: {
+    number: 1031,
+    status: 415,
+    title: 'The content type is not supported',
+    meaning:
+      'Bodies must be JSON in UTF-8. Other types are also refused because web pages of other sites could send them.',
+    remedy: 'Send `content-type: application/json` (for PATCH also `application/merge-patch+json`).',
+  },
+  content_encoding_refused: {
+    number: 1031,
+    status: 415,
+    title: 'The content encoding is not supported',
+    meaning: 'The body is compressed, which is not supported.',
+    remedy: 'Send the body without `content-encoding`.',
+  },
+  upgrade_missing: {
+    number: 1031,
+    status: 426,
+    title: 'The connection was not upgraded',
+    meaning: 'A program that receives callbacks has to ask for a connection of its own. A proxy may have removed that.',
+    remedy: 'Send `Connection: upgrade` and `Upgrade: xcron`. The detail has the lines for nginx.',
+  },
+  validation_failed: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The request does not have the expected form',
+    meaning:
+      'A field is missing, unknown, of the wrong type or out of range. `errors` names each one with a JSON Pointer.',
+    remedy: 'Correct the fields that `errors` names.',
+  },
+  type_refused: {
+    number: 1020,
+    status: 400,
+    title: 'The type is not valid',
+    meaning: 'In the original API, `type` is the number 1 (periodic) or 2 (once).',
+    remedy: 'Send 1 or 2, as a number.',
+  },
+  schedule_refused: {
+    number: 1001,
+    status: 422,
+    title: 'The schedule is not valid',
+    meaning: 'The schedule cannot be read, or would never fire. The detail names the position and the reason.',
+    remedy: 'Try it with `GET /v1/schedule/preview`.',
+  },
+  instant_past: {
+    number: 1002,
+    status: 422,
+    title: 'The instant has passed',
+    meaning: 'The schedule is a single instant, and it is more than 60 seconds in the past.',
+    remedy: 'Choose a later instant. Up to 60 seconds in the past, it fires immediately.',
+  },
+  timezone_refused: {
+    number: 1001,
+    status: 422,
+    title: 'The time zone is unknown',
+    meaning: 'This node does not find the time zone in its IANA database.',
+    remedy: 'Use a name such as `Europe/Berlin` or `UTC`.',
+  },
+  callback_url_refused: {
+    number: 1003,
+    status: 422,
+    title: 'The callback URL is refused',
+    meaning: 'The URL is missing or malformed, or it points to an address that callbacks may not reach.',
+    remedy: 'Use an absolute http or https URL. An operator can allow more addresses with `callback_allow`.',
+  },
+  callback_headers_refused: {
+    number: 1003,
+    status: 422,
+    title: 'A callback header is refused',
+    meaning: 'A header has a malformed name or value, is too large, or is one that xcron sets by itself.',
+    remedy: 'Correct the headers that `errors` names.',
+  },
+  callback_body_too_large: {
+    number: 1030,
+    status: 413,
+    title: 'The callback body is too large',
+    meaning: 'The field `callback.body` has more bytes than a task may have.',
+    remedy: 'Put a reference into the body, and let the target fetch large data itself.',
+  },
+  idempotency_key_refused: {
+    number: 1032,
+    status: 400,
+    title: 'The Idempotency-Key is refused',
+    meaning: 'The key is empty or too long, or contains characters other than visible ASCII.',
+    remedy: 'Send a random key of up to 255 visible ASCII characters, such as a UUID.',
+  },
+  idempotency_key_reused: {
+    number: 1033,
+    status: 422,
+    title: 'The Idempotency-Key was used for another request',
+    meaning: 'In the last 24 hours, a request with this key had a different path or body.',
+    remedy: 'Use a new key for a new task. To repeat a request, send exactly the same bytes.',
+  },
+  if_match_refused: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'If-Match or If-None-Match is not valid',
+    meaning: 'The header is neither `*` nor a list of ETags in quotation marks.',
+    remedy: 'Send the ETag that you received with the task, such as `"128667766067560448-3"`.',
+  },
+  cursor_refused: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The cursor is not valid',
+    meaning: 'The cursor does not come from this list.',
+    remedy: 'Send `next_cursor` of the previous page unchanged, or no cursor for the first page.',
+  },
+  event_id_refused: {
+    number: BODY_NOT_UNDERSTOOD,
+    status: 400,
+    title: 'The event id is not valid',
+    meaning:
+      'The id does not come from this cluster. An id works at every node of its cluster, but not in another one.',
+    remedy: 'Send the last id that you received unchanged, or `oldest`, or no id to receive only new events.',
+  },
+  too_many_subscribers: {
+    number: 1038,
+    status: 503,
+    title: 'Too many readers follow this node',
+    meaning: 'The node already has as many event readers as it supports.',
+    remedy: 'Follow another node, which has the same events, or disconnect readers that are no longer needed.',
+  },
+  ...TASK_ERRORS,
+  starting: {
+    number: COULD_NOT_COMMIT,
+    status: 503,
+    title: 'The node is starting',
+    meaning: 'The node is still reading its log, or getting from the others what it missed. Nothing was done.',
+    remedy: 'Try again after Retry-After.',
+  },
+  no_leader: {
+    number: COULD_NOT_COMMIT,
+    status: 503,
+    title: 'There is no leader',
+    meaning:
+      'This node reaches no leader that has a majority of the voters: `GET /v1/cluster` shows who answers. Nothing was done.',
+    remedy: 'Try again after Retry-After. If the error persists, bring back the nodes that do not answer.',
+  },
+  stopping: {
+    number: COULD_NOT_COMMIT,
+    status: 503,
+    title: 'The node is stopping',
+    meaning: 'The node no longer accepts requests. Nothing was done.',
+    remedy: 'Ask another node, or this one after its restart.',
+  },
+  storage_failed: {
+    number: COULD_NOT_COMMIT,
+    status: 503,
+    title: 'The node cannot write to its disk',
+    meaning:
+      'A write to the disk failed, so the node accepts no more changes: `/readyz` says why. Everything it acknowledged is safe. Nothing was done.',
+    remedy:
+      'If the disk is full, free some space: the node then starts again by itself. Otherwise repair the disk and restart the node.',
+  },
+  overloaded: {
+    number: COULD_NOT_COMMIT,
+    status: 503,
+    title: 'The node is overloaded',
+    meaning: 'Too many writes are waiting, or too many answers that clients have not read. Nothing was done.',
+    remedy: 'Try again after Retry-After with fewer requests at once, and read the answers.',
+  },
+  outcome_unknown: {
+    number: 1005,
+    status: 504,
+    title: 'The outcome is unknown',
+    meaning:
+      'There was no answer in time, or the leader was lost with the request and there is no new one yet. The change may have been made, or may still be made.',
+    remedy: 'Read the task that `task_id` names, or repeat the request with the same Idempotency-Key.',
+  },
+  ...ADMIN_OPERATION_ERRORS,
+  route_not_found: {
+    number: 1034,
+    status: 404,
+    title: 'This path does not exist',
+    meaning: 'The API has no such path.',
+    remedy: 'See `/openapi.json` for all paths.',
+  },
+  method_not_allowed: {
+    number: 1034,
+    status: 405,
+    title: 'The method is not allowed for this path',
+    meaning: 'The path supports other methods. The Allow header lists them.',
+    remedy: 'Use one of them.',
+  },
+  unauthorized: {
+    number: 1035,
+    status: 401,
+    title: 'A token is needed',
+    meaning: 'The request has no bearer token, or one that is wrong, has expired or was revoked.',
+    remedy:
+      'Send `authorization: Bearer TOKEN` with the token that the node was started with, or with one of `POST /v1/tokens`.',
+    wholeServer: true,
+  },
+  forbidden: {
+    number: 1036,
+    status: 403,
+    title: 'Your token may not do this',
+    meaning: 'The token is valid, but its role is too low, or it is restricted to tasks with certain tags.',
+    remedy: 'Ask an admin of the cluster for a token that may do this. `GET /v1/whoami` shows what yours may do.',
+    wholeServer: true,
+  },
+  host_refused: {
+    number: 1036,
+    status: 403,
+    title: 'The Host header does not name this node',
+    meaning:
+      'Without a token, the node only accepts requests to a loopback name or to its own address. This prevents DNS rebinding.',
+    remedy:
+      'Use 127.0.0.1 or localhost in the URL, name the host in the setting `http_host_names`, or start the node with a token.',
+    wholeServer: true,
+  },
+  origin_refused: {
+    number: 1036,
+    status: 403,
+    title: 'The request comes from another site',
+    meaning: 'Without a token, web pages of other sites may not use this API.',
+    remedy:
+      'Use the node’s own pages or a client outside of the browser. Behind a proxy that changes the Host header, start the node with a token.',
+    wholeServer: true,
+  },
+  http_malformed: {
+    number: 1037,
+    status: 400,
+    title: 'The request is not HTTP/1.1',
+    meaning: 'The request could not be read, so the connection is closed.',
+    remedy:
+      'Send HTTP/1.1 with a Host header and a correctly percent-encoded URL, which begins with https:// only if the node has a certificate.',
+    wholeServer: true,
+  },
+  request_timeout: {
+    number: 1037,
+    status: 408,
+    title: 'The request took too long',
+    meaning: 'The request was not complete in time, so the connection is closed.',
+    remedy: 'Send the whole request without pauses.',
+    wholeServer: true,
+  },
+  head_too_large: {
+    number: 1037,
+    status: 431,
+    title: 'The headers are too large',
+    meaning: 'The request has too many headers, or their total size is too large.',
+    remedy: 'Send fewer and shorter headers.',
+    wholeServer: true,
+  },
+  url_too_long: {
+    number: 1037,
+    status: 414,
+    title: 'The URL is too long',
+    meaning: 'Path and query have more characters than allowed.',
+    remedy: 'Send a shorter query.',
+    wholeServer: true,
+  },
+  too_many_connections: {
+    number: 1037,
+    status: 503,
+    title: 'Too many connections are open',
+    meaning: 'The node already has as many open connections as it supports.',
+    remedy: 'Reuse connections (keep-alive), and close those that are no longer needed.',
+    wholeServer: true,
+  },
+  internal_error: {
+    number: 1099,
+    status: 500,
+    title: 'Internal error',
+    meaning: 'An unexpected error in xcron itself. The node’s log has the details.',
+    remedy: 'Please report it with that line of the log.',
+  },
+};
+
+export const ERROR_CODES = Object.keys(ERROR_CATALOGUE) as readonly ErrorCode[];

@@ -1,0 +1,96 @@
+import type { Logger } from 'pino';
+import type { WriteBatcher } from '../connections/write-batcher.ts';
+import {
+  type ApiContext,
+  type ApiRequest,
+  type ApiResponse,
+  type ApiRoute,
+  isApiError,
+  isStreamingResponse,
+  type StreamingResponse,
+} from '../route.ts';
+import { ORIGINAL_API_PREFIX, originalApiErrorCode, toErrorEnvelope } from '../routes/original-api.ts';
+import { type ApiError, apiError, toProblemJson } from './api-error.ts';
+import { decryptRequestCursor, encryptResponseCursor } from './encrypted-cursors.ts';
+import { ERROR_CATALOGUE } from './error-catalogue.ts';
+
+/**
+ * The dependencies for running a route handler and turning its result or error into a response. Fastify and the fast
+ * path both use them.
+ */
+export interface HandlerDeps {
+  readonly context: ApiContext;
+  readonly logger: Logger;
+  readonly writeBatcher: WriteBatcher;
+}
+
+const errorFormatOf = ({ path }: ApiRoute): ErrorFormat =>
+  path.startsWith(ORIGINAL_API_PREFIX) ? 'envelope' : 'problem';
+
+/** Runs the route's handler and passes the response to `onResponse`, exactly once. */
+export function handleRequest(
+  route: ApiRoute,
+  request: ApiRequest,
+  deps: HandlerDeps,
+  onResponse: (response: ApiResponse | StreamingResponse) => void,
+): void {
+  const run = (): void => runHandler(route, request, deps, onResponse);
+  // Reads need no fsync, so they are not batched. They must also run immediately: if the client half-closes right after
+  // the request, node:http sends only an immediate response.
+  if (route.method === 'GET') run();
+  else deps.writeBatcher.enqueue(run);
+}
+
+function runHandler(
+  route: ApiRoute,
+  request: ApiRequest,
+  { context, logger }: HandlerDeps,
+  onResponse: (response: ApiResponse | StreamingResponse) => void,
+): void {
+  const { cursorKey } = context.caller;
+  const finish = (outcome: ApiResponse | StreamingResponse | ApiError): void => {
+    if (isApiError(outcome)) onResponse(errorResponse(outcome, errorFormatOf(route)));
+    else
+      onResponse(
+        cursorKey === null || isStreamingResponse(outcome) ? outcome : encryptResponseCursor(outcome, cursorKey),
+      );
+  };
+  const fail = (error: unknown): void => finish(reportInternalError(error, route.method, route.path, logger));
+  let outcome: ReturnType<ApiRoute['handle']>;
+  try {
+    outcome = route.handle(cursorKey === null ? request : decryptRequestCursor(request, cursorKey), context);
+  } catch (error) {
+    fail(error);
+    return;
+  }
+  if (outcome instanceof Promise) outcome.then(finish, fail);
+  else finish(outcome);
+}
+
+/** Logs the route and the error, but never headers or bodies (I11). */
+export function reportInternalError(
+  error: unknown,
+  method: string,
+  route: string | undefined,
+  logger: Logger,
+): ApiError {
+  logger.error({ err: error, method, route }, 'unexpected error in a request');
+  return apiError('internal_error', 'see the log of the node');
+}
+
+/** The error format: problem+json for /v1, the envelope for the original API. */
+export type ErrorFormat = 'problem' | 'envelope';
+
+/**
+ * Converts an error to a response. The original API reports errors with status 200, except for server-level errors such
+ * as a missing token or a malformed request.
+ */
+export function errorResponse(error: ApiError, format: ErrorFormat): ApiResponse {
+  const { headers } = error;
+  if (format === 'problem') {
+    const { status } = ERROR_CATALOGUE[error.code];
+    return { status, body: toProblemJson(error), contentType: 'application/problem+json; charset=utf-8', headers };
+  }
+  const { status, wholeServer } = ERROR_CATALOGUE[originalApiErrorCode(error)];
+  return { status: wholeServer === true ? status : 200, body: toErrorEnvelope(error), headers };
+}

@@ -1,0 +1,201 @@
+import { serializeDuration } from '../../duration.ts';
+import { callbackAtLastAttempt } from '../../tasks/callback-history.ts';
+import { overrideCallbackBody } from '../../tasks/callback-text.ts';
+import { formatSchedule, scheduleZoneOf } from '../../tasks/decide.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
+import type { Attempt, Execution, JobProgress } from '../../tasks/execution.ts';
+import type { DraftFields } from '../../tasks/fields/field-types.ts';
+import { restrictionsOfSchedule } from '../../tasks/fields/stored-fields.ts';
+import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { jobDeadlineOf } from '../../tasks/job.ts';
+import { isReceiverUrl } from '../../tasks/receiver.ts';
+import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
+
+/**
+ * Serializes tasks for the /v1 API. The JSON is built by string concatenation, because a callback body must be returned
+ * byte for byte.
+ */
+
+const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
+const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
+
+export function taskJson(task: Task, newestRun: Execution | undefined): string {
+  const { definition } = task;
+  const { schedule, retry } = definition;
+  return (
+    `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
+    `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(scheduleZoneOf(schedule))}` +
+    `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${callbackJson(definition.callback)}` +
+    `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
+    `${tableFieldsJson(definition)}` +
+    `,"state":"${task.state}","version":${task.version}` +
+    `,"next_at":${instantOrNull(nextAtMs(task))},"last_scheduled_at":${instantOrNull(task.lastScheduledAtMs)}` +
+    `,"run_count":${task.runCount},"open_executions":${task.openRuns.length}` +
+    `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)}` +
+    `,"created_at":${instant(task.createdAtMs)},"updated_at":${instant(task.updatedAtMs)}` +
+    `,"finished_at":${instantOrNull(task.finishedAtMs)}${task.isOver === true ? ',"over":true' : ''}}`
+  );
+}
+
+const FIELD_SERIALIZERS = TASK_FIELD_ENTRIES.map(([name, { member, show }]) => {
+  const serialize = (stored: unknown): string => `,"${name}":${JSON.stringify(show(stored))}`;
+  return { member, serialize, defaultJson: serialize(undefined) };
+});
+
+/**
+ * Serializes the fields of the field table (`task-fields.ts`). Most fields have their default value, whose JSON is
+ * precomputed.
+ */
+function tableFieldsJson(definition: TaskDefinition): string {
+  const restrictions = restrictionsOfSchedule(definition.schedule);
+  const deadline =
+    definition.completion === 'report' || isReceiverUrl(definition.callback.url)
+      ? { deadlineMs: jobDeadlineOf(definition) }
+      : undefined;
+  // Most tasks have neither restrictions nor a deadline, so the definition need not be copied.
+  const fields: DraftFields = (restrictions ?? deadline) ? { ...definition, ...restrictions, ...deadline } : definition;
+  let json = '';
+  for (const { member, serialize, defaultJson } of FIELD_SERIALIZERS) {
+    const value = fields[member];
+    json += value === undefined ? defaultJson : serialize(value);
+  }
+  return json;
+}
+
+const backfillsJson = ({ backfills = [] }: Task): string =>
+  `[${backfills.map(({ fromMs, throughMs }) => `{"next":${instant(fromMs)},"through":${instant(throughMs)}}`).join()}]`;
+
+const lastRunJson = (run: Execution | undefined): string =>
+  run === undefined ? 'null' : JSON.stringify(runSummary(run));
+
+/**
+ * Maps the internal state `held` to `attempting`. A preclaimed run becomes visible only at its due time, when it is
+ * being sent.
+ */
+const publicState = (state: Execution['state']): Exclude<Execution['state'], 'held'> =>
+  state === 'held' ? 'attempting' : state;
+
+/** Summarizes an execution: its state and the result of its last finished attempt. */
+export function runSummary(run: Execution) {
+  const { executionId: id, state, scheduledAtMs, endedAtMs, attempts } = run;
+  const last = attempts.at(-1);
+  // While an attempt is in flight, the summary shows the result of the previous attempt.
+  const lastFinished = last?.result === 'open' ? attempts.at(-2) : last;
+  return {
+    id,
+    state: publicState(state),
+    scheduled_at: toTimestamp(scheduledAtMs),
+    ended_at: toTimestamp(endedAtMs),
+    status: lastFinished?.status ?? null,
+    error: lastFinished?.error ?? null,
+    attempts: last?.number ?? 0,
+  };
+}
+
+/** A paused task keeps its due time but does not fire, so the API shows null. */
+const nextAtMs = (task: Task): number | null => (task.state === 'scheduled' ? nextPollAtMs(task) : null);
+
+function callbackJson({ url, method, headers, body }: Callback): string {
+  // Omit the field if there is no body: `"body":null` would mean the four-byte body `null`.
+  const bodyMember = body === null ? '' : `,"body":${body}`;
+  return `{"url":${JSON.stringify(url)},"method":"${method}","headers":${JSON.stringify(headers)}${bodyMember}}`;
+}
+
+/** Serializes a task for the original API. `requestedId` is the ID by which the client knows the task. */
+export function originalTaskJson(requestedId: TaskId, task: Task): string {
+  const { schedule, callback } = task.definition;
+  const body = callback.body === null ? '' : `,"body":${callback.body}`;
+  return (
+    `{"task_id":"${requestedId}","create_time":${Math.floor(task.createdAtMs / 1_000)}` +
+    `,"type":${schedule.kind === 'once' ? 2 : 1},"format":${JSON.stringify(schedule.format)}` +
+    `,"run_count":${task.runCount},"callback":{"url":${JSON.stringify(callback.url)}${body}}}`
+  );
+}
+
+export const pageJson = (items: readonly string[], nextCursor: string | null): string =>
+  `{"items":[${items.join(',')}],"next_cursor":${JSON.stringify(nextCursor)}}`;
+
+/** The fields that identify the task of a run in a response. */
+export const taskReference = ({ taskId, definition, state }: Task) => ({
+  id: taskId,
+  namespace: definition.namespace ?? null,
+  key: definition.key ?? null,
+  name: definition.name,
+  state,
+});
+
+/** Maps field names in commands to field names in the API. */
+const API_FIELD_NAMES: ReadonlyMap<string, string> = new Map(
+  TASK_FIELD_ENTRIES.map(([name, { member }]) => [member, name]),
+);
+
+export const apiFieldName = (field: string): string => API_FIELD_NAMES.get(field) ?? field;
+
+export const toTimestamp = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
+
+/**
+ * Serializes an execution with the callback that was sent and the run's own body, if any. Bodies are returned byte for
+ * byte.
+ */
+export function executionDetailJson(execution: Execution, task: Task | undefined): string {
+  const { own } = execution;
+  const sent = task === undefined || execution.attempts.length === 0 ? '' : `,"sent":${sentJson(execution, task)}`;
+  return `${executionJson(execution).slice(0, -1)}${sent}${own === undefined ? '' : `,"body":${own.body}`}}`;
+}
+
+function sentJson(execution: Execution, task: Task): string {
+  const sentCallback = callbackAtLastAttempt(task, execution);
+  if (sentCallback === null) return 'null';
+  const version = execution.attempts.at(-1)?.version;
+  return `{"task_version":${version},${callbackJson(overrideCallbackBody(sentCallback, execution.own)).slice(1)}`;
+}
+
+export function executionJson(execution: Execution): string {
+  return JSON.stringify({
+    id: execution.executionId,
+    task_id: execution.taskId,
+    run: execution.run,
+    trigger: execution.trigger,
+    scheduled_at: toTimestamp(execution.scheduledAtMs),
+    late: execution.late,
+    state: publicState(execution.state),
+    failures: execution.failures,
+    next_attempt_at: execution.state === 'running' ? null : toTimestamp(execution.nextAttemptAtMs),
+    deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
+    created_at: toTimestamp(execution.createdAtMs),
+    ended_at: toTimestamp(execution.endedAtMs),
+    attempts: execution.attempts.map(attemptJson),
+  });
+}
+
+function attemptJson(record: Attempt) {
+  return {
+    number: record.number,
+    node_id: record.nodeId,
+    incarnation: record.incarnation,
+    task_version: record.version,
+    result: record.result,
+    claimed_at: toTimestamp(record.claimedAtMs),
+    started_at: toTimestamp(record.startedAtMs),
+    ended_at: toTimestamp(record.endedAtMs),
+    status: record.status,
+    error: record.error,
+    excerpt: record.excerpt,
+    report: reportJson(record.word),
+  };
+}
+
+const reportJson = (report: JobProgress | undefined) =>
+  report === undefined ? null : { at: toTimestamp(report.atMs), progress: report.progress, message: report.message };
+
+export const taskRecordJson = ({ atMs, type, by, fromMs, throughMs, reason, changed, before }: TaskRecord): string =>
+  JSON.stringify({
+    at: toTimestamp(atMs),
+    type,
+    by,
+    ...(fromMs === undefined ? {} : { from: toTimestamp(fromMs) }),
+    ...(throughMs === undefined ? {} : { through: toTimestamp(throughMs) }),
+    reason,
+    ...(changed === undefined ? {} : { changed: changed.map(apiFieldName) }),
+    before,
+  });

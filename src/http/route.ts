@@ -1,0 +1,130 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import type { TSchema } from 'typebox';
+import type { HostControls } from '../admin/operation.ts';
+import type { Clock } from '../clock.ts';
+import type { CallbackRules } from '../delivery/validate-callback.ts';
+import type { RequestContext, SchedulerNode } from '../node/api.ts';
+import type { Role } from '../tasks/grant.ts';
+import type { Caller } from './auth/authenticate.ts';
+import type { ResponseBudget } from './connections/backpressure.ts';
+import type { JsonBody } from './requests/json-body.ts';
+import type { TaskDefaults } from './requests/task-draft.ts';
+import type { ApiError } from './responses/api-error.ts';
+import type { ErrorCode } from './responses/error-catalogue.ts';
+
+/**
+ * An API route. One definition drives routing, input validation and the route's entry in /openapi.json. The handler
+ * receives a validated request and returns a value; it does not depend on Fastify.
+ */
+export interface ApiRoute {
+  readonly id: string;
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** The path as in OpenAPI, such as `/v1/tasks/{task_id}`. */
+  readonly path: string;
+  readonly summary: string;
+  /** Schemas of path parameters that override the shared defaults in openapi.ts. */
+  readonly params?: Readonly<Record<string, TSchema>>;
+  readonly query?: TSchema;
+  readonly body?: TSchema;
+  /** The route is public: it needs no token and accepts any Host header, because health probes know neither. */
+  readonly isPublic?: true;
+  /** The minimum role for the route. Defaults to `viewer` for GET and `editor` for all other methods. */
+  readonly role?: Role;
+  /** The route exposes data about all tasks, so scoped tokens may not use it. */
+  readonly coversAllTasks?: true;
+  /** The route is authenticated with the report token of a callback instead of an API token. */
+  readonly usesReportToken?: true;
+  /** Marks a bulk route. Its body may be larger, and the handler validates each task itself. */
+  readonly isBulk?: true;
+  /** Content types accepted in addition to JSON, with their descriptions. The handler parses every body itself. */
+  readonly file?: Readonly<Record<string, string>>;
+  /** The request body is optional, as for actions such as "pause". */
+  readonly bodyOptional?: true;
+  readonly headers?: readonly HeaderParameter[];
+  readonly success: {
+    readonly status: number;
+    readonly description: string;
+    readonly schema: TSchema;
+    readonly headers?: Readonly<Record<string, string>>;
+    /** The content type of the response. Defaults to JSON. */
+    readonly contentType?: string;
+  };
+  /** A second status code with the same response schema. */
+  readonly alternateStatus?: { readonly status: number; readonly description: string };
+  /** Error codes specific to this route, in addition to the common ones. */
+  readonly errors: readonly ErrorCode[];
+  handle(
+    request: ApiRequest,
+    context: ApiContext,
+  ): ApiResponse | StreamingResponse | ApiError | Promise<ApiResponse | StreamingResponse | ApiError>;
+}
+
+export interface HeaderParameter {
+  readonly name: string;
+  readonly description: string;
+  /** The format of the header value, for documentation. The code that reads the header validates it. */
+  readonly form?: { readonly pattern: string; readonly maxLength?: number };
+}
+
+export interface ApiRequest {
+  readonly params: Readonly<Record<string, string>>;
+  readonly query: Readonly<Record<string, string>>;
+  readonly headers: IncomingHttpHeaders;
+  /** The parsed body. Null only if the route has no body or an optional one. */
+  readonly json: JsonBody | null;
+  /** The raw body. Set only for routes that accept files. */
+  readonly file?: Uint8Array | undefined;
+}
+
+export interface ApiContext {
+  readonly node: SchedulerNode;
+  readonly clock: Clock;
+  readonly rules: CallbackRules;
+  readonly defaults: TaskDefaults;
+  readonly caller: Caller;
+  readonly requestContext: RequestContext;
+  readonly host: HostControls;
+  readonly responseBudget: ResponseBudget;
+  /** The prefix of every path that appears in a response. */
+  readonly basePath: string;
+}
+
+export interface ApiResponse {
+  readonly status: number;
+  /** The serialized body: JSON unless `contentType` specifies another type. */
+  readonly body: string;
+  readonly contentType?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A streaming response. `stream` is called once, after the headers have been sent. */
+export interface StreamingResponse {
+  readonly status: number;
+  readonly contentType: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly stream: (to: ResponseStream) => void;
+}
+
+/** The writable side of a streaming response. */
+export interface ResponseStream {
+  /**
+   * Returns false to signal backpressure: the text was buffered, and the caller should wait for `onDrained` before it
+   * writes more.
+   */
+  write(text: string): boolean;
+  end(): void;
+  /** Destroys the connection immediately. Used when the client has stopped reading. */
+  destroy(): void;
+  onDrained(run: () => void): void;
+  /** Calls `run` once when either side closes the connection. */
+  onClosed(run: () => void): void;
+}
+
+export const isStreamingResponse = (response: ApiResponse | StreamingResponse): response is StreamingResponse =>
+  'stream' in response;
+
+/** The default content type of responses. */
+export const JSON_CONTENT_TYPE = 'application/json; charset=utf-8';
+
+export const isApiError = (response: ApiResponse | StreamingResponse | ApiError): response is ApiError =>
+  'failed' in response;

@@ -1,0 +1,49 @@
+import { toNamespacedRoutes } from '../namespaces.ts';
+import type { ApiRoute } from '../route.ts';
+import { bulkActionRoutes } from './bulk-actions.ts';
+import { bulkWriteRoutes } from './bulk-writes.ts';
+import { calendarRoutes } from './calendars.ts';
+import { clusterRoutes } from './cluster.ts';
+import { eventRoutes } from './events.ts';
+import { executionRoutes } from './executions.ts';
+import { failureRoutes } from './failures.ts';
+import { healthRoutes } from './health.ts';
+import { manualRunRoutes } from './manual-runs.ts';
+import { originalApiRoutes } from './original-api.ts';
+import { overviewRoutes } from './overview.ts';
+import { connectReceiver } from './receivers.ts';
+import { reportRun } from './reports.ts';
+import { schedulePreviewRoutes } from './schedule-previews.ts';
+import { statisticsRoute } from './statistics.ts';
+import { targetRoutes } from './targets.ts';
+import { putTask, taskRoutes, updateTask } from './tasks.ts';
+import { tokenRoutes } from './tokens.ts';
+import { clusterTraceRoute } from './trace.ts';
+
+/** The routes without a namespace in their path. */
+export const BASE_ROUTES: readonly ApiRoute[] = [
+  ...originalApiRoutes,
+  ...taskRoutes,
+  ...manualRunRoutes,
+  putTask,
+  ...bulkWriteRoutes,
+  ...bulkActionRoutes,
+  updateTask,
+  ...executionRoutes,
+  reportRun,
+  connectReceiver,
+  ...failureRoutes,
+  ...schedulePreviewRoutes,
+  ...overviewRoutes,
+  ...clusterRoutes,
+  ...targetRoutes,
+  ...calendarRoutes,
+  ...tokenRoutes,
+  ...eventRoutes,
+  statisticsRoute,
+  clusterTraceRoute,
+  ...healthRoutes,
+];
+
+/** All API routes except /metrics and /openapi.json, which each node creates at startup. */
+export const API_ROUTES: readonly ApiRoute[] = [...BASE_ROUTES, ...toNamespacedRoutes(BASE_ROUTES)];

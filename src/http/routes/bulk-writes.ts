@@ -1,0 +1,285 @@
+import { setImmediate as othersTurn } from 'node:timers/promises';
+import { type Static, Type } from 'typebox';
+import { invariant } from '../../invariant.ts';
+import type { BulkItemOutcome, PutResult, WriteCommand } from '../../node/api.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import type { TaskDraft } from '../../tasks/command.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { BULK_BATCH_TASKS, BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, PAGE_CHARS_MAX } from '../limits.ts';
+import { findOversizedContainer, type JsonBody, rawJsonItemsAt } from '../requests/json-body.ts';
+import { lazyValidatorCompiler, toFieldErrors } from '../requests/schema-validation.ts';
+import {
+  IDEMPOTENCY_HEADER,
+  idempotencyKeyFormat,
+  parseIdempotencyKey,
+  parseTraceparent,
+  TRACE_HEADER,
+} from '../requests/shared-parameters.ts';
+import { draftTask, formatFieldErrors } from '../requests/task-draft.ts';
+import { createTaskBody } from '../requests/task-schema.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  refusalError,
+  submitError,
+  toProblemJson,
+  unavailableError,
+} from '../responses/api-error.ts';
+import { problemSchema, taskSchema } from '../responses/schemas.ts';
+import { apiFieldName, taskJson } from '../responses/task-json.ts';
+import type { ApiContext, ApiRoute } from '../route.ts';
+import { lastRun } from './tasks.ts';
+
+/** Bulk writes. Tasks with a key are upserted, the others are created, and each task gets its own result. */
+
+const bulkBody = Type.Object(
+  {
+    tasks: Type.Array(Type.Unknown(), {
+      minItems: 1,
+      maxItems: BULK_TASKS_MAX,
+      description:
+        'Each item is the body of a create request. A task with a key is created, changed or left unchanged, as with PUT.',
+    }),
+    idempotency_keys: Type.Optional(
+      Type.Array(Type.String(idempotencyKeyFormat()), {
+        maxItems: BULK_TASKS_MAX,
+        uniqueItems: true,
+        description:
+          'One for each task. A task without a key is then created as `POST /v1/tasks` does with this `Idempotency-Key`, and either request can repeat the other. The answer has the whole tasks, as far as it does not become too long.',
+      }),
+    ),
+    dry_run: Type.Optional(Type.Boolean({ description: 'Only report what would be done.' })),
+  },
+  { additionalProperties: false },
+);
+
+const resultSchema = Type.Object(
+  {
+    result: Type.Unsafe<string>({
+      type: 'string',
+      enum: ['created', 'changed', 'unchanged', 'refused'],
+      description: 'What became of this task.',
+    }),
+    task_id: Type.Unsafe<string | null>({ type: ['string', 'null'], description: 'Null if there is no task.' }),
+    changed: Type.Array(Type.String(), { description: 'Names of the fields that had a different value.' }),
+    over: Type.Optional(
+      Type.Boolean({ description: 'True if the task was over so long ago that it is not kept. Nothing was created.' }),
+    ),
+    error: Type.Optional(problemSchema),
+    task: Type.Optional(taskSchema),
+  },
+  { additionalProperties: false },
+);
+
+const validateTaskBody = lazyValidatorCompiler({
+  schema: createTaskBody,
+  method: 'POST',
+  url: '/v1/tasks',
+  httpPart: 'body',
+});
+
+/** Validates one item like the body of a single create request, and builds its command. */
+function parseWriteCommand(
+  json: JsonBody,
+  { defaults, rules }: ApiContext,
+  traced: Pick<TaskDraft, 'trace'>,
+): Result<WriteCommand, ApiError> {
+  const oversizedPath = findOversizedContainer(json.value);
+  if (oversizedPath !== null) return refused(apiError('validation_failed', `${oversizedPath} has too many members`));
+  if (validateTaskBody(json.value) !== true) {
+    const errors = toFieldErrors(validateTaskBody.errors ?? []);
+    return refused(apiError('validation_failed', formatFieldErrors(errors), errors));
+  }
+  const read = draftTask(json, defaults, rules);
+  if (!read.ok) return read;
+  const draft = { ...read.value, ...traced };
+  const { key = null } = draft;
+  return ok(
+    key === null
+      ? { type: 'CreateTask', draft, idempotency: null }
+      : { type: 'PutTask', draft: { ...draft, key }, version: null },
+  );
+}
+
+function resultJson({ result, changed, isOver: over }: PutResult, taskId: string | null, task?: string): string {
+  const serialized = JSON.stringify({
+    result,
+    task_id: over === true ? null : taskId,
+    changed: changed.map(apiFieldName),
+    over,
+  });
+  return task === undefined ? serialized : `${serialized.slice(0, -1)},"task":${task}}`;
+}
+
+const refusedJson = (error: ApiError): string =>
+  `{"result":"refused","task_id":${JSON.stringify(error.taskId)},"changed":[],"error":${toProblemJson(error)}}`;
+
+function outcomeJson(outcome: BulkItemOutcome, tasks: ReadonlyMap<TaskId, string>): string {
+  if (outcome.outcome !== 'committed') return refusedJson(submitError(outcome));
+  const { taskId, put, created } = outcome;
+  return resultJson(put ?? { result: created ? 'created' : 'unchanged', changed: [] }, taskId, tasks.get(taskId));
+}
+
+const writeTasks: ApiRoute = {
+  id: 'writeTasks',
+  method: 'POST',
+  path: '/v1/tasks/bulk',
+  summary: 'Create or change many tasks with one request',
+  isBulk: true,
+  body: bulkBody,
+  headers: [{ ...IDEMPOTENCY_HEADER, form: idempotencyKeyFormat(`/${BULK_TASKS_MAX - 1}`) }, TRACE_HEADER],
+  success: {
+    status: 200,
+    description: 'The result for each task, in the same order. If one task is refused, the others are still written.',
+    schema: Type.Object({ items: Type.Array(resultSchema) }, { additionalProperties: false }),
+  },
+  errors: ['idempotency_key_refused'],
+  async handle({ json, headers }, context) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const { tasks, dry_run: isDryRun = false, idempotency_keys: keys } = json.value as Static<typeof bulkBody>;
+    if (keys !== undefined && keys.length !== tasks.length)
+      return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
+    const texts = rawJsonItemsAt(json.text, ['tasks']);
+    // Each task has its own idempotency key, supplied or derived from the request's key, so the entire request is safe
+    // to retry.
+    const traced = parseTraceparent(headers);
+    const keyHeader = headers['idempotency-key'];
+    const idempotencyOf = (at: number) =>
+      keys === undefined
+        ? parseIdempotencyKey(keyHeader, 'POST /v1/tasks/bulk', texts[at] ?? '', `/${at}`)
+        : parseIdempotencyKey(keys[at], 'POST /v1/tasks', texts[at] ?? '');
+    const budget = { chars: keys === undefined ? 0 : PAGE_CHARS_MAX };
+    // The last derived key is the longest. Validate it before anything is written.
+    const longest = idempotencyOf(tasks.length - 1);
+    if (!longest.ok) return longest.error;
+    const batches: Promise<readonly string[] | ApiError>[] = [];
+    const inFlightKeys = new Set<string>();
+    for (let from = 0; from < tasks.length; from += BULK_BATCH_TASKS) {
+      const writes = tasks.slice(from, from + BULK_BATCH_TASKS).map((value, offset) => {
+        const at = from + offset;
+        const write = parseWriteCommand({ value, text: texts[at] ?? '' }, context, traced);
+        const idempotency = idempotencyOf(at);
+        if (!write.ok || write.value.type !== 'CreateTask' || !idempotency.ok) return write;
+        return ok({ ...write.value, idempotency: idempotency.value });
+      });
+      for (const group of splitAtRepeatedKeys(writes, inFlightKeys)) {
+        if (group.repeatsKey) await Promise.all(batches);
+        const batch = isDryRun ? dryRunWrites(group.writes, context) : submitWrites(group.writes, context, budget);
+        // The batch is awaited below. Until then, a failure must not become an unhandled rejection.
+        batch.catch(() => {});
+        batches.push(batch);
+        await batches.at(-BULK_BATCHES_IN_FLIGHT_MAX);
+      }
+      await othersTurn();
+    }
+    const items: string[] = [];
+    for (const batchResult of await Promise.all(batches)) {
+      if ('failed' in batchResult) return batchResult;
+      items.push(...batchResult);
+    }
+    return { status: 200, body: `{"items":[${items.join(',')}]}` };
+  },
+};
+
+interface WriteGroup {
+  /**
+   * Whether the batch starts with a task key that an earlier batch also writes. It must then wait for the earlier
+   * batches.
+   */
+  readonly repeatsKey: boolean;
+  readonly writes: Result<WriteCommand, ApiError>[];
+}
+
+/**
+ * Splits the writes at each repeated task key. The last write to a key wins, so it must be compared with the task's
+ * state after the earlier write. `inFlightKeys` holds the keys since the last split.
+ */
+function splitAtRepeatedKeys(
+  writes: readonly Result<WriteCommand, ApiError>[],
+  inFlightKeys: Set<string>,
+): readonly WriteGroup[] {
+  let group: WriteGroup = { repeatsKey: false, writes: [] };
+  const groups = [group];
+  for (const write of writes) {
+    const key = write.ok ? (write.value.draft.key ?? null) : null;
+    if (key !== null && inFlightKeys.has(key)) {
+      inFlightKeys.clear();
+      group = { repeatsKey: true, writes: [] };
+      groups.push(group);
+    }
+    if (key !== null) inFlightKeys.add(key);
+    group.writes.push(write);
+  }
+  return groups.filter((one) => one.writes.length > 0);
+}
+
+async function submitWrites(
+  writes: readonly Result<WriteCommand, ApiError>[],
+  { node, requestContext }: ApiContext,
+  budget: SizeBudget,
+): Promise<string[]> {
+  const outcomes = await node.submitMany(validCommands(writes), requestContext);
+  const tasks = await serializeTasks(outcomes, node, budget);
+  return mergeResults(writes, outcomes, (outcome) => outcomeJson(outcome, tasks));
+}
+
+/** The remaining response size available for full tasks. A task may have grown since it was created. */
+interface SizeBudget {
+  chars: number;
+}
+
+/**
+ * Serializes the written tasks until the budget is used up. A task that cannot be read is omitted; the client can fetch
+ * it by its key.
+ */
+async function serializeTasks(
+  outcomes: readonly BulkItemOutcome[],
+  node: ApiContext['node'],
+  budget: SizeBudget,
+): Promise<ReadonlyMap<TaskId, string>> {
+  const jsonById = new Map<TaskId, string>();
+  const ids = outcomes.flatMap((one) => (one.outcome === 'committed' ? [one.taskId] : []));
+  if (budget.chars <= 0) return jsonById;
+  const read = await Promise.all(ids.map((taskId) => node.readTask(taskId)));
+  const tasks = read.flatMap((one) => (one.ok && one.value !== undefined ? [one.value] : []));
+  const views = await node.readTaskViews(tasks, 1, 'stale');
+  for (const one of views.ok ? views.value : []) {
+    if (budget.chars <= 0) break;
+    const text = taskJson(one.task, lastRun(one));
+    budget.chars -= text.length;
+    jsonById.set(one.task.taskId, text);
+  }
+  return jsonById;
+}
+
+async function dryRunWrites(
+  writes: readonly Result<WriteCommand, ApiError>[],
+  { node, requestContext }: ApiContext,
+): Promise<string[] | ApiError> {
+  const dryRun = await node.dryRun(validCommands(writes), requestContext);
+  if (!dryRun.ok) return unavailableError(dryRun.reason, dryRun.retryAfterMs);
+  return mergeResults(writes, dryRun.value, (result) =>
+    result.ok ? resultJson(result.value, null) : refusedJson(refusalError(result.error)),
+  );
+}
+
+const validCommands = (writes: readonly Result<WriteCommand, ApiError>[]): readonly WriteCommand[] =>
+  writes.flatMap((write) => (write.ok ? [write.value] : []));
+
+/** Merges the node's results for the valid writes with the local validation errors, in request order. */
+function mergeResults<T>(
+  writes: readonly Result<WriteCommand, ApiError>[],
+  results: readonly T[],
+  toJson: (result: T) => string,
+): string[] {
+  const remaining = results.values();
+  return writes.map((write) => {
+    if (!write.ok) return refusedJson(write.error);
+    const { value: result } = remaining.next();
+    invariant(result !== undefined, 'I10', 'a task has no result');
+    return toJson(result);
+  });
+}
+
+export const bulkWriteRoutes: readonly ApiRoute[] = [writeTasks];

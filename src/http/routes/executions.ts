@@ -1,0 +1,78 @@
+import { taskHistoryOf } from '../../tasks/evolve.ts';
+import {
+  decodeExecutionCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeExecutionCursor,
+  pageQuerySchema,
+  pageResponse,
+  parsePageQuery,
+} from '../requests/pagination.ts';
+import { consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
+import { findTask, findTaskId, requestedTaskNotFound } from '../requests/task-lookup.ts';
+import { apiError, unavailableError } from '../responses/api-error.ts';
+import { executionSchema, pageSchema, taskRecordSchema } from '../responses/schemas.ts';
+import { executionDetailJson, executionJson, pageJson, taskRecordJson } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
+
+/** Routes for the history of a task: its executions with their attempts, and its own events. */
+
+const listExecutions: ApiRoute = {
+  id: 'listExecutions',
+  method: 'GET',
+  path: '/v1/tasks/{task_id}/executions',
+  summary: 'List the executions of a task with their attempts, newest first',
+  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  success: { status: 200, description: 'One page.', schema: pageSchema(executionSchema) },
+  errors: ['task_not_found', 'cursor_refused'],
+  async handle(request, { node }) {
+    const { query } = request;
+    const taskId = await findTaskId(request, node, consistencyOf(query));
+    if (typeof taskId !== 'string') return taskId;
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionCursor);
+    if (!page.ok) return page.error;
+    const { limit, after } = page.value;
+    const read = await node.listVisibleExecutions(taskId, after, limit + 1, consistencyOf(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    if (read.value === undefined) return requestedTaskNotFound(request);
+    return pageResponse(read.value, limit, executionJson, ({ run }) => encodeExecutionCursor(run));
+  },
+};
+
+const readExecution: ApiRoute = {
+  id: 'readExecution',
+  method: 'GET',
+  path: '/v1/tasks/{task_id}/executions/{run}',
+  summary: 'Read one execution with its attempts',
+  query: consistencyQuery,
+  success: { status: 200, description: 'The execution.', schema: executionSchema },
+  errors: ['execution_not_found'],
+  async handle(request, { node }) {
+    const taskId = await findTaskId(request, node, consistencyOf(request.query));
+    const run = /^[1-9][0-9]{0,14}$/.test(request.params.run ?? '') ? Number(request.params.run) : null;
+    const missing = apiError('execution_not_found', 'this task has no execution with the run number in the path');
+    if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? missing : taskId;
+    if (run === null) return missing;
+    const read = await node.readExecution(taskId, run, consistencyOf(request.query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    if (read.value === undefined) return missing;
+    const task = await node.readTask(taskId, 'stale');
+    return { status: 200, body: executionDetailJson(read.value, task.ok ? task.value : undefined) };
+  },
+};
+
+const listEvents: ApiRoute = {
+  id: 'listTaskEvents',
+  method: 'GET',
+  path: '/v1/tasks/{task_id}/events',
+  summary: 'List the events of the task itself, oldest first (only the newest 50 are kept)',
+  query: consistencyQuery,
+  success: { status: 200, description: 'All events that are kept.', schema: pageSchema(taskRecordSchema) },
+  errors: ['task_not_found'],
+  async handle(request, { node }) {
+    const task = await findTask(request, node, consistencyOf(request.query));
+    if ('failed' in task) return task;
+    return { status: 200, body: pageJson(taskHistoryOf(task).map(taskRecordJson), null) };
+  },
+};
+
+export const executionRoutes: readonly ApiRoute[] = [listExecutions, readExecution, listEvents];

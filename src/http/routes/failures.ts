@@ -1,0 +1,320 @@
+import { type Static, Type } from 'typebox';
+import type { DeadLetter, ExecutionWithTask, MissedTimesWithTask, RunFailure, SchedulerNode } from '../../node/api.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import type { Task } from '../../tasks/task.ts';
+import { ACTION_BATCH_TASKS, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../limits.ts';
+import {
+  decodeDeadLetterCursor,
+  decodeMissedCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeDeadLetterCursor,
+  encodeMissedCursor,
+  pageQuerySchema,
+  pageResponse,
+  parsePageQuery,
+} from '../requests/pagination.ts';
+import { consistencyOf, NON_EMPTY_FILTER } from '../requests/shared-parameters.ts';
+import { findTaskId } from '../requests/task-lookup.ts';
+import { emptyBodySchema } from '../requests/task-schema.ts';
+import { type ApiError, apiError, fieldError, submitError, unavailableError } from '../responses/api-error.ts';
+import {
+  deadLetterSchema,
+  failureGroupSchema,
+  missedRunsSchema,
+  pageSchema,
+  taskSchema,
+} from '../responses/schemas.ts';
+import { executionJson, pageJson, taskReference, toTimestamp } from '../responses/task-json.ts';
+import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
+import { listFailureCauses } from './failure-causes.ts';
+import {
+  callbackOriginOf,
+  FAILURE_FILTER,
+  failureReasonOf,
+  matchesFailureFilter,
+  parseFailureRange,
+  scanFailures,
+} from './failure-filter.ts';
+import { runOfTaskJson } from './overview.ts';
+import { taskResponse } from './tasks.ts';
+
+/** Routes for failures across all tasks: dead letters, their retries, and missed due times. */
+
+/** Lists the permanently failed executions of all tasks. */
+
+const listDeadLetters: ApiRoute = {
+  id: 'listDeadLetters',
+  method: 'GET',
+  path: '/v1/dead-letters',
+  summary: 'List the executions of all tasks that failed for good, most recent first',
+  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  success: { status: 200, description: 'One page.', schema: pageSchema(deadLetterSchema) },
+  errors: ['cursor_refused'],
+  async handle({ query }, { node }) {
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
+    if (!page.ok) return page.error;
+    const { limit, after } = page.value;
+    const read = await node.listDeadLetters(after, limit + 1, consistencyOf(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { rows, through } = read.value;
+    return pageResponse(rows, limit, runOfTaskJson, cursorOf, through && encodeDeadLetterCursor(through));
+  },
+};
+
+const cursorOf = ({ execution: { taskId, run, endedAtMs } }: ExecutionWithTask): string =>
+  encodeDeadLetterCursor({ taskId, run, endedAtMs: endedAtMs ?? 0 });
+
+/** Dead letters grouped by task and failure reason, so that an outage of one target appears as a few rows. */
+
+interface FailureGroup {
+  readonly task: Task;
+  readonly newest: RunFailure;
+  count: number;
+  firstAtMs: number;
+}
+
+const listFailureGroups: ApiRoute = {
+  id: 'listFailureGroups',
+  method: 'GET',
+  path: '/v1/dead-letters/groups',
+  summary: `List why runs failed for good, grouped by task and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
+  query: pageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER),
+  success: { status: 200, description: 'One page.', schema: pageSchema(failureGroupSchema) },
+  errors: ['cursor_refused'],
+  async handle({ query }, { node }) {
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
+    if (!page.ok) return page.error;
+    const range = parseFailureRange(query);
+    if (!range.ok) return range.error;
+    const { limit, after } = page.value;
+    const groups = new Map<string, FailureGroup>();
+    const next = await scanFailures(node, {
+      filter: query,
+      range: range.value,
+      after,
+      consistency: consistencyOf(query),
+      visit(failure, task) {
+        const key = `${failure.taskId} ${failureReasonOf(failure)}`;
+        const existing = groups.get(key);
+        if (existing === undefined && groups.size === limit) return false;
+        if (existing === undefined) groups.set(key, { task, newest: failure, count: 1, firstAtMs: failure.endedAtMs });
+        else {
+          existing.count += 1;
+          existing.firstAtMs = failure.endedAtMs;
+        }
+        return true;
+      },
+    });
+    if (!next.ok) return next.error;
+    const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
+    return { status: 200, body: pageJson(items, next.value && encodeDeadLetterCursor(next.value)) };
+  },
+};
+
+async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<string> {
+  const run = await node.readExecution(newest.taskId, newest.run, 'stale');
+  const execution = run.ok && run.value !== undefined ? executionJson(run.value) : 'null';
+  const summary = JSON.stringify({
+    task: taskReference(task),
+    target: callbackOriginOf(task),
+    reason: failureReasonOf(newest),
+    count,
+    first_at: toTimestamp(firstAtMs),
+    last_at: toTimestamp(newest.endedAtMs),
+  });
+  return `${summary.slice(0, -1)},"newest":${execution}}`;
+}
+
+/** Retries a permanently failed run. The run keeps its ID, so that the target can distinguish it from a new run. */
+
+const retryRun: ApiRoute = {
+  id: 'retryExecution',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/executions/{run}/retry',
+  summary: 'Retry a run that failed for good, or that waits for its next attempt or for its target',
+  body: emptyBodySchema,
+  bodyOptional: true,
+  success: {
+    status: 202,
+    description: 'The next attempt starts immediately. The answer is the current task.',
+    schema: taskSchema,
+  },
+  errors: ['task_not_found', 'run_not_failed', 'task_finished', 'task_paused', 'task_busy', 'outcome_unknown'],
+  async handle(request, { node, requestContext }) {
+    const taskId = await findTaskId(request, node);
+    if (typeof taskId !== 'string') return taskId;
+    const { run = '' } = request.params;
+    if (!/^[1-9][0-9]{0,14}$/.test(run)) return apiError('run_not_failed', 'the task has no run with this number');
+    const outcome = await node.submit({ type: 'RetryRun', taskId, run: Number(run), version: null }, requestContext);
+    return outcome.outcome === 'committed' ? taskResponse(node, outcome.task, 202) : submitError(outcome);
+  },
+};
+
+const retryAllBody = Type.Object(
+  {
+    filter: Type.Object(
+      {
+        all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
+        ...FAILURE_FILTER,
+      },
+      NON_EMPTY_FILTER,
+    ),
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: BULK_TASKS_MAX,
+        description: `The most runs to check in this request; the default is ${BULK_TASKS_MAX}.`,
+      }),
+    ),
+    cursor: Type.Optional(
+      Type.Unsafe<string | null>({
+        type: ['string', 'null'],
+        maxLength: CURSOR_CHARS_MAX,
+        description: '`next_cursor` of the previous answer.',
+      }),
+    ),
+    dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without retrying them.' })),
+  },
+  { additionalProperties: false },
+);
+
+const retryAllResponse = Type.Object(
+  {
+    matched: Type.Integer({ minimum: 0, description: 'Number of runs that match.' }),
+    done: Type.Integer({ minimum: 0, description: 'How many of them are tried again.' }),
+    next_cursor: Type.Unsafe<string | null>({
+      type: ['string', 'null'],
+      description: 'Send it with the same filter to continue; null after the last run.',
+    }),
+  },
+  { additionalProperties: false },
+);
+
+/** Whether the last attempt failed for this reason, in the form that the grouped list shows. */
+const hasFailureReason = ({ attempts }: Execution, reason: string | undefined): boolean =>
+  reason === undefined || failureReasonOf(attempts.at(-1) ?? { status: null, error: null }) === reason;
+
+const retryDeadLetters: ApiRoute = {
+  id: 'retryDeadLetters',
+  method: 'POST',
+  path: '/v1/dead-letters/retry',
+  summary:
+    'Retry the runs that failed for good and match a filter, newest first; each request handles a limited number',
+  body: retryAllBody,
+  success: { status: 200, description: 'The number of runs, and where to continue.', schema: retryAllResponse },
+  errors: ['cursor_refused', 'outcome_unknown'],
+  async handle({ json }, context) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const body = json.value as Static<typeof retryAllBody>;
+    const { filter, limit = BULK_TASKS_MAX, cursor = null, dry_run: isDryRun = false } = body;
+    const { all = false, ...criteria } = filter;
+    if (Object.keys(criteria).length === 0 && !all)
+      return fieldError('validation_failed', '/filter', 'must select runs, or be {"all": true}');
+    const range = parseFailureRange(filter);
+    if (!range.ok) return range.error;
+    const { fromMs } = range.value;
+    let below = cursor === null ? range.value.below : decodeDeadLetterCursor(cursor);
+    if (cursor !== null && below === null)
+      return apiError('cursor_refused', 'the cursor does not come from this action');
+    let [scanned, matched, done] = [0, 0, 0];
+    for (;;) {
+      const batchSize = Math.min(ACTION_BATCH_TASKS, limit - scanned);
+      const listed = await context.node.listDeadLetters(below, batchSize);
+      const respond = (at: DeadLetter | null): ApiResponse => {
+        const next = at === null ? null : encodeDeadLetterCursor(at);
+        return { status: 200, body: JSON.stringify({ matched, done, next_cursor: next }) };
+      };
+      // If some runs were already retried, report the progress. The next request gets the error if it persists.
+      if (!listed.ok)
+        return done > 0 && below !== null ? respond(below) : unavailableError(listed.reason, listed.retryAfterMs);
+      const { rows, through } = listed.value;
+      const inRange = rows.filter(({ execution }) => (execution.endedAtMs ?? 0) >= fromMs);
+      const matching = inRange.filter(
+        ({ task, execution }) => matchesFailureFilter(task, filter) && hasFailureReason(execution, filter.reason),
+      );
+      const retried = isDryRun ? { done: 0, failure: null } : await retryAll(matching, context);
+      done += retried.done;
+      if (retried.failure !== null) {
+        matched += retried.done;
+        return done > 0 && below !== null ? respond(below) : retried.failure;
+      }
+      scanned += rows.length;
+      matched += matching.length;
+      below = through;
+      const isEnd = below === null || inRange.length < rows.length;
+      // A partial batch means that the scan passed many runs outside the caller's scope, so the request ends here.
+      if (!isEnd && scanned < limit && rows.length === batchSize) continue;
+      return respond(isEnd ? null : below);
+    }
+  },
+};
+
+interface RetryResult {
+  readonly done: number;
+  readonly failure: ApiError | null;
+}
+
+/** Retries the runs. A rejection because the task was paused or cancelled concurrently does not count as a failure. */
+async function retryAll(
+  runs: readonly ExecutionWithTask[],
+  { node, requestContext }: ApiContext,
+): Promise<RetryResult> {
+  const outcomes = await Promise.all(
+    runs.map(({ execution: { taskId, run } }) =>
+      node.submit({ type: 'RetryRun', taskId, run, version: null }, requestContext),
+    ),
+  );
+  const failed = outcomes.find(({ outcome }) => outcome === 'unavailable' || outcome === 'unknown');
+  return {
+    done: outcomes.filter(({ outcome }) => outcome === 'committed').length,
+    failure: failed === undefined || failed.outcome === 'committed' ? null : submitError(failed),
+  };
+}
+
+/**
+ * Lists the due times of all tasks that were missed and skipped during downtime, so that a user can rerun some of them.
+ */
+
+const listMissed: ApiRoute = {
+  id: 'listMissed',
+  method: 'GET',
+  path: '/v1/missed',
+  summary:
+    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task)',
+  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  success: { status: 200, description: 'One page.', schema: pageSchema(missedRunsSchema) },
+  errors: ['cursor_refused'],
+  async handle({ query }, { node }) {
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedCursor);
+    if (!page.ok) return page.error;
+    const { limit, after } = page.value;
+    const read = await node.listMissed(after, limit + 1, consistencyOf(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { rows, through } = read.value;
+    return pageResponse(
+      rows,
+      limit,
+      missedJson,
+      ({ missed }) => encodeMissedCursor(missed),
+      through && encodeMissedCursor(through),
+    );
+  },
+};
+
+const missedJson = ({ task, missed }: MissedTimesWithTask): string =>
+  JSON.stringify({
+    task: taskReference(task),
+    at: toTimestamp(missed.atMs),
+    from: toTimestamp(missed.fromMs),
+    through: toTimestamp(missed.throughMs),
+    reason: task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs)?.reason,
+  });
+
+export const failureRoutes: readonly ApiRoute[] = [
+  listDeadLetters,
+  listFailureCauses,
+  listFailureGroups,
+  retryRun,
+  retryDeadLetters,
+  listMissed,
+];

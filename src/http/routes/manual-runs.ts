@@ -1,0 +1,351 @@
+import { setImmediate as othersTurn } from 'node:timers/promises';
+import { type Static, Type } from 'typebox';
+import type { SchedulerNode } from '../../node/api.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import {
+  type BackfillRequest,
+  type BackfillScan,
+  EMPTY_BACKFILL_SCAN,
+  replannedAtMs,
+  scanBackfillDueTimes,
+} from '../../tasks/backfill.ts';
+import type { DecisionContext } from '../../tasks/decide.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
+import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
+import { isFutureRun } from '../../tasks/preclaim.ts';
+import type { Task } from '../../tasks/task.ts';
+import { BACKFILL_BATCH_TIMES, BACKFILL_TIMES_MAX, EXECUTION_PAGE_ITEMS_MAX, UPDATE_ATTEMPTS_MAX } from '../limits.ts';
+import { IF_MATCH_HEADER, parsePreconditions } from '../requests/preconditions.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
+import { draftRunBody, INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { findTask, toClientView } from '../requests/task-lookup.ts';
+import { emptyBodySchema, instantSchema } from '../requests/task-schema.ts';
+import { type ApiError, apiError, fieldError, submitError, unavailableError } from '../responses/api-error.ts';
+import { taskSchema } from '../responses/schemas.ts';
+import { toTimestamp } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
+import { taskResponse } from './tasks.ts';
+
+/** Routes for manual runs: run now, skip the next run, and backfill. */
+
+const runBody = Type.Object(
+  {
+    body: Type.Optional(
+      Type.Unknown({
+        description: 'A body for this run alone, in the same form as `callback.body` of a task.',
+      }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
+const runTask: ApiRoute = {
+  id: 'runTask',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/run',
+  summary: 'Run a task once now, in addition to its schedule; also a completed one that still exists',
+  body: runBody,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER, IDEMPOTENCY_HEADER],
+  success: {
+    status: 202,
+    description:
+      'The execution is committed and starts immediately. The answer is the current task. With the same Idempotency-Key, it is started only once.',
+    schema: taskSchema,
+    headers: {
+      ETag: 'The version of the task, for If-Match.',
+      Location: 'Path of the list of executions, newest first.',
+    },
+  },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'key_taken',
+    'task_paused',
+    'task_busy',
+    'callback_body_too_large',
+    'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
+    'idempotency_key_refused',
+    'idempotency_key_reused',
+    'outcome_unknown',
+  ],
+  async handle(request, context) {
+    const { json, headers } = request;
+    const { node, requestContext, basePath } = context;
+    const version = parsePreconditions(headers);
+    if (!version.ok) return version.error;
+    const task = await findTask(request, node);
+    if ('failed' in task) return task;
+    const { taskId } = task;
+    const bodyOverride = json === null ? undefined : draftRunBody(json, task);
+    if (bodyOverride?.ok === false) return bodyOverride.error;
+    const methodAndPath = `POST /v1/tasks/${taskId}/run`;
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], methodAndPath, json?.text ?? '');
+    if (!idempotency.ok) return idempotency.error;
+    const outcome = await node.submit(
+      {
+        type: 'RunTask',
+        taskId,
+        version: version.value,
+        ...parseTraceparent(headers),
+        ...(bodyOverride?.value === undefined ? {} : { own: bodyOverride.value }),
+        ...(idempotency.value === null ? {} : { idempotency: idempotency.value }),
+      },
+      requestContext,
+    );
+    if (outcome.outcome !== 'committed') return submitError(outcome);
+    return taskResponse(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
+  },
+};
+
+const skipBody = Type.Object(
+  {
+    at: Type.Optional(
+      instantSchema(
+        'The due time to skip, as `next_at` of the task shows it. So a repeated request does not skip another run.',
+      ),
+    ),
+  },
+  { additionalProperties: false },
+);
+
+const skipResponseSchema = Type.Object(
+  {
+    skipped_at: Type.String({ format: 'date-time', description: 'The due time of the run that is skipped.' }),
+    next_at: Type.Unsafe<string | null>({
+      type: ['string', 'null'],
+      format: 'date-time',
+      description: 'When the task is due after that. Null if this was its last run.',
+    }),
+  },
+  { additionalProperties: false },
+);
+
+const skipRun: ApiRoute = {
+  id: 'skipRun',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/skip',
+  summary: 'Skip the next run of a task',
+  body: skipBody,
+  bodyOptional: true,
+  success: { status: 200, description: 'The skipped run.', schema: skipResponseSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'task_paused',
+    'task_busy',
+    'schedule_exhausted',
+    'run_not_next',
+    'feature_level_too_low',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, requestContext, clock }) {
+    const { at } = (request.json?.value ?? {}) as { readonly at?: string };
+    const atMs = at === undefined ? null : parseRfc3339(at);
+    if (at !== undefined && atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      const recent = await readRecentExecutions(task, node);
+      if ('failed' in recent) return recent;
+      if (atMs !== null && wasSkipped(task, atMs)) return skipResponse(await toClientView(task, node), atMs);
+      const dueAtMs = atMs ?? nextDueAtMs(task, recent, clock.nowMs());
+      if (dueAtMs === null && task.finishedAtMs === null && task.state === 'scheduled')
+        return apiError('schedule_exhausted', 'the task has no further run');
+      const command = { type: 'SkipRun', taskId: task.taskId, version: null, dueAtMs: dueAtMs ?? 0 } as const;
+      const outcome = await node.submit(command, requestContext);
+      if (outcome.outcome === 'committed') return skipResponse(await toClientView(outcome.task, node), command.dueAtMs);
+      // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
+      // it.
+      const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
+      if (!isNoLongerNext || (atMs !== null && attempt > 0)) return submitError(outcome);
+    }
+    return apiError('update_contended', `the next run began ${UPDATE_ATTEMPTS_MAX} times before it was skipped`);
+  },
+};
+
+/**
+ * Reads the newest executions, which include any that a node has preclaimed. Skips the read if the task has never run.
+ */
+async function readRecentExecutions(
+  task: Task,
+  node: Pick<SchedulerNode, 'listExecutions'>,
+): Promise<readonly Execution[] | ApiError> {
+  if (task.runCount === 0) return [];
+  const read = await node.listExecutions(task.taskId, null, EXECUTION_PAGE_ITEMS_MAX, 'stale');
+  return read.ok ? (read.value ?? []) : unavailableError(read.reason, read.retryAfterMs);
+}
+
+function nextDueAtMs(task: Task, newest: readonly Execution[], nowMs: number): number | null {
+  const preclaimed = newest.filter((execution) => hasOpenAttempt(execution) && isFutureRun(execution, nowMs));
+  const nextAtMs = nextPollAtMs(task);
+  const times = [...preclaimed.map(({ scheduledAtMs }) => scheduledAtMs), ...(nextAtMs === null ? [] : [nextAtMs])];
+  return times.length === 0 ? null : Math.min(...times);
+}
+
+const wasSkipped = ({ records }: Task, atMs: number): boolean =>
+  records.some(({ by, throughMs }) => by !== 'schedule' && throughMs === atMs);
+
+const skipResponse = (task: Task, atMs: number) => ({
+  status: 200,
+  body: JSON.stringify({ skipped_at: new Date(atMs).toISOString(), next_at: toTimestamp(nextPollAtMs(task)) }),
+});
+
+/**
+ * A backfill runs past due times. Each request scans a limited number of them and returns the position to continue
+ * from.
+ */
+
+const backfillBody = Type.Object(
+  {
+    from: instantSchema('The beginning of the range (RFC 3339).'),
+    to: Type.Optional(
+      instantSchema('Its end, which does not belong to it. By default now; what is still to come is left out.'),
+    ),
+    again: Type.Optional(
+      Type.Boolean({
+        description: 'Also run due times that have run already. A repeated request then runs them again.',
+      }),
+    ),
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: BACKFILL_TIMES_MAX,
+        description: `The most due times to look at in this request; the default is ${BACKFILL_TIMES_MAX}.`,
+      }),
+    ),
+    dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
+  },
+  { additionalProperties: false },
+);
+
+const instantOrNull = (description: string) =>
+  Type.Unsafe<string | null>({ type: ['string', 'null'], format: 'date-time', description });
+
+const backfillResponseSchema = Type.Object(
+  {
+    matched: Type.Integer({ minimum: 0, description: 'Number of due times that have not run yet.' }),
+    done: Type.Integer({ minimum: 0, description: 'Number of runs that were requested; 0 with `dry_run`.' }),
+    ran_already: Type.Integer({ minimum: 0, description: 'Number of due times that are left out.' }),
+    first: instantOrNull('The first due time to run.'),
+    last: instantOrNull('The last one.'),
+    next_from: instantOrNull('Where to go on: send it as `from`. Null if this was the whole range.'),
+  },
+  { additionalProperties: false },
+);
+
+const backfillTask: ApiRoute = {
+  id: 'backfillTask',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/backfill',
+  summary: 'Run the due times of a range in the past, except for those that have run already',
+  body: backfillBody,
+  success: { status: 200, description: 'What runs, and where to go on.', schema: backfillResponseSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'key_taken',
+    'task_paused',
+    'task_busy',
+    'feature_level_too_low',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, requestContext, clock }) {
+    const { json } = request;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const body = json.value as Static<typeof backfillBody>;
+    const range = parseBackfillRange(body, clock.nowMs());
+    if (!range.ok) return range.error;
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      const newest = await readRecentExecutions(task, node);
+      if ('failed' in newest) return newest;
+      const found = await scanDueTimes(task, newest, range.value, { nowMs: clock.nowMs(), planner: node.planner });
+      if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
+      const { fromMs: sinceMs, again } = range.value;
+      const command = { type: 'BackfillTask', taskId: task.taskId, version: null, sinceMs, again } as const;
+      const scanResult = { spans: found.spans, replannedAtMs: replannedAtMs(task) };
+      const outcome = await node.submit({ ...command, ...scanResult }, requestContext);
+      if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
+      // A version mismatch means that a concurrent request has backfilled part of the range, so try again.
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
+    }
+    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
+  },
+};
+
+type BackfillRange = BackfillRequest & { readonly limit: number };
+
+function parseBackfillRange(
+  { from, to, again = false, limit = BACKFILL_TIMES_MAX }: Static<typeof backfillBody>,
+  nowMs: number,
+): Result<BackfillRange, ApiError> {
+  const fromMs = parseRfc3339(from);
+  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
+  const toMs = to === undefined ? nowMs : parseRfc3339(to);
+  if (toMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
+  if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
+  return ok({ fromMs, toMs, again, limit });
+}
+
+/** Finds the due times to backfill. Scans in batches, so that a long range does not block other requests. */
+async function scanDueTimes(
+  task: Task,
+  newest: readonly Execution[],
+  { limit, ...range }: BackfillRange,
+  { nowMs, planner }: Pick<DecisionContext, 'nowMs' | 'planner'>,
+): Promise<BackfillScan> {
+  let found = EMPTY_BACKFILL_SCAN;
+  for (let scanned = 0; scanned < limit; scanned += BACKFILL_BATCH_TIMES) {
+    const until = Math.min(limit, scanned + BACKFILL_BATCH_TIMES);
+    found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, limit: until }, found);
+    // The scan has reached the end of the range, or the maximum number of separate spans.
+    if (found.nextFromMs === null || found.count + found.ranAlready < until) break;
+    await othersTurn();
+  }
+  return found;
+}
+
+const formatTimestamp = (ms: number | null | undefined): string | null =>
+  ms == null ? null : new Date(ms).toISOString();
+
+const backfillResponse = ({ spans, count, ranAlready, nextFromMs }: BackfillScan, done: number) => ({
+  status: 200,
+  body: JSON.stringify({
+    matched: count,
+    done,
+    ran_already: ranAlready,
+    first: formatTimestamp(spans[0]?.fromMs),
+    last: formatTimestamp(spans.at(-1)?.throughMs),
+    next_from: formatTimestamp(nextFromMs),
+  }),
+});
+
+const stopBackfill: ApiRoute = {
+  id: 'stopBackfill',
+  method: 'DELETE',
+  path: '/v1/tasks/{task_id}/backfill',
+  summary: 'Stop the backfills of a task; runs that have begun go on',
+  body: emptyBodySchema,
+  bodyOptional: true,
+  success: { status: 200, description: 'The task as it is now.', schema: taskSchema },
+  errors: ['task_not_found', 'task_finished', 'update_contended', 'outcome_unknown'],
+  async handle(request, { node, requestContext }) {
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      if (task.backfills === undefined) return taskResponse(node, task);
+      const outcome = await node.submit({ type: 'StopBackfill', taskId: task.taskId, version: null }, requestContext);
+      if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
+    }
+    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
+  },
+};
+
+export const manualRunRoutes: readonly ApiRoute[] = [runTask, skipRun, backfillTask, stopBackfill];

@@ -1,0 +1,91 @@
+import { Type } from 'typebox';
+import type { ExecutionWithTask } from '../../node/api.ts';
+import { countParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
+import { CONSISTENCY_PARAMETER, consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
+import { unavailableError } from '../responses/api-error.ts';
+import { deadLetterSchema } from '../responses/schemas.ts';
+import { executionJson, taskReference } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
+
+/** Routes for the overview: running executions, and the forecast for the next 24 hours. */
+
+const noExtraProperties = { additionalProperties: false } as const;
+const count = (description: string) => Type.Integer({ minimum: 0, description });
+
+const listRunning: ApiRoute = {
+  id: 'listRunning',
+  method: 'GET',
+  path: '/v1/running',
+  summary: 'List the runs of all tasks that are under way, those that have run for longest first',
+  query: Type.Object(
+    {
+      limit: countParameterSchema(
+        EXECUTION_PAGE_LIMITS.max,
+        `the most runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
+      ),
+      ...CONSISTENCY_PARAMETER,
+    },
+    noExtraProperties,
+  ),
+  success: {
+    status: 200,
+    description: 'Runs that are in progress. Those that began first come first.',
+    schema: Type.Object(
+      {
+        items: Type.Array(deadLetterSchema),
+        more: Type.Boolean({ description: 'Whether more runs than these are under way.' }),
+      },
+      noExtraProperties,
+    ),
+  },
+  errors: [],
+  async handle({ query }, { node }) {
+    const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
+    const read = await node.overview.running(limit, consistencyOf(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { runs, isTruncated } = read.value;
+    return { status: 200, body: `{"items":[${runs.map(runOfTaskJson).join(',')}],"more":${isTruncated}}` };
+  },
+};
+
+export function runOfTaskJson({ task, execution }: ExecutionWithTask): string {
+  return `{"task":${JSON.stringify(taskReference(task))},"execution":${executionJson(execution)}}`;
+}
+
+const readForecast: ApiRoute = {
+  id: 'readForecast',
+  method: 'GET',
+  path: '/v1/schedule/forecast',
+  coversAllTasks: true,
+  summary: 'Read how many runs of all tasks are due in each minute of the next 24 hours',
+  query: consistencyQuery,
+  success: {
+    status: 200,
+    description: 'Numbers of runs. They are computed anew every 2 seconds at most.',
+    schema: Type.Object(
+      {
+        from: Type.String({ format: 'date-time', description: 'The first minute.' }),
+        minutes: Type.Array(count('Runs in this minute.'), {
+          description: 'One number for each minute of the next 24 hours; the first one contains what is overdue.',
+        }),
+        complete: Type.Boolean({
+          description:
+            'False if there are too many tasks: then only the next run is counted of those that are due later.',
+        }),
+      },
+      noExtraProperties,
+    ),
+  },
+  errors: [],
+  async handle({ query }, { node }) {
+    const read = await node.overview.forecast(consistencyOf(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { fromMs, minutes, isComplete } = read.value;
+    return {
+      status: 200,
+      body: JSON.stringify({ from: new Date(fromMs).toISOString(), minutes, complete: isComplete }),
+    };
+  },
+};
+
+export const overviewRoutes: readonly ApiRoute[] = [listRunning, readForecast];

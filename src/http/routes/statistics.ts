@@ -1,0 +1,120 @@
+import { Type } from 'typebox';
+import { serializeDuration } from '../../duration.ts';
+import { STATISTICS_WINDOWS, type StatisticsCounts, type StatisticsWindow } from '../../observability/statistics.ts';
+import { enumSchema } from '../requests/task-schema.ts';
+import type { ApiRoute } from '../route.ts';
+
+const noExtraProperties = { additionalProperties: false } as const;
+const instant = Type.String({ format: 'date-time', description: 'When the bucket begins.' });
+const count = (description: string) => Type.Integer({ minimum: 0, description });
+const milliseconds = (description: string) => Type.Number({ minimum: 0, description });
+const WINDOWS = Object.keys(STATISTICS_WINDOWS) as readonly StatisticsWindow[];
+
+const counts = {
+  created: count('Tasks created.'),
+  fires: count('Claimed due times and manual runs.'),
+  succeeded: count('Executions that succeeded.'),
+  failed_attempts: count('Attempts that failed.'),
+  dead_letters: count('Executions that failed for good.'),
+  unknown: count('At-most-once executions with an unknown outcome.'),
+  lost_attempts: count('Attempts that were lost because their node failed.'),
+  skips: count('How often the misfire policy skipped due times.'),
+  lateness: Type.Unsafe<unknown>({
+    type: ['object', 'null'],
+    description:
+      'How late first attempts were sent. The percentiles are rounded up to the limit of a histogram bucket; the maximum is exact. Null if there were no attempts.',
+    properties: {
+      p50_ms: milliseconds('Half of them were at most this late.'),
+      p90_ms: milliseconds('90 of 100 were at most this late.'),
+      p99_ms: milliseconds('99 of 100 were at most this late.'),
+      max_ms: milliseconds('None was later than this.'),
+    },
+    required: ['p50_ms', 'p90_ms', 'p99_ms', 'max_ms'],
+    additionalProperties: false,
+  }),
+};
+
+export const statisticsCountsSchema = Type.Object(counts, noExtraProperties);
+
+const statisticsSchema = Type.Object(
+  {
+    window: enumSchema(WINDOWS),
+    bucket: Type.String({ description: 'The length of a bucket.' }),
+    since: Type.String({
+      format: 'date-time',
+      description: 'Log time since which this node has counted: its start, or the last snapshot that it received.',
+    }),
+    total: statisticsCountsSchema,
+    buckets: Type.Array(Type.Object({ at: instant, ...counts }, noExtraProperties), {
+      description: 'Oldest first; the last bucket is not complete.',
+    }),
+    slow_targets: Type.Array(
+      Type.Object(
+        {
+          target: Type.String({ description: 'The origin of the callback URLs.' }),
+          answers: count('How many attempts it answered after a second or more, or let run into their time limit.'),
+          mean_ms: milliseconds('How long these took on average.'),
+          max_ms: milliseconds('How long the slowest took.'),
+        },
+        noExtraProperties,
+      ),
+      {
+        description:
+          'The targets with slow answers. Those that took the most time together come first. Tasks that report their end do not count.',
+      },
+    ),
+  },
+  noExtraProperties,
+);
+
+export const statisticsRoute: ApiRoute = {
+  id: 'readStatistics',
+  method: 'GET',
+  path: '/v1/stats',
+  coversAllTasks: true,
+  summary: 'Read recent statistics of the whole cluster, as far as this node has applied its log',
+  query: Type.Object(
+    { window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')) },
+    noExtraProperties,
+  ),
+  success: { status: 200, description: 'Counts, by log time.', schema: statisticsSchema },
+  errors: [],
+  handle({ query }, { node }) {
+    const window = query.window === 'day' ? 'day' : 'hour';
+    const { bucketMs, sinceMs, total, buckets, slowTargets } = node.statistics(window);
+    const body = {
+      window,
+      bucket: serializeDuration(bucketMs),
+      since: new Date(sinceMs).toISOString(),
+      total: countsJson(total),
+      buckets: buckets.map((bucket) => ({ at: new Date(bucket.atMs).toISOString(), ...countsJson(bucket) })),
+      slow_targets: slowTargets.map(({ target, answers, meanMs, maxMs }) => ({
+        target,
+        answers,
+        mean_ms: Math.round(meanMs),
+        max_ms: maxMs,
+      })),
+    };
+    return { status: 200, body: JSON.stringify(body) };
+  },
+};
+
+const countsJson = (values: StatisticsCounts) => ({
+  created: values.created,
+  fires: values.fires,
+  succeeded: values.succeeded,
+  failed_attempts: values.failedAttempts,
+  dead_letters: values.deadLetters,
+  unknown: values.unknown,
+  lost_attempts: values.lostAttempts,
+  skips: values.skips,
+  lateness:
+    values.lateness === null
+      ? null
+      : {
+          p50_ms: values.lateness.p50Ms,
+          p90_ms: values.lateness.p90Ms,
+          p99_ms: values.lateness.p99Ms,
+          max_ms: values.lateness.maxMs,
+        },
+});

@@ -1,0 +1,575 @@
+import { Type } from 'typebox';
+import type {
+  Consistency,
+  DuePosition,
+  FailingTask,
+  ProjectionPage,
+  ReadOutcome,
+  SchedulerNode,
+  TaskFilter,
+  TaskView,
+} from '../../node/api.ts';
+import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/command.ts';
+import { checkConditions } from '../../tasks/conditions.ts';
+import { nextPollAtMs } from '../../tasks/due-times.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
+import { NAMED_BY_KEY_PATTERN, TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
+import {
+  FAILING_TASKS_SCAN_MAX,
+  LIST_SCAN_MAX,
+  NAME_CHARS_MAX,
+  PAGE_BATCH_ITEMS,
+  PAGE_CHARS_MAX,
+  RECENT_RUNS_MAX,
+  SEARCH_CHARS_MAX,
+  TAG_CHARS_MAX,
+  UPDATE_ATTEMPTS_MAX,
+} from '../limits.ts';
+import {
+  countParameterSchema,
+  decodeDueCursor,
+  decodeFailingCursor,
+  decodeTaskCursor,
+  encodeDueCursor,
+  encodeFailingCursor,
+  encodeTaskCursor,
+  pageQuerySchema,
+  parsePageQuery,
+  TASK_PAGE_LIMITS,
+} from '../requests/pagination.ts';
+import {
+  CREATE_ONLY_HEADER,
+  etagOf,
+  IF_MATCH_HEADER,
+  IF_NONE_MATCH_HEADER,
+  parsePreconditions,
+} from '../requests/preconditions.ts';
+import {
+  consistencyOf,
+  consistencyQuery,
+  IDEMPOTENCY_HEADER,
+  parseIdempotencyKey,
+  parseTraceparent,
+  TRACE_HEADER,
+} from '../requests/shared-parameters.ts';
+import { draftChanges, draftTask } from '../requests/task-draft.ts';
+import { findTask, findTaskId, taskNameFromPath } from '../requests/task-lookup.ts';
+import { createTaskBody, emptyBodySchema, enumSchema, updateTaskBody } from '../requests/task-schema.ts';
+import {
+  type ApiError,
+  apiError,
+  backpressureError,
+  fieldError,
+  refusalError,
+  submitError,
+  unavailableError,
+} from '../responses/api-error.ts';
+import type { ErrorCode } from '../responses/error-catalogue.ts';
+import { taskPageSchema, taskSchema } from '../responses/schemas.ts';
+import { pageJson, runSummary, taskJson, toTimestamp } from '../responses/task-json.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
+
+/** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
+
+const TASK_ORDERS = ['oldest', 'newest', 'next'] as const;
+const ETAG_HEADER = { ETag: 'The version of the task, for If-Match.' };
+/** The error codes for invalid task fields. */
+const FIELD_ERROR_CODES: readonly ErrorCode[] = [
+  'schedule_refused',
+  'instant_past',
+  'timezone_refused',
+  'limit_unknown',
+  'callback_url_refused',
+  'callback_headers_refused',
+  'callback_body_too_large',
+  'task_too_large',
+];
+
+type Headers = Readonly<Record<string, string>>;
+
+/** Builds the response for a task after a write or a linearizable read. */
+export async function taskResponse(
+  node: Pick<SchedulerNode, 'readTaskViews'>,
+  task: Task,
+  status = 200,
+  headers: Headers = {},
+): Promise<ApiResponse> {
+  if (task.runCount === 0) return toTaskResponse({ task, runs: [] }, status, headers);
+  // Another node may have made the change, and this node may not have applied the newest run yet.
+  const read = await node.readTaskViews([task], 1);
+  const available = read.ok ? read : await node.readTaskViews([task], 1, 'stale');
+  return toTaskResponse((available.ok ? available.value[0] : undefined) ?? { task, runs: [] }, status, headers);
+}
+
+function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
+  const body = taskJson(view.task, lastRun(view));
+  return { status, body, headers: { etag: etagOf(view.task, body), ...headers } };
+}
+
+const createTask: ApiRoute = {
+  id: 'createTask',
+  method: 'POST',
+  path: '/v1/tasks',
+  summary: 'Create a task',
+  body: createTaskBody,
+  headers: [IDEMPOTENCY_HEADER, TRACE_HEADER],
+  success: {
+    status: 201,
+    description:
+      'The task was created, or an earlier request with the same Idempotency-Key had created it (`Idempotent-Replayed: true`).',
+    schema: taskSchema,
+    headers: {
+      ...ETAG_HEADER,
+      Location: 'Path of the task.',
+      'Idempotent-Replayed': '`true` if an earlier request had created the task.',
+    },
+  },
+  errors: [
+    ...FIELD_ERROR_CODES,
+    'key_taken',
+    'feature_level_too_low',
+    'idempotency_key_refused',
+    'idempotency_key_reused',
+    'outcome_unknown',
+  ],
+  async handle({ json, headers }, { node, rules, defaults, requestContext, basePath }) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], 'POST /v1/tasks', json.text);
+    if (!idempotency.ok) return idempotency.error;
+    const draft = draftTask(json, defaults, rules);
+    if (!draft.ok) return draft.error;
+    const outcome = await node.submit(
+      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
+      requestContext,
+    );
+    if (outcome.outcome !== 'committed') return submitError(outcome);
+    const { task, created } = outcome;
+    const location = `${basePath}/v1/tasks/${task.taskId}`;
+    return created
+      ? toTaskResponse({ task, runs: [] }, 201, { location })
+      : taskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
+  },
+};
+
+export const putTask: ApiRoute = {
+  id: 'putTask',
+  method: 'PUT',
+  path: '/v1/tasks/{task_id}',
+  summary:
+    'Create the task with this key, or change it to match the body exactly. ' +
+    'Missing fields get their default values; a paused task stays paused',
+  params: {
+    task_id: Type.String({
+      pattern: NAMED_BY_KEY_PATTERN,
+      maxLength: 'key:'.length + TASK_KEY_CHARS_MAX,
+      description:
+        '`key:` followed by the key of the task, such as `key:nightly-report`. A `key` in the body must be the same.',
+    }),
+  },
+  body: createTaskBody,
+  headers: [IF_MATCH_HEADER, CREATE_ONLY_HEADER, TRACE_HEADER],
+  success: {
+    status: 200,
+    description: 'The task existed. It was changed, or it already matched and nothing was written.',
+    schema: taskSchema,
+    headers: {
+      ...ETAG_HEADER,
+      'Xcron-Result': '`created`, `changed` or `unchanged`.',
+      Location: 'Path of the task, with its id.',
+    },
+  },
+  alternateStatus: { status: 201, description: 'The task was created.' },
+  errors: [...FIELD_ERROR_CODES, 'version_mismatch', 'if_match_refused', 'feature_level_too_low', 'outcome_unknown'],
+  async handle(request, { node, rules, defaults, requestContext, basePath }) {
+    const { json, headers } = request;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const named = taskNameFromPath(request);
+    if (named === null || typeof named === 'string') {
+      const detail =
+        'PUT needs the key of a task, as in PUT /v1/tasks/key:nightly-report; a key has 1 to 200 characters, no control characters, and no spaces at the beginning or end';
+      return apiError('validation_failed', detail);
+    }
+    const version = parsePreconditions(headers);
+    if (!version.ok) return version.error;
+    const draft = draftTask(json, defaults, rules);
+    if (!draft.ok) return draft.error;
+    const { key } = named;
+    if (draft.value.key != null && draft.value.key !== key)
+      return fieldError('validation_failed', '/key', 'must be the same as the key in the path, or be left out');
+    const outcome = await node.submit(
+      { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceparent(headers) }, version: version.value },
+      requestContext,
+    );
+    if (outcome.outcome !== 'committed') return submitError(outcome);
+    const { task, created, put } = outcome;
+    const result = put?.result ?? (created ? 'created' : 'changed');
+    return taskResponse(node, task, result === 'created' ? 201 : 200, {
+      location: `${basePath}/v1/tasks/${task.taskId}`,
+      'xcron-result': result,
+    });
+  },
+};
+
+export const updateTask: ApiRoute = {
+  id: 'updateTask',
+  method: 'PATCH',
+  path: '/v1/tasks/{task_id}',
+  summary: 'Change the given fields of a task; null removes a field (RFC 7396)',
+  body: updateTaskBody,
+  headers: [IF_MATCH_HEADER, TRACE_HEADER],
+  success: {
+    status: 200,
+    description: 'The task as it is now.',
+    schema: taskSchema,
+    headers: ETAG_HEADER,
+  },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    ...FIELD_ERROR_CODES,
+    'key_taken',
+    'tags_refused',
+    'feature_level_too_low',
+    'version_mismatch',
+    'update_contended',
+    'if_match_refused',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, rules, defaults, requestContext }) {
+    const { json } = request;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const expected = parsePreconditions(request.headers);
+    if (!expected.ok) return expected.error;
+    // Optimistic concurrency: the patch is merged into the version that was read, and merged again if the task changed
+    // in between.
+    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      const { taskId, version } = task;
+      const changes = draftChanges(json, task, defaults, rules);
+      if (!changes.ok) return changes.error;
+      const preconditionError = checkConditions(expected.value, task);
+      if (preconditionError !== null) return refusalError(preconditionError);
+      const traced = { ...changes.value, ...parseTraceparent(request.headers) };
+      const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
+      if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
+    }
+    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
+  },
+};
+
+const readTask: ApiRoute = {
+  id: 'readTask',
+  method: 'GET',
+  path: '/v1/tasks/{task_id}',
+  summary: 'Read a task',
+  query: consistencyQuery,
+  headers: [IF_NONE_MATCH_HEADER],
+  success: { status: 200, description: 'The task.', schema: taskSchema, headers: ETAG_HEADER },
+  errors: ['task_not_found'],
+  async handle(request, { node }) {
+    const task = await findTask(request, node, consistencyOf(request.query));
+    if ('failed' in task) return task;
+    // The task was just read on this node, so a stale read of its runs is current enough.
+    const view = await node.readTaskViews([task], 1, 'stale');
+    return toTaskResponse((view.ok ? view.value[0] : undefined) ?? { task, runs: [] }, 200, {});
+  },
+};
+
+const listTasks: ApiRoute = {
+  id: 'listTasks',
+  method: 'GET',
+  path: '/v1/tasks',
+  summary: 'List tasks',
+  query: pageQuerySchema(TASK_PAGE_LIMITS, {
+    state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
+    tag: Type.Optional(Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Tasks with this tag.' })),
+    key: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: TASK_KEY_CHARS_MAX,
+        description: 'Tasks that have this key, or had it when they finished.',
+      }),
+    ),
+    name: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: NAME_CHARS_MAX,
+        description:
+          'Tasks whose name contains this text, in upper or lower case. The key stands in for a missing name.',
+      }),
+    ),
+    search: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: SEARCH_CHARS_MAX,
+        description:
+          'Tasks whose name, key or callback URL contains this text. Upper and lower case only matter outside of ASCII. It takes longer than `name`: some seconds with a million tasks.',
+      }),
+    ),
+    order: Type.Optional(
+      enumSchema(
+        TASK_ORDERS,
+        '`oldest` (the default) or `newest` first, or `next`: scheduled tasks by their next run. With `next` and another filter, a page can be shorter than `limit` although more follow.',
+      ),
+    ),
+    failing: Type.Optional(
+      enumSchema(
+        ['true'],
+        '`true` lists tasks whose newest run has failed or is failing, the latest to begin first. It may be a second behind.',
+      ),
+    ),
+    runs: countParameterSchema(
+      RECENT_RUNS_MAX,
+      'how many `recent_runs` each task has at most; without it, there are none',
+    ),
+  }),
+  success: { status: 200, description: 'One page.', schema: taskPageSchema },
+  errors: ['cursor_refused'],
+  async handle({ query }, context) {
+    const filter = {
+      ...(query.state === undefined ? {} : { state: query.state as TaskState }),
+      ...(query.tag === undefined ? {} : { tag: query.tag }),
+      ...(query.key === undefined ? {} : { key: { key: query.key } }),
+      ...(query.name === undefined ? {} : { name: query.name }),
+      ...(query.search === undefined ? {} : { search: query.search }),
+      newestFirst: query.order === 'newest',
+    };
+    const display = { runs: Number(query.runs ?? 0), consistency: consistencyOf(query) };
+    if (query.failing !== undefined) {
+      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingCursor);
+      if (!page.ok) return page.error;
+      return listFailing(context, { ...display, limit: page.value.limit, filter }, page.value.after);
+    }
+    if (query.order === 'next') {
+      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeDueCursor);
+      if (!page.ok) return page.error;
+      return listByNextRun(context, { ...display, limit: page.value.limit, filter }, page.value.after);
+    }
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
+    return page.ok ? listPage(context, filter, page.value, display) : page.error;
+  },
+};
+
+/**
+ * Builds a page of tasks in ID order. Tasks are read in batches, so that the page size and memory use stay bounded
+ * however large the tasks are (I10).
+ */
+async function listPage(
+  { node, responseBudget }: ApiContext,
+  filter: TaskFilter,
+  { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
+  { runs, consistency }: { readonly runs: number; readonly consistency: Consistency },
+): Promise<ApiResponse | ApiError> {
+  const items: string[] = [];
+  let chars = 0;
+  let after = from;
+  try {
+    for (;;) {
+      // Read one extra task to detect whether another page follows.
+      const batchSize = Math.min(limit - items.length + 1, PAGE_BATCH_ITEMS);
+      const read = await node.listTasks(filter, after, batchSize, consistency);
+      if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+      // The tasks were just read on this node, so a stale read of their runs is current enough.
+      const views = await node.readTaskViews(read.value, Math.max(1, runs), 'stale');
+      if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
+      for (const one of views.value) {
+        if (items.length === limit || chars >= PAGE_CHARS_MAX) {
+          return { status: 200, body: pageJson(items, after === null ? null : encodeTaskCursor(after)) };
+        }
+        const text = listedTaskJson(one, runs);
+        chars += text.length;
+        responseBudget.add(text.length);
+        after = one.task.taskId;
+        items.push(text);
+      }
+      if (read.value.length < batchSize) return { status: 200, body: pageJson(items, null) };
+      if (responseBudget.isFull) return backpressureError();
+    }
+  } finally {
+    responseBudget.add(-chars);
+  }
+}
+
+/**
+ * Options for task lists that are not in ID order. Their indexes do not cover names or tags, so a filtered page ends at
+ * a scan limit even if it is not full, and its cursor continues the scan.
+ */
+interface ListOptions {
+  readonly limit: number;
+  readonly consistency: Consistency;
+  readonly filter: TaskFilter;
+  /** The number of recent runs to include with each task. */
+  readonly runs: number;
+}
+
+interface ListRow<Position> {
+  readonly task: Task;
+  readonly position: Position;
+  readonly failingSinceMs?: number;
+}
+
+type BatchReader<Position> = (
+  after: Position | null,
+  limit: number,
+) => Promise<ReadOutcome<ProjectionPage<ListRow<Position>, Position>>>;
+
+async function listFailing(
+  context: ApiContext,
+  options: ListOptions,
+  after: FailingTask | null,
+): Promise<ApiResponse | ApiError> {
+  const { overview } = context.node;
+  const read: BatchReader<FailingTask> = async (below, limit) => {
+    const found = await overview.failing(options.filter, below, limit, options.consistency);
+    if (!found.ok) return found;
+    const rows = found.value.rows.map(({ task, taskId, sinceMs }) => ({
+      task,
+      position: { taskId, sinceMs },
+      failingSinceMs: sinceMs,
+    }));
+    return { ok: true, value: { rows, through: found.value.through } };
+  };
+  const [page, totals] = await Promise.all([
+    listInBatches(context, options, after, read, encodeFailingCursor),
+    after === null ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency) : null,
+  ]);
+  if ('failed' in page || totals?.ok !== true) return page;
+  // Prepend the totals, because the cursor must stay last (`encrypted-cursors.ts`).
+  const { rows, through } = totals.value;
+  return { ...page, body: `{"total":${rows.length},"more":${through !== null},${page.body.slice(1)}` };
+}
+
+function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosition | null) {
+  const { overview } = context.node;
+  const read: BatchReader<DuePosition> = async (from, limit) => {
+    const found = await overview.soonest(options.filter, from, limit, options.consistency);
+    if (!found.ok) return found;
+    const rows = found.value.rows.map((task) => ({
+      task,
+      position: { dueAtMs: nextPollAtMs(task) ?? 0, taskId: task.taskId, run: 0 },
+    }));
+    return { ok: true, value: { rows, through: found.value.through } };
+  };
+  return listInBatches(context, options, after, read, encodeDueCursor);
+}
+
+async function listInBatches<Position>(
+  { node, responseBudget }: ApiContext,
+  { limit, runs }: ListOptions,
+  after: Position | null,
+  read: BatchReader<Position>,
+  cursorOf: (position: Position) => string,
+): Promise<ApiResponse | ApiError> {
+  const items: string[] = [];
+  let [chars, scanned] = [0, 0];
+  let position = after;
+  try {
+    for (;;) {
+      const batchSize = Math.min(PAGE_BATCH_ITEMS, limit - items.length);
+      const batch = await read(position, batchSize);
+      if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
+      const { rows, through } = batch.value;
+      const tasks = rows.map(({ task }) => task);
+      // The tasks were just read on this node, so a stale read of their runs is current enough.
+      const views = await node.readTaskViews(tasks, Math.max(1, runs), 'stale');
+      if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
+      for (const [at, one] of views.value.entries()) {
+        const text = listedTaskJson(one, runs, rows[at]?.failingSinceMs);
+        chars += text.length;
+        responseBudget.add(text.length);
+        items.push(text);
+      }
+      position = through;
+      scanned += batchSize;
+      const isPageDone = items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX;
+      if (position === null || isPageDone)
+        return { status: 200, body: pageJson(items, position === null ? null : cursorOf(position)) };
+      if (responseBudget.isFull) return backpressureError();
+    }
+  } finally {
+    responseBudget.add(-chars);
+  }
+}
+
+/** Serializes a task as a list item, with its recent runs if they were requested. */
+function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingSinceMs?: number): string {
+  const more = {
+    ...(runs === 0
+      ? {}
+      : { recent_runs: newest.map((execution) => ({ run: execution.run, ...runSummary(execution) })) }),
+    ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
+  };
+  const text = taskJson(task, lastRun({ task, runs: newest }));
+  return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
+}
+
+/** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */
+export const lastRun = ({ task, runs: [newest] }: TaskView): Execution | undefined =>
+  newest?.run === task.runCount ? newest : undefined;
+
+type TaskStateCommand = PauseTask | ResumeTask | CancelTask;
+
+async function submitStateCommand(
+  type: TaskStateCommand['type'],
+  request: ApiRequest,
+  { node, requestContext }: ApiContext,
+): Promise<Task | ApiError> {
+  const version = parsePreconditions(request.headers);
+  if (!version.ok) return version.error;
+  const taskId = await findTaskId(request, node);
+  if (typeof taskId !== 'string') return taskId;
+  const outcome = await node.submit({ type, taskId, version: version.value }, requestContext);
+  return outcome.outcome === 'committed' ? outcome.task : submitError(outcome);
+}
+
+function createActionRoute(
+  name: 'pause' | 'resume',
+  type: TaskStateCommand['type'],
+  summary: string,
+  errors: readonly ErrorCode[],
+): ApiRoute {
+  return {
+    id: `${name}Task`,
+    method: 'POST',
+    path: `/v1/tasks/{task_id}/${name}`,
+    summary,
+    body: emptyBodySchema,
+    bodyOptional: true,
+    headers: [IF_MATCH_HEADER],
+    success: { status: 200, description: 'The task as it is now.', schema: taskSchema, headers: ETAG_HEADER },
+    errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown', ...errors],
+    async handle(request, context) {
+      const done = await submitStateCommand(type, request, context);
+      return 'failed' in done ? done : taskResponse(context.node, done);
+    },
+  };
+}
+
+const pauseTask = createActionRoute('pause', 'PauseTask', 'Pause a task', ['task_paused']);
+const resumeTask = createActionRoute(
+  'resume',
+  'ResumeTask',
+  'Resume a paused task; due times that passed in the meantime are skipped',
+  ['task_not_paused', 'schedule_exhausted'],
+);
+
+const deleteTask: ApiRoute = {
+  id: 'deleteTask',
+  method: 'DELETE',
+  path: '/v1/tasks/{task_id}',
+  summary: 'Cancel a task: no more callbacks are sent; the task can still be read for seven days',
+  body: emptyBodySchema,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The cancelled task.', schema: taskSchema, headers: ETAG_HEADER },
+  errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown'],
+  async handle(request, context) {
+    const done = await submitStateCommand('CancelTask', request, context);
+    return 'failed' in done ? done : taskResponse(context.node, done);
+  },
+};
+
+export const taskRoutes: readonly ApiRoute[] = [createTask, listTasks, readTask, pauseTask, resumeTask, deleteTask];

@@ -1,0 +1,234 @@
+import { type Static, Type } from 'typebox';
+import type { SchedulerNode } from '../../node/api.ts';
+import type { ClusterToken } from '../../service/token-authenticator.ts';
+import { ROLES, type Role } from '../../tasks/grant.ts';
+import { TOKEN_RECEIVERS_MAX, TOKEN_TAGS_MAX } from '../../tasks/tokens.ts';
+import { generateToken, hashToken } from '../auth/authenticate.ts';
+import { RECEIVER_NAME_PATTERN } from '../connections/receiver-upgrade.ts';
+import { TAG_CHARS_MAX } from '../limits.ts';
+import { NAMESPACE_PATTERN } from '../namespaces.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { enumSchema, instantSchema } from '../requests/task-schema.ts';
+import { type ApiError, adminOperationError, apiError, fieldError, unavailableError } from '../responses/api-error.ts';
+import { generateCursorKey } from '../responses/encrypted-cursors.ts';
+import type { ApiRoute } from '../route.ts';
+
+/** /v1/tokens: management of cluster tokens, which control API access and permissions. */
+
+const noExtraProperties = { additionalProperties: false } as const;
+const NAME_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
+const nullable = (type: 'string' | 'array', description: string, more: object = {}) =>
+  Type.Unsafe<unknown>({ type: [type, 'null'], description, ...more });
+
+const role = enumSchema<Role>(
+  ROLES,
+  '`receiver` only gets callbacks. `viewer` reads. `editor` also changes tasks. `operator` also changes the cluster. `admin` also manages tokens.',
+);
+const grantFields = {
+  role,
+  tags: nullable('array', 'The token only reaches tasks with one of these tags. Null if it reaches all.', {
+    items: { type: 'string' },
+  }),
+  namespace: nullable('string', 'The token only reaches tasks in this namespace. Null if it belongs to none.'),
+  receivers: nullable('array', 'The names under which a program gets callbacks. Null for other roles.', {
+    items: { type: 'string' },
+  }),
+  expires_at: nullable('string', 'Null if the token does not expire.', { format: 'date-time' }),
+};
+const name = Type.String({ description: 'The name of the token.' });
+const tokenSchema = Type.Object(
+  {
+    name,
+    ...grantFields,
+    expired: Type.Boolean({ description: 'Whether nodes refuse it because of its age.' }),
+    created_at: Type.String({ format: 'date-time', description: 'When it was created.' }),
+    created_by: Type.String({ description: 'Who created it, as in the audit.' }),
+  },
+  noExtraProperties,
+);
+
+const onlyFor = (...roles: readonly Role[]) => ({ properties: { role: { enum: roles } } });
+
+const createBody = Type.Object(
+  {
+    name: Type.String({
+      pattern: NAME_PATTERN,
+      description: 'a name of 1 to 64 letters, digits, dots, hyphens and underscores; the audit shows it',
+    }),
+    role,
+    tags: Type.Optional(
+      Type.Array(Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX }), {
+        minItems: 1,
+        maxItems: TOKEN_TAGS_MAX,
+        description:
+          'The token only reaches tasks with one of these tags, and tasks that it creates get them. For viewers and editors only.',
+      }),
+    ),
+    namespace: Type.Optional(
+      Type.String({
+        pattern: NAMESPACE_PATTERN,
+        description:
+          'a name of 1 to 64 letters, digits, dots, hyphens and underscores: the token only reaches tasks in this namespace. Not for operators and admins',
+      }),
+    ),
+    receivers: Type.Optional(
+      Type.Array(Type.String({ pattern: RECEIVER_NAME_PATTERN }), {
+        minItems: 1,
+        maxItems: TOKEN_RECEIVERS_MAX,
+        description:
+          'The names under which a program may get callbacks, as in `xcron://NAME/…`. The role `receiver` needs at least one, and no other role has them.',
+      }),
+    ),
+    expires_at: Type.Optional(instantSchema('An instant as in RFC 3339, in the future; by default it never expires.')),
+  },
+  {
+    ...noExtraProperties,
+    dependentSchemas: {
+      tags: onlyFor('viewer', 'editor'),
+      namespace: onlyFor('receiver', 'viewer', 'editor'),
+      receivers: onlyFor('receiver'),
+    },
+    if: onlyFor('receiver'),
+    // biome-ignore lint/suspicious/noThenProperty: this is a word of JSON Schema.
+    then: { required: ['receivers'] },
+  },
+);
+
+const formatTimestamp = (ms: number | null | undefined): string | null =>
+  ms == null ? null : new Date(ms).toISOString();
+
+const tokenJson = (token: ClusterToken, nowMs: number) => ({
+  name: token.name,
+  role: token.role,
+  tags: token.tags ?? null,
+  namespace: token.namespace ?? null,
+  receivers: token.receivers ?? null,
+  expires_at: formatTimestamp(token.expiresAtMs),
+  expired: (token.expiresAtMs ?? Number.POSITIVE_INFINITY) <= nowMs,
+  created_at: formatTimestamp(token.createdAtMs),
+  created_by: token.createdBy,
+});
+
+/**
+ * A read barrier, so that a lagging node also lists every acknowledged change. Returns an error if the barrier fails.
+ */
+async function awaitReadBarrier(node: SchedulerNode): Promise<ApiError | null> {
+  const read = await node.readTask({ key: 'none' });
+  return read.ok ? null : unavailableError(read.reason, read.retryAfterMs);
+}
+
+const createToken: ApiRoute = {
+  id: 'createToken',
+  method: 'POST',
+  path: '/v1/tokens',
+  summary: 'Create a token for the API; its value is only in this answer',
+  role: 'admin',
+  body: createBody,
+  success: {
+    status: 201,
+    description: 'The token works on every node. Only its hash is kept, so nobody can show it again.',
+    schema: Type.Object(
+      { token: Type.String({ description: 'The token itself. No later answer has it.' }), name, ...grantFields },
+      noExtraProperties,
+    ),
+    headers: { 'Cache-Control': 'Always `no-store`.' },
+  },
+  errors: ['token_exists', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
+  async handle({ json }, { node, requestContext, clock }) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const { name, role, tags, namespace, receivers, expires_at: expiresAt } = json.value as Static<typeof createBody>;
+    const expiresAtMs = expiresAt === undefined ? undefined : parseRfc3339(expiresAt);
+    if (expiresAtMs === null) return fieldError('validation_failed', '/expires_at', INVALID_INSTANT_MESSAGE);
+    if (expiresAtMs !== undefined && expiresAtMs <= clock.nowMs())
+      return fieldError('validation_failed', '/expires_at', 'must be in the future');
+    if ((role === 'receiver') !== (receivers !== undefined))
+      return fieldError('validation_failed', '/receivers', 'is for the role receiver, which needs at least one name');
+    if (tags !== undefined && role === 'receiver')
+      return fieldError('validation_failed', '/tags', 'is only for viewers and editors');
+    if ((tags ?? namespace) !== undefined && (role === 'operator' || role === 'admin')) {
+      const field = tags === undefined ? '/namespace' : '/tags';
+      return fieldError('validation_failed', field, `is not for this role: an ${role} acts on all tasks`);
+    }
+    const token = generateToken();
+    const grant = {
+      role,
+      ...(tags === undefined ? {} : { tags: [...new Set(tags)] }),
+      ...(namespace === undefined ? {} : { namespace, cursorKey: generateCursorKey() }),
+      ...(receivers === undefined ? {} : { receivers: [...new Set(receivers)] }),
+      ...(expiresAtMs === undefined ? {} : { expiresAtMs }),
+    };
+    const hash = hashToken(token);
+    const outcome = await node.operate({ type: 'create-token', name, hash, ...grant }, requestContext, null);
+    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    const scope = { tags: grant.tags ?? null, namespace: namespace ?? null, receivers: grant.receivers ?? null };
+    const response = { token, name, role, ...scope, expires_at: formatTimestamp(expiresAtMs) };
+    return { status: 201, body: JSON.stringify(response), headers: { 'cache-control': 'no-store' } };
+  },
+};
+
+const listTokens: ApiRoute = {
+  id: 'listTokens',
+  method: 'GET',
+  path: '/v1/tokens',
+  summary: 'List the tokens of the cluster, without their values',
+  role: 'admin',
+  success: {
+    status: 200,
+    description: 'All tokens, by name. Expired ones are removed when the next token is created.',
+    schema: Type.Object({ items: Type.Array(tokenSchema) }, noExtraProperties),
+  },
+  errors: [],
+  async handle(_request, { node, clock }) {
+    const items = () => node.tokens.list().map((token) => tokenJson(token, clock.nowMs()));
+    return (await awaitReadBarrier(node)) ?? { status: 200, body: JSON.stringify({ items: items() }) };
+  },
+};
+
+const revokeToken: ApiRoute = {
+  id: 'revokeToken',
+  method: 'DELETE',
+  path: '/v1/tokens/{name}',
+  params: { name: Type.String({ pattern: NAME_PATTERN, description: 'The name of the token.' }) },
+  summary: 'Revoke a token; when the answer arrives, no node accepts the token any more',
+  role: 'admin',
+  success: {
+    status: 200,
+    description:
+      'The token is revoked, and event streams that were opened with it end. If a node cannot be reached, the answer takes a few seconds.',
+    schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, noExtraProperties),
+  },
+  errors: ['token_not_found', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
+  async handle({ params }, { node, requestContext }) {
+    const { name = '' } = params;
+    const missing = apiError('token_not_found', `there is no token ${JSON.stringify(name)}`);
+    if (!new RegExp(NAME_PATTERN).test(name)) return missing;
+    const outcome = await node.operate({ type: 'revoke-token', name }, requestContext, null);
+    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    return outcome.changed ? { status: 200, body: JSON.stringify({ name, revoked: true }) } : missing;
+  },
+};
+
+const whoAmI: ApiRoute = {
+  id: 'whoAmI',
+  method: 'GET',
+  path: '/v1/whoami',
+  summary: 'Show what the token of this request may do',
+  role: 'receiver',
+  success: {
+    status: 200,
+    description: 'The caller, as the audit names it.',
+    schema: Type.Object(
+      { name: Type.String({ description: '`anonymous` if the node needs no token.' }), ...grantFields },
+      noExtraProperties,
+    ),
+  },
+  errors: [],
+  handle(_request, { caller: { by: name, role, tags, namespace, receivers, expiresAtMs } }) {
+    return {
+      status: 200,
+      body: JSON.stringify({ name, role, tags, namespace, receivers, expires_at: formatTimestamp(expiresAtMs) }),
+    };
+  },
+};
+
+export const tokenRoutes: readonly ApiRoute[] = [createToken, listTokens, revokeToken, whoAmI];

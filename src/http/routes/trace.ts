@@ -1,0 +1,122 @@
+import { Type } from 'typebox';
+import { createTraceHeader } from '../../admin/read-operations.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import { mergeByTime } from '../../trace/merge-by-time.ts';
+import type { TraceCursor, TraceSpan } from '../../trace/trace-page.ts';
+import { isCrossSiteRequest } from '../auth/authenticate.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { instantSchema } from '../requests/task-schema.ts';
+import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import type { ApiRoute } from '../route.ts';
+
+/**
+ * The consensus trace of all members. A client polls at its own pace with the cursor from its last response, so a slow
+ * or background tab gets fewer records but never falls behind. Tracing stays enabled while any client polls
+ * (`TRACE_WATCH_MS_MAX`).
+ */
+const NODES_MAX = 64;
+
+export const clusterTraceRoute: ApiRoute = {
+  id: 'readTrace',
+  method: 'GET',
+  path: '/v1/debug/trace',
+  coversAllTasks: true,
+  summary:
+    'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read what is kept ' +
+    'anyway of that time: elections of the last day, and all else of the last minutes',
+  query: Type.Object(
+    {
+      after: Type.Optional(
+        Type.String({ description: 'The cursor of the previous answer; by default, all recorded lines are returned.' }),
+      ),
+      from: Type.Optional(instantSchema('The beginning of a time in the past.')),
+      to: Type.Optional(instantSchema('The end of that time; by default, now.')),
+    },
+    { additionalProperties: false },
+  ),
+  success: {
+    status: 200,
+    description: 'The header and the new lines of the trace, and whether each member answered.',
+    schema: Type.Object({
+      header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
+      cursor: Type.String({ description: 'Send it as `after` to get the lines that follow.' }),
+      nodes: Type.Array(
+        Type.Object({
+          node_id: Type.String({ description: 'The id of the member.' }),
+          answered: Type.Boolean({ description: 'Whether it answered in time.' }),
+          skipped: Type.Integer({
+            minimum: 0,
+            description: 'How many of its lines were left out, because they did not fit into one answer.',
+          }),
+          restarted: Type.Boolean({ description: 'Whether it has restarted since the last request.' }),
+        }),
+      ),
+      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The new lines of all members.' }),
+    }),
+  },
+  errors: ['cursor_refused'],
+  async handle({ query, headers }, { node }) {
+    // This request enables tracing, so even a link on another site must not trigger it.
+    if (isCrossSiteRequest(headers))
+      return apiError('origin_refused', 'this request was made by a page of another site');
+    const span = parseSpan(query);
+    if (span !== undefined && !span.ok) return span.error;
+    const positions = parseCursor(query.after);
+    if (positions === null) return apiError('cursor_refused', 'the cursor does not come from this operation');
+    const status = node.status();
+    const nodeIds = [...new Set([status.nodeId, ...status.members.map(({ nodeId }) => nodeId)])].slice(0, NODES_MAX);
+    const pages = await Promise.all(
+      nodeIds.map((nodeId) => node.readTrace(nodeId, positions.get(nodeId) ?? null, span?.value)),
+    );
+    const nodes = nodeIds.map((nodeId, at) => {
+      const page = pages[at] ?? null;
+      // Historical records are numbered separately, so they do not advance the cursor.
+      if (span !== undefined)
+        return { node_id: nodeId, answered: page !== null, skipped: page?.skipped ?? 0, restarted: false };
+      const before = positions.get(nodeId);
+      const restarted = page !== null && before !== undefined && before.epoch !== page.epoch;
+      if (page !== null) {
+        const line = page.lines.at(-1)?.line ?? (restarted ? 0 : (before?.line ?? 0) + page.skipped);
+        positions.set(nodeId, { epoch: page.epoch, line });
+      }
+      // In the first response, omitted older records are not reported as skipped.
+      const skipped = before === undefined ? 0 : (page?.skipped ?? 0);
+      return { node_id: nodeId, answered: page !== null, skipped, restarted };
+    });
+    const items = mergeByTime(pages.map((page) => page?.lines ?? []));
+    const header = createTraceHeader(node, nodeIds);
+    return { status: 200, body: JSON.stringify({ header, cursor: formatCursor(positions), nodes, items }) };
+  },
+};
+
+function parseSpan({
+  from,
+  to,
+}: {
+  readonly from?: string;
+  readonly to?: string;
+}): Result<TraceSpan, ApiError> | undefined {
+  if (from === undefined && to === undefined) return undefined;
+  const [fromMs, untilMs] = [
+    from === undefined ? 0 : parseRfc3339(from),
+    to === undefined ? Number.MAX_SAFE_INTEGER : parseRfc3339(to),
+  ];
+  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
+  if (untilMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
+  return ok({ fromMs: Math.max(0, fromMs), untilMs: Math.max(0, untilMs) });
+}
+
+const CURSOR = /^[a-z0-9-]{1,32}:\d{1,15}:\d{1,15}(?:,[a-z0-9-]{1,32}:\d{1,15}:\d{1,15})*$/;
+
+function parseCursor(text: string | undefined): Map<string, TraceCursor> | null {
+  if (text === undefined || text === '') return new Map();
+  if (!CURSOR.test(text)) return null;
+  const positions = text.split(',').map((entry): readonly [string, TraceCursor] => {
+    const [nodeId = '', epoch, line] = entry.split(':');
+    return [nodeId, { epoch: Number(epoch), line: Number(line) }];
+  });
+  return new Map(positions.slice(0, NODES_MAX));
+}
+
+const formatCursor = (positions: ReadonlyMap<string, TraceCursor>): string =>
+  [...positions].map(([nodeId, { epoch, line }]) => `${nodeId}:${epoch}:${line}`).join(',');

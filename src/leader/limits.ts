@@ -1,0 +1,69 @@
+/** Limits and timings of the leader’s background services (I10). */
+
+/** How often the leader pings the external watchdog while callbacks can be sent, and the timeout of a ping. */
+export const WATCHDOG_PING_INTERVAL_MS = 60_000;
+export const WATCHDOG_PING_TIMEOUT_MS = 10_000;
+/** How many tasks with a success deadline are checked at a time, and how many runs of each are read. */
+export const SUCCESS_CHECK_PAGE_SIZE = 200;
+export const SUCCESS_CHECK_RUNS_MAX = 60;
+/** The delay before a task's success deadline is checked again if the result could not be written. */
+export const SUCCESS_CHECK_RETRY_MS = 1_000;
+/** How often the leader checks for claims of lost nodes. An idle leader checks only when it sends heartbeats. */
+export const LOST_CLAIMS_POLL_INTERVAL_MS = 50;
+/**
+ * How often the leader compares the membership with the cluster history, and how often it checks which members respond.
+ * A member that does not respond for MEMBER_UNRESPONSIVE_AFTER_MS is recorded as silent. That time exceeds most
+ * restarts and short outages.
+ */
+export const HISTORY_POLL_INTERVAL_MS = 100;
+export const PRESENCE_POLL_INTERVAL_MS = 1_000;
+export const MEMBER_UNRESPONSIVE_AFTER_MS = 10_000;
+/**
+ * How many tasks are replanned at a time after a clock step, and how many executions of each are read. That covers all
+ * retained executions except dead letters.
+ */
+export const REPLAN_PAGE_SIZE = 200;
+export const REPLAN_EXECUTIONS = 100;
+/** The routes of an origin cause at most one notification of each kind in this time. */
+export const ROUTE_NOTIFICATION_INTERVAL_MS = 600_000;
+/** How often the leader checks for outage notifications to send. */
+export const OUTAGE_POLL_INTERVAL_MS = 1_000;
+/** How long a target must be down before a notification is sent. */
+export const OUTAGE_NOTIFY_AFTER_MS = 30_000;
+/** The minimum interval between outage notifications, so that one notification covers many targets. */
+export const OUTAGE_NOTIFICATION_INTERVAL_MS = 10_000;
+/** A target's recovery is notified after this time at the latest, even if runs are still queued. */
+export const RECOVERY_NOTIFY_AFTER_MS = 60_000;
+/** How long runs wait for a target before their notification URLs are called. */
+export const BACKLOG_NOTIFY_AFTER_MS = 3_600_000;
+/** The maximum number of URLs that get a backlog notification during one outage. */
+export const BACKLOG_RECIPIENTS_MAX = 100;
+/**
+ * A preclaimed run without a result this long after its due time is marked as started in the log. Most runs finish
+ * sooner.
+ */
+export const PRECLAIM_MARK_DUE_AFTER_MS = 1_000;
+
+export const RECLAIM_BATCH_SIZE = 256;
+/** The page size for listing open claims. One node cannot have more. */
+export const OPEN_CLAIMS_PAGE_SIZE = 1_024;
+export const HOUSEKEEPING_INTERVAL_MS = 5_000;
+export const RETENTION_BATCH_SIZE = 100;
+/**
+ * The log is compacted when it exceeds both LOG_BYTES_MAX and this fraction of the state's size. Each compaction copies
+ * the state, so the fraction keeps compactions rare.
+ */
+export const LOG_SHARE_MAX = 1 / 4;
+export const LOG_BYTES_MAX = 64 * 1_024 * 1_024;
+export const COMPACT_ROWS = 2_000;
+/** The state is snapshotted, and thereby verified, at least this often. */
+export const SNAPSHOT_INTERVAL_MS = 24 * 3_600_000;
+/** The delay after a failed snapshot, whose most likely cause is a full disk. */
+export const COMPACTION_RETRY_MS = 60_000;
+/** The maximum number of dead letters retained per task, regardless of their age. */
+export const DEAD_LETTERS_PER_TASK_MAX = 1_000;
+/** The maximum number of tasks that are tracked for having too many dead letters. */
+export const DEAD_LETTER_CANDIDATES_MAX = 10_000;
+
+/** The maximum number of tasks listed in a report of schedules that an earlier version parsed differently. */
+export const MISPARSED_REPORTED_MAX = 20;

@@ -1,0 +1,117 @@
+import type { Clock } from '../clock.ts';
+import { AppliedEventFeed } from '../observability/events/event-feed.ts';
+import {
+  TRACE_PAGE_BYTES_MAX,
+  TRACE_PAGE_MAX,
+  TRACE_RPC_BYTES_MAX,
+  TRACE_RPC_TIMEOUT_MS,
+  TRACE_WATCH_MS_MAX,
+} from '../observability/limits.ts';
+import { Statistics } from '../observability/statistics.ts';
+import type { Tracer } from '../observability/tracer.ts';
+import type { RaftCore } from '../raft/core.ts';
+import { allMemberIds } from '../raft/membership.ts';
+import type { Incarnation, LogIndex, MemberId } from '../raft/types.ts';
+import { type RpcMessage, type SizedRpcMessage, withSize } from '../rpc/messages.ts';
+import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
+import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
+import type { SharedDeps } from './context.ts';
+
+interface ObservabilityOptions extends SharedDeps {
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+}
+
+/** The event feed, statistics and traces of a node. They only observe applied entries; no decision depends on them. */
+export class Observability {
+  readonly feed: AppliedEventFeed;
+  readonly statistics: Statistics;
+  readonly traces: PeerTraces;
+
+  constructor(options: ObservabilityOptions) {
+    const { identity, replica, projection, health } = options;
+    this.feed = new AppliedEventFeed({
+      ...options,
+      clusterId: identity.clusterId,
+      appliedIndex: () => replica.appliedIndex,
+    });
+    this.statistics = new Statistics(projection.entities, health);
+    this.traces = new PeerTraces({ ...options, incarnation: identity.incarnation });
+  }
+
+  applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {
+    this.statistics.applied(content, results);
+    this.feed.applied(index, content);
+  }
+
+  onStateReplaced(): void {
+    this.statistics.onStateReplaced();
+  }
+}
+
+interface PeerTracesOptions {
+  readonly core: RaftCore;
+  readonly clock: Clock;
+  readonly tracer: Tracer;
+  readonly incarnation: Incarnation;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+}
+
+/**
+ * Serves every member's trace through any node, so that the dashboard needs only one connection. Tracing stays enabled
+ * while a client keeps reading. Pages are small because they share the connection with Raft, so a busy node's trace is
+ * incomplete.
+ */
+class PeerTraces {
+  readonly #options: PeerTracesOptions;
+  readonly #pending = new Map<number, (page: TracePage | null) => void>();
+  #requestCount = 0;
+
+  constructor(options: PeerTracesOptions) {
+    this.#options = options;
+  }
+
+  /** Reads a page of a member's trace. Returns null if the node is not a member or does not respond. */
+  async read(nodeId: string, cursor: TraceCursor | null, span?: TraceSpan): Promise<TracePage | null> {
+    const { core, clock, send } = this.#options;
+    if (core.self.startsWith(`${nodeId}/`)) return this.#readPage(cursor, TRACE_PAGE_BYTES_MAX, span);
+    const member = allMemberIds(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
+    if (member === undefined) return null;
+    this.#requestCount += 1;
+    const requestId = this.#requestCount;
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(TRACE_RPC_TIMEOUT_MS, () => settle(null));
+      const settle = (page: TracePage | null): void => {
+        timer.cancel();
+        this.#pending.delete(requestId);
+        resolve(page);
+      };
+      this.#pending.set(requestId, settle);
+      send(
+        member,
+        withSize({ kind: 'trace-asked', askId: requestId, place: cursor, ...(span === undefined ? {} : { span }) }),
+      );
+    });
+  }
+
+  handleMessage(from: MemberId, message: Extract<RpcMessage, { readonly kind: 'trace-asked' | 'trace-told' }>): void {
+    if (message.kind === 'trace-told') this.#pending.get(message.askId)?.(message.page);
+    else
+      this.#options.send(
+        from,
+        withSize({
+          kind: 'trace-told',
+          askId: message.askId,
+          page: this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span),
+        }),
+      );
+  }
+
+  #readPage(cursor: TraceCursor | null, bytesMax: number, span: TraceSpan | undefined): TracePage {
+    const { tracer, incarnation } = this.#options;
+    if (span !== undefined) return { epoch: incarnation, ...tracer.readHistory(span, bytesMax) };
+    tracer.watch(TRACE_WATCH_MS_MAX);
+    const line = cursor?.epoch === incarnation ? cursor.line : 0;
+    const { lines, skipped } = tracer.readNewest(line, TRACE_PAGE_MAX, bytesMax);
+    return { epoch: incarnation, skipped, lines };
+  }
+}

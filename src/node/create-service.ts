@@ -1,0 +1,172 @@
+import { AdminService } from '../cluster/admin/admin-service.ts';
+import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { Leader } from '../leader/leader.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import type { MemberId } from '../raft/types.ts';
+import { findKeyOwner } from '../replication/task-by-key.ts';
+import { ok } from '../result.ts';
+import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
+import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../rpc/messages.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import { ChangeBarrier } from '../service/change-barrier.ts';
+import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service/command-handler.ts';
+import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../service/command-router.ts';
+import { dryRunWrite } from '../service/dry-run.ts';
+import { JobReportHandler } from '../service/job-reports.ts';
+import { createOverview } from '../service/overview.ts';
+import { QueryService } from '../service/queries.ts';
+import { TargetQueries } from '../service/target-queries.ts';
+import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
+import type { DecisionContext } from '../tasks/decide.ts';
+import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
+import { planPut } from '../tasks/put.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { Consistency, DryRunResult, Overview, ReadOutcome, UnavailableReason } from './api.ts';
+import type { SharedDeps } from './context.ts';
+
+/** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
+interface RequestServicesOptions extends SharedDeps {
+  readonly leaderClient: LeaderClient;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+  readonly scheduler: Scheduler;
+  readonly leader: Leader;
+  readonly resultHandler: ResultHandler;
+  /** Returns why writes are unavailable, or null if they are accepted. */
+  readonly writeUnavailableReason: () => UnavailableReason | null;
+  /** Returns why reads are unavailable, or null if they are served. */
+  readonly readUnavailableReason: (consistency: Consistency) => UnavailableReason | null;
+}
+
+/** No task has this id. Reading it acts as a read barrier. */
+const NO_TASK = '1' as TaskId;
+
+export class RequestServices {
+  readonly changeBarrier: ChangeBarrier;
+  readonly commandRouter: CommandRouter;
+  readonly bulkCommandRouter: BulkCommandRouter;
+  readonly adminService: AdminService;
+  readonly queries: QueryService;
+  readonly overview: Overview;
+  readonly rpcServer: LeaderRpcServer;
+  readonly jobReports: JobReportHandler;
+  readonly targets: TargetQueries;
+  readonly #options: RequestServicesOptions;
+  readonly #commandHandler: CommandHandler;
+  readonly #bulkCommandHandler: BulkCommandHandler;
+  readonly #contextOf: (by: string) => DecisionContext;
+
+  constructor(options: RequestServicesOptions) {
+    const { core, identity, events, scheduler, isSingleNode, nextRpcId, clock, planner, projection } = options;
+    this.#options = options;
+    this.#contextOf = (by) => {
+      const nowMs = clock.nowMs();
+      const { limits } = projection.entities.meta();
+      return { nowMs, logTimeMs: nowMs, planner, by, level: featureLevelOf(core.configuration), limits };
+    };
+    const changeBarrier = new ChangeBarrier(core);
+    const level = (): number => featureLevelOf(core.configuration);
+    const commandHandler = new CommandHandler({
+      ...options,
+      level,
+      waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.holdersOf(taskId)),
+    });
+    const leaderForwarder = new LeaderForwarder({ ...options, onClosed: options.writeUnavailableReason });
+    this.changeBarrier = changeBarrier;
+    this.#commandHandler = commandHandler;
+    this.commandRouter = new CommandRouter({
+      clock,
+      commandHandler,
+      level,
+      leaderForwarder,
+      nextCommandId: () => (isSingleNode() ? null : nextRpcId()),
+      unavailableReason: options.writeUnavailableReason,
+      findUnchangedOutcome: (command, by) => this.#findUnchangedOutcome(command, by),
+      resolveUnknownCreation: (commandId, command, by) =>
+        findCreationOutcome(commandId, command, this.#contextOf(by), options),
+    });
+    const bulkCommandHandler = new BulkCommandHandler({ ...options, commandHandler });
+    this.#bulkCommandHandler = bulkCommandHandler;
+    this.bulkCommandRouter = new BulkCommandRouter({
+      ...options,
+      leaderForwarder,
+      bulkCommandHandler,
+      level,
+      commandRouter: this.commandRouter,
+    });
+    this.adminService = new AdminService({
+      ...options,
+      leaderForwarder,
+      nodeId: identity.nodeId,
+      waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
+    });
+    this.queries = new QueryService({ ...options, onClosed: options.readUnavailableReason });
+    this.overview = createOverview((...args) => this.queries.list(...args), projection, clock, planner);
+    this.jobReports = new JobReportHandler({
+      ...options,
+      queries: this.queries,
+      onClosed: options.writeUnavailableReason,
+    });
+    this.targets = new TargetQueries({ ...options, leaderForwarder });
+    this.rpcServer = new LeaderRpcServer({
+      ...options,
+      handle: (rpcId, request) => this.#handleRpc(rpcId, request),
+      failed: (from, error) => events.messageDropped(from, `an ask that failed: ${String(error)}`),
+    });
+  }
+
+  onTermStarted(): void {
+    this.changeBarrier.onTermStarted();
+    this.adminService.results.onTermStarted();
+  }
+
+  async #findUnchangedOutcome(command: PutTask, by: string) {
+    const read = await this.queries.readTask(command.draft);
+    if (!read.ok || read.value === undefined) return null;
+    const verdict = planPut(command, read.value, this.#contextOf(by));
+    return verdict.ok && verdict.value.kind === 'unchanged' ? unchangedOutcome(read.value) : null;
+  }
+
+  /** Dry-runs the commands. One read barrier suffices, because later local reads are at least as recent. */
+  async dryRun(commands: readonly (CreateTask | PutTask)[], by: string): Promise<ReadOutcome<readonly DryRunResult[]>> {
+    const confirmed = await this.queries.readTask(NO_TASK);
+    if (!confirmed.ok) return confirmed;
+    const results: DryRunResult[] = [];
+    for (const command of commands) {
+      const key = namespacedKeyOf(command.draft);
+      const owner = key === null ? null : await findKeyOwner(this.#options.projection, key);
+      results.push(dryRunWrite(command, owner ?? { task: undefined, past: null }, this.#contextOf(by)));
+    }
+    return ok(results);
+  }
+
+  /** Executes an RPC from another node on the leader. */
+  async #handleRpc(rpcId: CommandId, request: RpcRequest): Promise<RpcResponse> {
+    const { resultHandler, leader } = this.#options;
+    const { results } = this.adminService;
+    switch (request.type) {
+      case 'submit':
+        return {
+          type: 'submitted',
+          outcome: await this.#commandHandler.submit(request.command, request.by, rpcId),
+          takesMany: true,
+        };
+      case 'submit-many':
+        return {
+          type: 'submitted-many',
+          outcomes: await this.#bulkCommandHandler.submit(request.commands, request.by, rpcId),
+        };
+      case 'operate':
+        return { type: 'operated', outcome: await this.adminService.decide(request.operation, request.by, rpcId) };
+      case 'targets':
+        return { type: 'targets', seen: this.targets.queryLocally(request.retry) };
+      case 'report':
+        return toAckResponse(await resultHandler.decide(request.report));
+      case 'operation-ended':
+        return toAckResponse(await results.decide(request));
+      case 'start':
+        return toAckResponse(await leader.registerIncarnation(request.nodeId, request.instance, request.incarnation));
+    }
+  }
+}
+
+const toAckResponse = (isCommitted: boolean): RpcResponse => ({ type: isCommitted ? 'taken' : 'not-leading' });

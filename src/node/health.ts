@@ -1,0 +1,122 @@
+import { type FailureDetector, nodeIdOf } from '../cluster/peers.ts';
+import type { RaftCore } from '../raft/core.ts';
+import { roleOf } from '../raft/role.ts';
+import type { Leadership } from '../replication/leadership.ts';
+import type { Consistency, NodeHealth, UnavailableReason } from './api.ts';
+
+type LifecycleState = NodeHealth['state'];
+
+/** Builds the node's health report, including the reason why it is not ready. */
+export function buildHealth(
+  state: LifecycleState,
+  /** The cause of the failure, if the node has failed. */
+  failure: string | null,
+  /** What the node is waiting for while it is recovering. */
+  waitReason: string,
+  ...warningLists: readonly (readonly string[])[]
+): NodeHealth {
+  const reasons: Readonly<Record<LifecycleState, string | null>> = {
+    booting: 'opening the data directory',
+    recovering: waitReason,
+    serving: null,
+    draining: 'stopping: waiting for callbacks in flight',
+    storageFailed:
+      `writing to disk failed, so writes are refused: ${failure}. Once a full disk has room, the node starts again by ` +
+      'itself; after any other failure, repair the disk and restart the node',
+    halted: `halted: ${failure}`,
+    stopped: 'stopped',
+  };
+  // The reason is not repeated as a warning.
+  const warnings = warningLists.flat().filter((warning) => !reasons[state]?.includes(warning));
+  return { state, ready: state === 'serving', reason: reasons[state], ...(warnings.length === 0 ? {} : { warnings }) };
+}
+
+export interface RecoveringNode {
+  readonly core: Readonly<RaftCore>;
+  readonly leadership: Leadership;
+  readonly replica: { readonly appliedIndex: number };
+  readonly transport: { connectionProblem(): string | null };
+  readonly failureDetector: Pick<FailureDetector, 'isAlive' | 'diagnoseNoLeader'>;
+  readonly isSingleNode: () => boolean;
+  /** Whether the node receives messages from a leader that does not respond to it. */
+  readonly isLeaderUnresponsive: boolean;
+  /** Describes the duplicate process that has fenced this one. Null if there is none. */
+  readonly fencedReason: string | null;
+}
+
+/** If a majority of voters is in this condition, no leader can be elected. */
+const NO_VOTE_MESSAGE =
+  'this node has lost what it had promised, and has no vote until a leader has brought it up to date. If the other members say the same, ' +
+  'run xcron store force-new-cluster on the one with the most entries';
+
+/** Describes what a recovering node is waiting for, and what the operator should do if the wait does not end. */
+export function describeRecoveryWait(node: RecoveringNode): string {
+  const { core, leadership, replica, transport, failureDetector, isSingleNode, isLeaderUnresponsive, fencedReason } =
+    node;
+  const { leader, remoteLeader, sinceContactMs } = leadership;
+  const { appliedIndex } = replica;
+  if (roleOf(core.role) === 'removed')
+    return 'waiting for a leader: this node was removed from its cluster: start it with --join to add it again';
+  if (fencedReason !== null) return `waiting for a leader: ${fencedReason}`;
+  if (isSingleNode()) return `replaying the log: ${appliedIndex} of ${core.log.lastIndex} entries applied`;
+  if (leader === core.self) return 'about to lead its cluster';
+  if (remoteLeader === null || !failureDetector.isAlive(remoteLeader)) {
+    const cause =
+      failureDetector.diagnoseNoLeader(core) ?? (roleOf(core.role) === 'recovering' ? NO_VOTE_MESSAGE : null);
+    return `waiting for a leader${cause === null ? '' : `: ${cause}`}`;
+  }
+  const name = nodeIdOf(remoteLeader);
+  if (isLeaderUnresponsive) {
+    const why = transport.connectionProblem() ?? 'check that this node may publish to NATS';
+    return `no leader has answered this node for ${Math.round(sinceContactMs / 1_000)} s, though it hears ${name}: ${why}`;
+  }
+  if (core.receiving !== null) {
+    const { writtenOffset, head } = core.receiving;
+    return `receiving a copy of the state from ${name}: ${Math.floor((100 * writtenOffset) / head.bytes)} %`;
+  }
+  if (appliedIndex < core.leaderCommitIndex)
+    return `catching up with the leader ${name}: ${appliedIndex} of ${core.leaderCommitIndex} entries applied`;
+  return `waiting for the leader ${name} to answer`;
+}
+
+/**
+ * Returns why writes are unavailable, or null if they are accepted. A recovering cluster member accepts writes, because
+ * another node is or will soon be the leader, unless that leader does not receive this node's messages.
+ */
+export function writeUnavailableReason(
+  lifecycleState: LifecycleState,
+  isSingleNode: boolean,
+  isLeaderUnresponsive: boolean,
+): UnavailableReason | null {
+  switch (lifecycleState) {
+    case 'serving':
+      return null;
+    case 'recovering':
+      if (isLeaderUnresponsive) return 'no_leader';
+      return isSingleNode ? 'starting' : null;
+    case 'booting':
+      return 'starting';
+    case 'draining':
+    case 'stopped':
+      return 'stopping';
+    case 'storageFailed':
+    case 'halted':
+      return 'storage_failed';
+  }
+}
+
+/**
+ * Returns why reads are unavailable, or null. After a storage failure the applied state is still readable, but it
+ * serves linearizable reads only if nothing newer can exist (`hasLatestState`).
+ */
+export function readUnavailableReason(
+  lifecycleState: LifecycleState,
+  isSingleNode: boolean,
+  isLeaderUnresponsive: boolean,
+  hasLatestState: boolean,
+  consistency: Consistency,
+): UnavailableReason | null {
+  if (lifecycleState === 'storageFailed' && (hasLatestState || consistency === 'stale')) return null;
+  if (lifecycleState === 'recovering' && consistency === 'stale') return null;
+  return writeUnavailableReason(lifecycleState, isSingleNode, isLeaderUnresponsive);
+}

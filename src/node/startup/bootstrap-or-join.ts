@@ -1,0 +1,102 @@
+import { createHash } from 'node:crypto';
+import { discoverCluster, PendingNode } from '../../cluster/discovery.ts';
+import { createInitialStatus } from '../../cluster/status.ts';
+import { createEmptyMetrics } from '../../observability/metrics.ts';
+import { Statistics } from '../../observability/statistics.ts';
+import { Tracer } from '../../observability/tracer.ts';
+import type { JoinIntent } from '../../raft/bootstrap.ts';
+import type { ClusterId, NodeId } from '../../raft/types.ts';
+import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
+import { maxPayloadWarning } from '../../transport/counts.ts';
+import type { NatsAccess } from '../../transport/nats-access.ts';
+import type { NatsEvents } from '../../transport/nats-transport.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { SchedulerNode } from '../api.ts';
+import type { NodeEvents } from '../dependencies.ts';
+import { appendInitialConfiguration, type OpenedStores } from './open-stores.ts';
+
+const CLUSTER_ID_CHARS = 24;
+
+export interface PeeringOptions {
+  /** The cluster name, under which the nodes exchange messages. */
+  readonly cluster: string;
+  readonly access: NatsAccess;
+  readonly secret: string | null;
+  /** The nodes that bootstrap the cluster together. Used only if the data directory is empty. */
+  readonly peers: readonly NodeId[];
+  readonly wants: JoinIntent;
+  readonly events: NatsEvents;
+}
+
+interface BootstrapOrJoinOptions {
+  readonly opened: OpenedStores;
+  readonly peering: PeeringOptions;
+  readonly events: NodeEvents;
+  /** Creates the transport. `clusterId` returns null until the cluster has been discovered. */
+  readonly connect: (clusterId: () => ClusterId | null) => Transport;
+  /** Starts the node once its cluster is known. */
+  readonly start: (transport: Transport) => SchedulerNode;
+}
+
+/**
+ * Starts a cluster node on an empty data directory. The node first discovers its cluster, then bootstraps or joins it.
+ */
+export function bootstrapOrJoin({ opened, peering, events, connect, start }: BootstrapOrJoinOptions): SchedulerNode {
+  const { directory, log, projection, clock } = opened;
+  let isDiscovered = false;
+  let awaited: readonly NodeId[] = [];
+  let node: SchedulerNode | null = null;
+  const transport = connect(() => (isDiscovered ? directory.identity.clusterId : null));
+  const discovery = discoverCluster({
+    self: directory.identity,
+    peers: peering.peers,
+    wants: peering.wants,
+    transport,
+    clock,
+    digest: (text) => createHash('sha256').update(text).digest('hex').slice(0, CLUSTER_ID_CHARS),
+    onWaiting: (nodeIds) => {
+      awaited = nodeIds;
+      if (node !== null) events.healthChanged(node.health());
+    },
+  });
+  node = new PendingNode({
+    startedNode: discovery.found.then((found) => {
+      if (found === null) return null;
+      directory.joinCluster(found.clusterId);
+      isDiscovered = true;
+      if (found.configuration !== null) appendInitialConfiguration(log, found.configuration);
+      return start(transport);
+    }),
+    cancel: discovery.stop,
+    describeWait: () => describeDiscoveryWait(peering, awaited, transport),
+    metrics: () => createEmptyMetrics(transport.counts()),
+    status: () => createInitialStatus(directory.identity),
+    statistics: (window) => new Statistics(projection.entities).read(window, clock.nowMs()),
+    tracer: new Tracer(directory.identity.nodeId, clock),
+    planner: schedulePlanner,
+    failed: (error) => events.failed('storage', error),
+    async close() {
+      await transport.close();
+      await projection.close({ flush: false });
+      log.close();
+      directory.close();
+    },
+  });
+  events.healthChanged(node.health());
+  return node;
+}
+
+function describeDiscoveryWait(
+  { cluster, wants }: PeeringOptions,
+  awaited: readonly NodeId[],
+  transport: Transport,
+): string {
+  const transportProblem = transport.connectionProblem();
+  const payloadProblem = maxPayloadWarning(transport.counts());
+  if (wants === 'found' && payloadProblem !== null) return `cluster ${cluster} is not founded: ${payloadProblem}`;
+  const description =
+    wants === 'found'
+      ? `waiting for ${awaited.join(', ')}, to found cluster ${cluster} together`
+      : `looking for a member of cluster ${cluster}, to be taken in as a ${wants}`;
+  return transportProblem === null ? description : `${description}; ${transportProblem}`;
+}

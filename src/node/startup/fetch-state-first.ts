@@ -1,0 +1,153 @@
+import { rmSync } from 'node:fs';
+import type { Clock } from '../../clock.ts';
+import { PendingNode } from '../../cluster/discovery.ts';
+import { createInitialStatus } from '../../cluster/status.ts';
+import { createEmptyMetrics } from '../../observability/metrics.ts';
+import { Statistics } from '../../observability/statistics.ts';
+import { Tracer } from '../../observability/tracer.ts';
+import { allMemberIds } from '../../raft/membership.ts';
+import type { SnapshotMetadata } from '../../raft/messages.ts';
+import { type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
+import { StateFetcher } from '../../recovery/online-repair.ts';
+import { parseRpcMessage } from '../../rpc/messages.ts';
+import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
+import type { DataDirectory } from '../../store/data-directory.ts';
+import { lastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
+import { openLogStore } from '../../store/log/sqlite-log-store.ts';
+import { finishSnapshotInstall, writeInstallMarker } from '../../store/snapshots/snapshot-install.ts';
+import { INITIAL_STATE_META } from '../../store/state/projection.ts';
+import { enableWalInHeader, replaceStateFile } from '../../store/state/projection-copy.ts';
+import { quarantineStateFile } from '../../store/state/projection-repair.ts';
+import { groupPaths } from '../../store/store-layout.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { SchedulerNode } from '../api.ts';
+import type { NodeEvents } from '../dependencies.ts';
+
+/**
+ * Starts a member that cannot open its state and has no intact copy of it. The member fetches a peer's state first. It
+ * keeps its log, its vote, and everything that it has acknowledged.
+ */
+interface FetchStateOptions {
+  readonly directory: DataDirectory;
+  readonly clock: Clock;
+  readonly events: NodeEvents;
+  readonly why: Error;
+  /** Connects to the peers with this member's identity. */
+  readonly connect: () => Promise<Transport>;
+  /** Restarts the node on the same directory once it has an intact state. */
+  readonly restart: () => Promise<SchedulerNode>;
+}
+
+interface KnownMembers {
+  readonly others: readonly MemberId[];
+  /** The index of the entry that precedes the local log. */
+  readonly fromIndex: LogIndex;
+}
+
+/** Reads the other members from the log. Returns null if the log is corrupt too, or names no other members. */
+export function readOtherMembers(directory: DataDirectory): KnownMembers | null {
+  if (!directory.logCreated) return null;
+  const { nodeId, instance } = directory.identity;
+  try {
+    const log = openLogStore(directory, { verifyFrom: 1 });
+    try {
+      const configuration = lastIncludedAt(log, log.lastIndex)?.configuration ?? { members: [] };
+      const others = allMemberIds(configuration).filter((one) => one !== memberId(nodeId, instance));
+      return others.length === 0 ? null : { others, fromIndex: log.base.index };
+    } finally {
+      log.close();
+    }
+  } catch (error) {
+    if (error instanceof StorageRefused) return null;
+    throw error;
+  }
+}
+
+export async function fetchStateFirst(
+  options: FetchStateOptions,
+  { others, fromIndex }: KnownMembers,
+): Promise<SchedulerNode> {
+  const { directory, clock, events, why, connect, restart } = options;
+  const transport = await connect();
+  let isStopping = false;
+  let isClosed = false;
+  const fetcher = new StateFetcher({
+    others: () => others,
+    send: (to, message) =>
+      transport.send(to, { raft: [], notes: [message], clockMs: clock.nowMs(), clusterMs: clock.nowMs() }),
+    clock,
+    isStopping: () => isStopping,
+  });
+  transport.listen({
+    received(from, { notes }) {
+      for (const message of notes.map(parseRpcMessage))
+        if (message?.kind === 'state-told') fetcher.handleResponse(from, message);
+    },
+    unreachable() {},
+    absent() {},
+    onDiscovery() {},
+  });
+  async function close(): Promise<void> {
+    if (isClosed) return;
+    isClosed = true;
+    await transport.close();
+    directory.close();
+  }
+  async function fetchAndRestart(): Promise<SchedulerNode | null> {
+    const head = await fetcher.fetch(groupPaths(directory.path), fromIndex);
+    if (head === null) return null;
+    installFetchedState(directory, head);
+    await close();
+    events.stateRepair(null);
+    return restart();
+  }
+  events.fetchingState(why);
+  const names = others.map((one) => one.split('/')[0]).join(', ');
+  const node = new PendingNode({
+    startedNode: fetchAndRestart(),
+    cancel: () => {
+      isStopping = true;
+    },
+    describeWait: () =>
+      `${why.message}, and no copy on this disk is whole: waiting for the state of ${names}${formatTransportProblem(transport)}`,
+    metrics: () => createEmptyMetrics(transport.counts()),
+    status: () => createInitialStatus(directory.identity),
+    statistics: (window) => new Statistics(EMPTY_ENTITIES).read(window, clock.nowMs()),
+    tracer: new Tracer(directory.identity.nodeId, clock),
+    planner: schedulePlanner,
+    failed: (error) => events.failed('storage', error),
+    close,
+  });
+  events.healthChanged(node.health());
+  return node;
+}
+
+const EMPTY_ENTITIES = { meta: () => INITIAL_STATE_META, task: () => undefined, execution: () => undefined };
+
+function formatTransportProblem(transport: Transport): string {
+  const problem = transport.connectionProblem();
+  return problem === null ? '' : `; ${problem}`;
+}
+
+/**
+ * Installs the fetched state. The log is kept if it contains the state's last entry. Otherwise it is discarded, as
+ * after a snapshot (paper §7).
+ */
+function installFetchedState(directory: DataDirectory, { index, term, configuration }: SnapshotMetadata): void {
+  const paths = groupPaths(directory.path);
+  const log = openLogStore(directory, { verifyFrom: 1 });
+  const logMatches = log.termAt(index) === term;
+  // Elections took place without this node. It adopts their term, in which it has not voted.
+  if (term > log.hardState.term) log.persist({ hardState: { term, votedFor: null }, entries: [] });
+  log.close();
+  enableWalInHeader(paths.partial);
+  quarantineStateFile(paths.state);
+  if (logMatches) {
+    replaceStateFile(paths.partial, paths.state);
+    rmSync(paths.partialHeader, { force: true });
+    return;
+  }
+  directory.raiseFormat(configuration);
+  writeInstallMarker(paths, { index, term, configuration });
+  finishSnapshotInstall(directory);
+}

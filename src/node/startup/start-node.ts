@@ -1,0 +1,248 @@
+import { existsSync, statSync } from 'node:fs';
+import { systemClock } from '../../clock.ts';
+import { createCallbackProxy, type ProxyOptions } from '../../delivery/http/callback-proxy.ts';
+import { scaleSenderLimits } from '../../delivery/http/limits.ts';
+import { Receivers } from '../../delivery/http/receivers.ts';
+import type { Secrets } from '../../delivery/http/secrets.ts';
+import { createSender } from '../../delivery/http/sender.ts';
+import type { SsrfGuard } from '../../delivery/http/ssrf-guard.ts';
+import { BASE_IN_FLIGHT } from '../../delivery/limits.ts';
+import { createCompaction } from '../../leader/retention.ts';
+import type { ClusterId, NodeId } from '../../raft/types.ts';
+import { createOnlineBackup } from '../../recovery/online-backup.ts';
+import { createStateRepairer } from '../../recovery/online-repair.ts';
+import { createDeferredLogWriter } from '../../replication/write-queue.ts';
+import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
+import { type DataDirectory, openDataDirectory } from '../../store/data-directory.ts';
+import { isCorruptionError, StorageRefused } from '../../store/log/log-store.ts';
+import { createFileSnapshotStore } from '../../store/snapshots/file-snapshot-store.ts';
+import { snapshotPath } from '../../store/state/projection-repair.ts';
+import { groupPaths } from '../../store/store-layout.ts';
+import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import type { NotificationFormat } from '../../tasks/fields/choices.ts';
+import type { NatsAccess, NatsCredential } from '../../transport/nats-access.ts';
+import type { NatsEvents } from '../../transport/nats-transport.ts';
+import { noopTransport, type Transport } from '../../transport/transport.ts';
+import type { SchedulerNode } from '../api.ts';
+import { HOUSEKEEPING_INITIAL_DELAY_MS, STOP_TIMEOUT_MS } from '../limits.ts';
+import { Node } from '../node.ts';
+import { watchSystemTzdata } from '../system-tzdata.ts';
+import { bootstrapOrJoin, type PeeringOptions } from './bootstrap-or-join.ts';
+import { fetchStateFirst, readOtherMembers } from './fetch-state-first.ts';
+import {
+  bootstrapSingleNode,
+  configurationsOf,
+  GROUP,
+  isLogPristine,
+  type OpenedStores,
+  type OpenStoresOptions,
+  openStores,
+  startLogMaintenance,
+} from './open-stores.ts';
+
+export { qualifyReceiverName } from '../../tasks/receiver.ts';
+export type { NatsAccess, NatsCredential, NatsEvents, PeeringOptions };
+export { Receivers };
+
+export interface StartNodeOptions extends OpenStoresOptions {
+  readonly nodeId: string;
+  readonly guard: SsrfGuard;
+  readonly userAgent: string;
+  /** The secrets that tasks may reference. */
+  readonly secrets?: Secrets;
+  readonly httpUrl: () => string | null;
+  /** The receivers that connect to this node. */
+  readonly receivers?: Receivers;
+  /** The proxy for callbacks. Null if they are sent directly. */
+  readonly proxy?: ProxyOptions | null;
+  /** How this node connects to its peers. Null for a standalone node. */
+  readonly peering: PeeringOptions | null;
+  /** The highest entry version that this node advertises. A lower value makes the node behave like an older version. */
+  readonly featureLevel?: number;
+  /** How long before their due time this node claims runs when it is the leader. */
+  readonly lookAheadMs?: number;
+  /** The timestamp to send to targets, if it should differ from cluster time. */
+  readonly timestampMs?: () => number;
+  /** This node's limit of requests in flight. Absent: BASE_IN_FLIGHT. */
+  readonly maxInFlight?: number;
+  /** How long a shutdown waits for callbacks in flight. */
+  readonly stopTimeoutMs?: number;
+  /** The secret that signs the callbacks of tasks without a `signature`. */
+  readonly signature?: string | null;
+  /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
+  readonly onFailureUrl?: string | null;
+  /** The URL to call when a target goes down or recovers. */
+  readonly onTargetUrl?: string | null;
+  /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
+  readonly heartbeatUrl?: string | null;
+  /** The format of the notifications sent to `onFailureUrl` and `onTargetUrl`. */
+  readonly notificationFormat?: NotificationFormat;
+}
+
+/**
+ * Opens the data directory and starts a node on it. Throws a StorageRefused error with a remedy if the directory is
+ * unusable.
+ */
+export async function startNode(options: StartNodeOptions): Promise<SchedulerNode> {
+  const directory = openDataDirectory(options.dataDirectory, options.nodeId as NodeId);
+  try {
+    const opened = await openStores(options, directory).catch((error: unknown) =>
+      startWithoutState(options, directory, error),
+    );
+    return 'log' in opened ? await startWithStores(options, opened) : opened;
+  } catch (error) {
+    directory.close();
+    throw error;
+  }
+}
+
+/**
+ * Handles a corrupt state with no intact local copy: a cluster member fetches the state from a peer. Otherwise rethrows
+ * `error`.
+ */
+async function startWithoutState(
+  options: StartNodeOptions,
+  directory: DataDirectory,
+  error: unknown,
+): Promise<SchedulerNode> {
+  const { prewarmed: _, ...restartOptions } = options;
+  const { peering, events, clock = systemClock } = options;
+  const members = peering !== null && isCorruptionError(error) ? readOtherMembers(directory) : null;
+  if (peering === null || members === null || !(error instanceof Error)) throw error;
+  const connect = async (): Promise<Transport> =>
+    (await loadNatsConnector(peering, { directory, clock }))(() => directory.identity.clusterId);
+  const restart = (): Promise<SchedulerNode> => startNode(restartOptions);
+  return fetchStateFirst({ directory, clock, events, why: error, connect, restart }, members);
+}
+
+async function startWithStores(options: StartNodeOptions, opened: OpenedStores): Promise<SchedulerNode> {
+  const { directory, log, projection } = opened;
+  const { peering, events, featureLevel = ENTRY_VERSION } = options;
+  const start = (transport: Transport): SchedulerNode => createAndStartNode(options, opened, transport);
+  try {
+    const connect = peering === null ? null : await loadNatsConnector(peering, opened);
+    const isSingleNode = peering === null || (peering.peers.length === 0 && peering.wants === 'found');
+    if (isLogPristine(log)) {
+      if (peering !== null && connect !== null && !isSingleNode)
+        return bootstrapOrJoin({ opened, peering, events, connect, start });
+      bootstrapSingleNode(opened, featureLevel);
+    }
+    const transport = connect?.(() => directory.identity.clusterId) ?? noopTransport;
+    if (await transport.detectDuplicateProcess()) {
+      await transport.close();
+      throw duplicateProcessError(directory);
+    }
+    return start(transport);
+  } catch (error) {
+    log.close();
+    await projection.close({ flush: false });
+    throw error;
+  }
+}
+
+/** The error for a duplicate process. Like two processes on one data directory, both would vote under one name (I8). */
+const duplicateProcessError = ({ path, identity }: DataDirectory): StorageRefused =>
+  new StorageRefused(
+    'locked',
+    `another process runs as node ${identity.nodeId}, and ${path} is a copy of its data directory`,
+    'Each machine needs a --node-id and a data directory of its own: start this one with an empty directory and --join. If it is to take ' +
+      'the place of the other one, stop that process first.',
+  );
+
+/** Loads the NATS client lazily: it is 5 % of the code, and a standalone node does not need it. */
+async function loadNatsConnector(
+  peering: PeeringOptions,
+  { directory, clock }: Pick<OpenedStores, 'directory' | 'clock'>,
+) {
+  const { createNatsTransport } = await import('../../transport/nats-transport.ts');
+  const { nodeId, instance, incarnation } = directory.identity;
+  return (clusterId: () => ClusterId | null): Transport =>
+    createNatsTransport({
+      access: peering.access,
+      names: { cluster: peering.cluster, group: GROUP, nodeId },
+      instance,
+      incarnation,
+      clusterId,
+      secret: peering.secret,
+      clock,
+      events: peering.events,
+    });
+}
+
+/** Creates the node's I/O dependencies, then constructs and starts the node. */
+function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, transport: Transport): SchedulerNode {
+  const { directory, log, projection, clock } = opened;
+  const { events, guard, userAgent, secrets, httpUrl, peering, receivers, proxy = null } = options;
+  const { maxInFlight = BASE_IN_FLIGHT } = options;
+  const { path, identity } = directory;
+  const { state } = groupPaths(path, GROUP);
+  const sender = createSender({
+    // Targets compare `webhook-timestamp` with their own clocks, so the sender uses cluster time: the local clock may
+    // be wrong.
+    clock: { ...clock, nowMs: () => node.nowMs },
+    guard,
+    limits: scaleSenderLimits(maxInFlight),
+    userAgent,
+    secrets,
+    ...(receivers === undefined ? {} : { receivers }),
+    proxy: proxy && createCallbackProxy(proxy),
+    sharedBy: () => node.sharing,
+    targets: () => projection.entities.meta().targets,
+    timestampMs: options.timestampMs,
+    broken: (error) => node.fail(error instanceof Error ? error : new Error(String(error))),
+    onTransition: ({ key, event, from, to }) => {
+      if (node.tracer.isOn) node.tracer.recordTransition('attempt', key, event, from, to);
+    },
+  });
+  const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: GROUP });
+  const node = new Node({
+    identity,
+    configurations: configurationsOf(log),
+    wants: peering?.wants ?? 'found',
+    featureLevel: options.featureLevel ?? ENTRY_VERSION,
+    lookAheadMs: options.lookAheadMs ?? 0,
+    maxInFlight,
+    stopTimeoutMs: options.stopTimeoutMs ?? STOP_TIMEOUT_MS,
+    secrets,
+    signature: options.signature ?? null,
+    onFailureUrl: options.onFailureUrl ?? null,
+    onTargetUrl: options.onTargetUrl ?? null,
+    heartbeatUrl: options.heartbeatUrl ?? null,
+    notificationFormat: options.notificationFormat ?? 'json',
+    log,
+    write: createDeferredLogWriter(log, transport),
+    projection,
+    snapshots,
+    transport,
+    sender,
+    receivers,
+    planner: schedulePlanner,
+    clock,
+    random: Math.random,
+    httpUrl,
+    events,
+    compact: createCompaction({
+      log,
+      projection,
+      snapshotFile: snapshotPath(path),
+      clock,
+      onPostponed: (error) => events.compactionPostponed(error),
+      stateBytes: () => (existsSync(state) ? statSync(state).size : 0),
+    }),
+    firstHousekeepingMs: HOUSEKEEPING_INITIAL_DELAY_MS,
+    backUp: createOnlineBackup({ directory, log, projection, clock }),
+    stateRepairer: createStateRepairer({ dataDirectory: path, log, projection, clock }),
+    group: GROUP,
+    setIncarnationFloor: (incarnation) => directory.raiseIncarnation(incarnation),
+    onClosed: () => {
+      maintenance.cancel();
+      zones.cancel();
+      void snapshots.close();
+      directory.close();
+    },
+  });
+  const maintenance = startLogMaintenance(log, clock, (error) => node.fail(error));
+  const zones = watchSystemTzdata(clock);
+  node.start();
+  return node;
+}

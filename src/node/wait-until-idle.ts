@@ -1,0 +1,94 @@
+import type { Clock } from '../clock.ts';
+import type { Dispatcher } from '../delivery/dispatcher.ts';
+import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { OutageNotifier } from '../leader/outage-notifier.ts';
+import type { SuccessMonitor } from '../leader/success-monitor.ts';
+import type { Leadership } from '../replication/leadership.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import { endOfInstant, type Projection } from '../store/state/projection.ts';
+
+/** Waits until a node is idle. Used with a manually advanced clock, as in an application's tests. */
+interface IdleWaiterOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly leadership: Leadership;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly notifier: OutageNotifier;
+  readonly successMonitor: SuccessMonitor;
+  readonly dispatcher: Dispatcher;
+  readonly resultHandler: ResultHandler;
+}
+
+const POLL_INTERVAL_MS = 1;
+/**
+ * How long to wait, in real time, for a report from a target that is working on a run, before the clock advances
+ * anyway.
+ */
+const JOB_REPORT_TIMEOUT_MS = 1_000;
+const JOB_SCAN_MAX = 100;
+
+export class IdleWaiter {
+  readonly #options: IdleWaiterOptions;
+  /** The value of `jobActivityCount` at the last timeout. There is nothing to wait for until it changes. */
+  #timedOutAtCount = -1;
+
+  constructor(options: IdleWaiterOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Waits until every callback that is due now has a response and all resulting entries are applied. Returns the next
+   * due time, or null if that is after `untilMs`.
+   */
+  async waitUntilIdle(untilMs: number): Promise<number | null> {
+    const { projection, replica, leadership, clock, scheduler, notifier, successMonitor, dispatcher } = this.#options;
+    const isBusy = (): boolean =>
+      scheduler.isBusy || notifier.isProposing || successMonitor.isPolling || dispatcher.inFlightCount > 0;
+    for (let wasBusy = true; wasBusy; ) {
+      // The barrier forces a turn, which claims the due runs.
+      await replica.readBarrier();
+      wasBusy = isBusy();
+      while (isBusy() && leadership.mayDecide) {
+        dispatcher.flushResults();
+        await this.#sleep();
+      }
+      if (!leadership.mayDecide) return null;
+      wasBusy ||= await this.#waitForJobReports();
+    }
+    const [next] = await projection.scanDue(endOfInstant(clock.nowMs()), untilMs, 1);
+    const nextAtMs = Math.min(
+      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, notifier.nextAtMs, successMonitor.nextAtMs].map(
+        (atMs) => atMs ?? Number.POSITIVE_INFINITY,
+      ),
+    );
+    return nextAtMs <= untilMs ? nextAtMs : null;
+  }
+
+  /**
+   * Waits for a report from a target that is working on a run, because targets report in real time. Resolves to whether
+   * one arrived.
+   */
+  async #waitForJobReports(): Promise<boolean> {
+    const { projection, resultHandler, clock } = this.#options;
+    const reportCount = resultHandler.jobActivityCount;
+    if (reportCount === this.#timedOutAtCount) return false;
+    const open = await projection.openClaims(null, JOB_SCAN_MAX);
+    const runs = await Promise.all(open.map(({ taskId, run }) => projection.readExecution(taskId, run)));
+    const isAwaited = runs.some((run) => run?.state === 'running');
+    const sinceMs = clock.monotonicMs();
+    while (
+      isAwaited &&
+      resultHandler.jobActivityCount === reportCount &&
+      clock.monotonicMs() - sinceMs < JOB_REPORT_TIMEOUT_MS
+    )
+      await this.#sleep();
+    if (resultHandler.jobActivityCount !== reportCount) return true;
+    this.#timedOutAtCount = reportCount;
+    return false;
+  }
+
+  readonly #sleep = (): Promise<void> =>
+    new Promise((resolve) => this.#options.clock.setTimer(POLL_INTERVAL_MS, resolve));
+}

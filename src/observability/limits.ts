@@ -1,0 +1,37 @@
+/** Limits and timings of the event feed and traces (I10). */
+
+/** The maximum number and total size of buffered trace records, and how many dropped records are trimmed at a time. */
+export const TRACE_RECORDS_MAX = 10_000;
+export const TRACE_BYTES_MAX = 32 * 1_024 * 1_024;
+export const TRACE_TRIM_RECORDS = 4_096;
+/** Limits of the Raft history that is recorded while tracing is off. One record costs about 20 µs of CPU time. */
+export const TRACE_HISTORY_BYTES_MAX = 9 * 1_024 * 1_024;
+export const ELECTION_HISTORY_BYTES_MAX = 1_024 * 1_024;
+export const ELECTION_HISTORY_RETENTION_MS = 24 * 3_600_000;
+export const TRACE_HISTORY_RECORDS_PER_SECOND = 100;
+export const TRACE_HISTORY_DATA_CHARS_MAX = 1_024;
+/**
+ * The maximum size of one page of a trace. A page fits in a message of any NATS server, even after a second JSON
+ * escaping.
+ */
+export const TRACE_PAGE_MAX = 1_000;
+export const TRACE_PAGE_BYTES_MAX = 256 * 1_024;
+/** The maximum size of a trace RPC response, and its timeout. After the timeout, the member is shown as unreachable. */
+export const TRACE_RPC_BYTES_MAX = 96 * 1_024;
+export const TRACE_RPC_TIMEOUT_MS = 400;
+/** Tracing stops this long after the last request for the trace. */
+export const TRACE_WATCH_MS_MAX = 10_000;
+/** The maximum number of concurrent event subscribers. Further ones are refused as `too_many_subscribers`. */
+export const SUBSCRIBERS_MAX = 128;
+/** How often events are published to subscribers, and how much event loop time each round may take. */
+export const FEED_INTERVAL_MS = 10;
+export const FEED_SLICE_MS = 3;
+/** The maximum number of events in one batch for a subscriber, and how many are scanned to fill the batch. */
+export const FEED_BATCH_EVENTS_MAX = 128;
+export const FEED_SCAN_MAX = 512;
+/** Limits of the in-memory event cache. Older events are read from the log. */
+export const FEED_RECENT_EVENTS_MAX = 4_096;
+export const FEED_RECENT_ENTRIES_MAX = 1_024;
+/** The maximum total text size of the cached entries, including task bodies. */
+export const FEED_RECENT_CHARS_MAX = 4 * 1_024 * 1_024;
+export const FEED_READ_BYTES = 128 * 1_024;

@@ -1,0 +1,101 @@
+import type { Dispatcher } from '../delivery/dispatcher.ts';
+import type { Sender } from '../delivery/http/sender.ts';
+import { createHistogram } from '../histogram.ts';
+import type { NodeMetrics } from '../node/api.ts';
+import type { StateRepair } from '../recovery/online-repair.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import type { LogStore } from '../store/log/log-store.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { TransportCounts } from '../transport/counts.ts';
+import type { Transport } from '../transport/transport.ts';
+import { EMPTY_FEED_COUNTERS, type EventFeed } from './events/event-feed.ts';
+
+/** Collects the current counters and gauges of a node. */
+export function collectMetrics({
+  log,
+  projection,
+  sender,
+  transport,
+  replica,
+  scheduler,
+  dispatcher,
+  health,
+  feed,
+  stateRepair,
+}: {
+  readonly log: LogStore;
+  readonly projection: Projection;
+  readonly sender: Sender;
+  readonly transport: Transport;
+  readonly replica: Replica;
+  readonly scheduler: Scheduler;
+  readonly dispatcher: Dispatcher;
+  readonly health: TargetHealth;
+  readonly feed: EventFeed;
+  readonly stateRepair: StateRepair;
+}): NodeMetrics {
+  const { core } = replica;
+  const { proposals, entries, turns, fsyncs, elections } = replica.counters;
+  return {
+    proposals,
+    entries,
+    turns,
+    fsyncs,
+    elections,
+    fires: dispatcher.fires,
+    attempts: { ...dispatcher.attempts },
+    targets: sender.busiest,
+    targetsDown: core.leading === null ? [] : health.outages.map(({ name, waiting }) => ({ target: name, waiting })),
+    deadLetters: dispatcher.deadLetters,
+    activeClaims: scheduler.openClaims,
+    preclaims: dispatcher.preclaimCount,
+    requestsInFlight: sender.inFlight,
+    parked: scheduler.parked,
+    dueInMemory: scheduler.dueInMemory,
+    logBytes: log.sizeBytes,
+    term: core.role.context.term,
+    commitIndex: core.commitIndex,
+    appliedIndex: replica.appliedIndex,
+    durableIndex: projection.durableIndex,
+    counts: projection.counts,
+    lostTasks: stateRepair.lostTasks,
+    fsyncSeconds: replica.fsyncSeconds.read(),
+    latenessSeconds: dispatcher.latenessSeconds.read(),
+    loopLagSeconds: replica.ticker.lagSeconds.read(),
+    transport: transport.counts(),
+    feed: feed.counters,
+  };
+}
+
+/** Returns the metrics of a node that has not started yet. */
+export const createEmptyMetrics = (transport: TransportCounts): NodeMetrics => ({
+  proposals: 0,
+  entries: 0,
+  turns: 0,
+  fsyncs: 0,
+  elections: 0,
+  fires: 0,
+  attempts: { succeeded: 0, failed: 0, error: 0, withheld: 0, lost: 0 },
+  targets: [],
+  targetsDown: [],
+  deadLetters: 0,
+  activeClaims: 0,
+  preclaims: 0,
+  requestsInFlight: 0,
+  parked: 0,
+  dueInMemory: 0,
+  logBytes: 0,
+  term: 0,
+  commitIndex: 0,
+  appliedIndex: 0,
+  durableIndex: 0,
+  counts: { tasks: { scheduled: 0, paused: 0, completed: 0, cancelled: 0 }, executions: 0 },
+  lostTasks: [],
+  fsyncSeconds: createHistogram([]).read(),
+  latenessSeconds: createHistogram([]).read(),
+  loopLagSeconds: createHistogram([]).read(),
+  transport,
+  feed: EMPTY_FEED_COUNTERS,
+});

@@ -1,0 +1,229 @@
+import type { InspectionEvent } from 'xstate';
+import type { RaftRoleEvent } from '../../machines/raft-role.ts';
+import type { Clock, Timer } from '../clock.ts';
+import type { RaftCore } from '../raft/core.ts';
+import type { Effect, Input } from '../raft/ports.ts';
+import { step } from '../raft/step.ts';
+import type { LogIndex } from '../raft/types.ts';
+import type { ApplyResult } from '../tasks/entry.ts';
+import type { RejectedDecision, StepLine, TransitionLine } from '../trace/format.ts';
+import { sanitizeTraceLine } from '../trace/sanitize-line.ts';
+import { estimateLineBytes, isIdleStep, type ObservedStep, toStepLine } from '../trace/step-line.ts';
+import type { TracePage, TraceSpan } from '../trace/trace-page.ts';
+import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_RECORDS } from './limits.ts';
+import { TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
+
+/**
+ * Records the inputs and effects of each Raft step while tracing is enabled. Otherwise only a sample is recorded
+ * (`trace-history.ts`). The tracer keeps the newest records and counts the dropped ones (I10).
+ */
+export class Tracer {
+  readonly node: string;
+  readonly #history = new TraceHistory();
+  #moves: RaftRoleEvent[] = [];
+  readonly #clock: Clock;
+  #lines: (StepLine | TransitionLine)[] = [];
+  #sizes: number[] = [];
+  /** The index of the oldest record that is not dropped. The arrays are trimmed lazily, many records at a time. */
+  #first = 0;
+  #bytes = 0;
+  #next = 1;
+  #refused: RejectedDecision[] = [];
+  #lifecycleState: string | null = null;
+  #isPinned = false;
+  #lease: Timer | null = null;
+  /** Called with each new record, for callers that persist the trace. */
+  onRecord: ((line: StepLine | TransitionLine) => void) | null = null;
+  #hasInitialRecord = false;
+  isOn = false;
+
+  constructor(node: string, clock: Clock) {
+    this.node = node;
+    this.#clock = clock;
+  }
+
+  /** Enables or disables tracing on behalf of an operator. */
+  setEnabled(on: boolean): void {
+    this.#isPinned = on;
+    this.#updateEnabled();
+  }
+
+  /**
+   * Enables tracing for `forMs`. A watcher must keep renewing this lease, so tracing stops soon after the watcher
+   * disappears.
+   */
+  watch(forMs: number): void {
+    this.#lease?.cancel();
+    this.#lease = this.#clock.setTimer(forMs, () => {
+      this.#lease = null;
+      this.#updateEnabled();
+    });
+    this.#updateEnabled();
+  }
+
+  #updateEnabled(): void {
+    const wasOn = this.isOn;
+    this.isOn = this.#isPinned || this.#lease !== null;
+    if (!this.isOn) this.#clear();
+    else if (!wasOn && this.#lifecycleState !== null)
+      this.recordTransition('node', this.node, 'watched', this.#lifecycleState, this.#lifecycleState);
+  }
+
+  /** Steps the Raft core, and records the step if tracing is enabled or the history samples it. */
+  step(core: RaftCore, applied: LogIndex, inputs: readonly Input[]): readonly Effect[] {
+    const before = core.role;
+    core.tracedEvents = this.#moves;
+    const effects = step(core, inputs);
+    core.tracedEvents = null;
+    const moves = this.#moves;
+    const isElection = hasElectionStateChanged(before, core.role);
+    const atMs = this.#clock.nowMs();
+    if (!this.isOn && !isElection && !this.#history.hasCapacity(atMs)) {
+      moves.length = 0;
+      return effects;
+    }
+    if (moves.length > 0) this.#moves = [];
+    const { node } = this;
+    const refused = this.#refused;
+    const observed: ObservedStep = {
+      line: this.#next,
+      atMs,
+      node,
+      core,
+      applied,
+      before,
+      moves,
+      inputs,
+      effects,
+      refused,
+    };
+    // The first record is always written, because it shows the initial state.
+    if (isIdleStep(observed) && (this.#hasInitialRecord || !this.isOn)) return effects;
+    const line = toStepLine(observed);
+    this.#history.add(line, isElection, this.#clock.monotonicMs());
+    if (this.isOn) {
+      this.#hasInitialRecord = true;
+      this.#refused = [];
+      this.#add(line, estimateLineBytes(line));
+    }
+    return effects;
+  }
+
+  /** Collects decisions that had no effect (I5), for the record that reports the entry as applied. */
+  recordResults(index: LogIndex, results: readonly ApplyResult[]): void {
+    for (const [pair, result] of results.entries()) {
+      if (!result.applied) this.#refused.push({ index, pair, failed: result.failed });
+    }
+  }
+
+  /**
+   * Records a transition of the node's lifecycle machine. The state is always tracked, so that later watchers see it
+   * too.
+   */
+  recordLifecycle(inspection: InspectionEvent): void {
+    if (inspection.type !== '@xstate.snapshot') return;
+    const to = String((inspection.snapshot as { readonly value?: unknown }).value);
+    const from = this.#lifecycleState ?? to;
+    this.#lifecycleState = to;
+    const atMs = this.#clock.nowMs();
+    const { node } = this;
+    this.#history.add(
+      { what: 'move', line: 0, atMs, node, machine: 'node', of: node, event: inspection.event.type, from, to },
+      true,
+      this.#clock.monotonicMs(),
+    );
+    if (this.isOn) this.recordTransition('node', this.node, inspection.event.type, from, to);
+  }
+
+  recordTransition(machine: TransitionLine['machine'], of: string, event: string, from: string, to: string): void {
+    const atMs = this.#clock.nowMs();
+    this.#add(
+      { what: 'move', line: this.#next, atMs, node: this.node, machine, of, event, from, to },
+      TRANSITION_RECORD_BYTES,
+    );
+  }
+
+  #add(line: StepLine | TransitionLine, bytes: number): void {
+    this.#next += 1;
+    this.#lines.push(line);
+    this.#sizes.push(bytes);
+    this.#bytes += bytes;
+    while (this.#lines.length - this.#first > TRACE_RECORDS_MAX || this.#bytes > TRACE_BYTES_MAX) {
+      if (this.#first === this.#lines.length - 1) break;
+      this.#bytes -= this.#sizes[this.#first] ?? 0;
+      // Overwrite the dropped record, so that it can be garbage collected immediately.
+      this.#lines[this.#first] = line;
+      this.#first += 1;
+    }
+    if (this.#first >= TRACE_TRIM_RECORDS) this.#trim();
+    this.onRecord?.(line);
+  }
+
+  #trim(): void {
+    this.#lines = this.#lines.slice(this.#first);
+    this.#sizes = this.#sizes.slice(this.#first);
+    this.#first = 0;
+  }
+
+  /**
+   * Returns one page of the records after number `line`, oldest first, and the number of records dropped in between.
+   */
+  readAfter(
+    line: number,
+    limit: number,
+  ): { readonly lines: readonly (StepLine | TransitionLine)[]; readonly dropped: number; readonly newest: number } {
+    const count = this.#lines.length - this.#first;
+    const oldest = this.#next - count;
+    // Numbering restarts at 1 with the process. A reader with a cursor from an earlier process gets all records.
+    const from = line >= this.#next ? oldest : Math.max(oldest, line + 1);
+    const at = this.#first + (from - oldest);
+    let end = at;
+    for (let bytesLeft = TRACE_PAGE_BYTES_MAX; end < Math.min(this.#lines.length, at + limit); end += 1) {
+      bytesLeft -= this.#sizes[end] ?? 0;
+      if (bytesLeft < 0 && end > at) break;
+    }
+    return {
+      lines: this.#lines.slice(at, end).map(sanitizeTraceLine),
+      dropped: line >= this.#next ? 0 : Math.max(0, oldest - line - 1),
+      newest: this.#next - 1,
+    };
+  }
+
+  /** Returns the newest records after number `line`. If there are too many, the older ones are skipped. */
+  readNewest(
+    line: number,
+    limit: number,
+    bytesMax: number,
+  ): { readonly lines: readonly (StepLine | TransitionLine)[]; readonly skipped: number } {
+    const oldest = Math.max(this.#first, this.#lines.length - (this.#next - 1 - line));
+    let from = this.#lines.length;
+    for (let bytesLeft = bytesMax; from > oldest && this.#lines.length - from < limit; from -= 1) {
+      bytesLeft -= this.#sizes[from - 1] ?? 0;
+      if (bytesLeft < 0 && from < this.#lines.length) break;
+    }
+    const lines = this.#lines.slice(from).map(sanitizeTraceLine);
+    return { lines, skipped: Math.max(0, this.#next - 1 - line - lines.length) };
+  }
+
+  /** Returns the history records in a time range, up to `bytesMax`. */
+  readHistory({ fromMs, untilMs }: TraceSpan, bytesMax: number): Omit<TracePage, 'epoch'> {
+    const { lines, skipped } = this.#history.between(fromMs, untilMs, bytesMax);
+    return { lines: lines.map(sanitizeTraceLine), skipped };
+  }
+
+  #clear(): void {
+    this.#hasInitialRecord = false;
+    this.#lines = [];
+    this.#sizes = [];
+    this.#refused = [];
+    this.#first = 0;
+    this.#bytes = 0;
+  }
+}
+
+/** Whether the role, the term or the vote has changed. */
+const hasElectionStateChanged = (before: RaftCore['role'], after: RaftCore['role']): boolean =>
+  before !== after &&
+  (before.value !== after.value ||
+    before.context.term !== after.context.term ||
+    before.context.votedFor !== after.context.votedFor);

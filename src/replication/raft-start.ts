@@ -1,0 +1,31 @@
+import type { NodeDeps } from '../node/dependencies.ts';
+import type { RaftInitialState, RaftTimings } from '../raft/ports.ts';
+import { memberId } from '../raft/types.ts';
+import { ENTRY_VERSION } from '../tasks/entry-version.ts';
+import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from './limits.ts';
+
+/** Builds the Raft core's initial state from the persisted log and state. */
+export const readRaftStart = ({
+  log,
+  projection,
+  configurations,
+  identity,
+  featureLevel,
+}: NodeDeps): RaftInitialState => ({
+  self: memberId(identity.nodeId, identity.instance),
+  hardState: log.hardState,
+  configurations,
+  log,
+  base: log.base,
+  lastIndex: log.lastIndex,
+  lastTerm: log.lastTerm,
+  appliedIndex: projection.appliedIndex,
+  recovering: log.lostTail,
+  featureLevel: featureLevel ?? ENTRY_VERSION,
+});
+
+export const RAFT_TIMINGS: RaftTimings = {
+  heartbeatMs: RAFT_HEARTBEAT_INTERVAL_MS,
+  electionTimeoutMinMs: ELECTION_TIMEOUT_MIN_MS,
+  electionTimeoutMaxMs: ELECTION_TIMEOUT_MAX_MS,
+};

@@ -1,0 +1,329 @@
+import { invariant } from '../invariant.ts';
+import type { BulkItemOutcome, OperationOutcome, SubmitOutcome, TargetStatusList, WriteCommand } from '../node/api.ts';
+import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK_BYTES } from '../raft/limits.ts';
+import { isConfiguration } from '../raft/membership.ts';
+import type { Message, SnapshotMetadata } from '../raft/messages.ts';
+import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
+import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX } from '../replication/limits.ts';
+import type { Command, CommandId } from '../tasks/command.ts';
+import type { JobReport } from '../tasks/job.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
+import type { AttemptOutcome } from '../tasks/outcome.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
+import { BATCH_BYTES_MAX } from '../transport/limits.ts';
+import type { PeerBatch } from '../transport/transport.ts';
+import { HTTP_URL_CHARS_MAX } from './limits.ts';
+
+/**
+ * An RPC from a node to the leader, separate from Raft. It is retried until there is a response, so it may arrive
+ * several times or never.
+ */
+export type RpcRequest =
+  | { readonly type: 'submit'; readonly command: Command; readonly by: string }
+  /** A batch of task writes from one client request. */
+  | { readonly type: 'submit-many'; readonly commands: readonly WriteCommand[]; readonly by: string }
+  | { readonly type: 'report'; readonly report: AttemptReport }
+  | { readonly type: 'operate'; readonly operation: ClusterOperation; readonly by: string }
+  /** The result of an admin operation, from the node that executed it. */
+  | {
+      readonly type: 'operation-ended';
+      readonly requestId: CommandId;
+      readonly end: AdminOperationOutcome;
+      readonly nodeId: string;
+    }
+  /** Lists the targets that are down. If `retry` is a URL, the matching targets are also retried immediately. */
+  | { readonly type: 'targets'; readonly retry: string | null }
+  /** Registers a node's new incarnation, so that it can be assigned claims. */
+  | { readonly type: 'start'; readonly nodeId: string; readonly instance: string; readonly incarnation: number };
+
+/** The result of an attempt, from the node that made it. */
+export interface AttemptReport {
+  readonly taskId: TaskId;
+  readonly run: number;
+  readonly attempt: number;
+  /** A target's job report is sent by the node that received it. */
+  readonly outcome: AttemptOutcome | JobReport;
+}
+
+/** The status of a member, as observed by another member. */
+export interface PeerStatus {
+  readonly member: MemberId;
+  readonly httpUrl: string | null;
+  readonly matchIndex: LogIndex | null;
+  readonly lagMs: number | null;
+  readonly alive: boolean;
+}
+
+/** The limit of requests in flight of one incarnation of a node. */
+export interface InFlightLimit {
+  readonly max: number;
+  readonly incarnation: number;
+}
+
+export type RpcResponse =
+  /** `takesMany` advertises support for `submit-many`. Leaders of earlier versions omit it. */
+  | { readonly type: 'submitted'; readonly outcome: SubmitOutcome; readonly takesMany?: true }
+  | { readonly type: 'submitted-many'; readonly outcomes: readonly BulkItemOutcome[] }
+  | { readonly type: 'operated'; readonly outcome: OperationOutcome }
+  | { readonly type: 'targets'; readonly seen: TargetStatusList }
+  /** The request is committed, now or earlier. */
+  | { readonly type: 'taken' }
+  | { readonly type: 'not-leading' };
+
+/**
+ * A message between nodes that is not part of Raft. `term` is the term of the addressed leader. No other leader
+ * executes the request, even if a duplicate arrives later.
+ */
+export type RpcMessage =
+  /** Versions without the setting `max_in_flight` neither send nor read `inFlight`. */
+  | { readonly kind: 'here'; readonly httpUrl: string; readonly inFlight?: InFlightLimit }
+  | { readonly kind: 'seen'; readonly members: readonly PeerStatus[] }
+  | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: RpcRequest; readonly term: Term }
+  | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: RpcResponse; readonly term: Term }
+  /** The receivers that are connected to the sender's current incarnation. */
+  | { readonly kind: 'receiving'; readonly programs: ConnectedWorkers; readonly incarnation: number }
+  /** Announces that this incarnation of the sender is shutting down. */
+  | { readonly kind: 'retiring'; readonly incarnation: number }
+  /** Acknowledges `retiring`. The log has no claim for the draining node after `lastIndex`. */
+  | { readonly kind: 'retired'; readonly lastIndex: LogIndex }
+  /** A request for the recipient's trace. `trace-told` is the response. */
+  | {
+      readonly kind: 'trace-asked';
+      readonly askId: number;
+      readonly place: TraceCursor | null;
+      readonly span?: TraceSpan;
+    }
+  | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
+  | StateChunkRequest
+  | StateChunkResponse;
+
+/** Requests a chunk of a peer's state, because the sender's state and its last snapshot are corrupt. */
+export interface StateChunkRequest {
+  readonly kind: 'state-asked';
+  /** The snapshot that the requester has partly received, or null if it has none. */
+  readonly snapshotId: string | null;
+  readonly offset: number;
+  /** The start of the requester's log. An older snapshot would be useless. */
+  readonly fromIndex: LogIndex;
+}
+/** A chunk of a state snapshot. `piece` is null while the snapshot is being created. */
+export interface StateChunkResponse {
+  readonly kind: 'state-told';
+  readonly piece: {
+    readonly head: SnapshotMetadata;
+    readonly offset: number;
+    /** Base64-encoded. */
+    readonly data: string;
+    readonly checksum: number;
+  } | null;
+}
+
+const REQUEST_TYPES: ReadonlySet<unknown> = new Set<RpcRequest['type']>([
+  'submit',
+  'submit-many',
+  'report',
+  'start',
+  'operate',
+  'operation-ended',
+  'targets',
+]);
+const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
+  'submitted',
+  'submitted-many',
+  'operated',
+  'targets',
+  'taken',
+  'not-leading',
+]);
+
+/**
+ * Validates the envelope of an RPC message. Returns null for a malformed message, which the caller drops and counts. A
+ * request's body is validated by its handler.
+ */
+export function parseRpcMessage(rpcMessage: unknown): RpcMessage | null {
+  if (typeof rpcMessage !== 'object' || rpcMessage === null) return null;
+  const { kind, askId, ask, answer, term, httpUrl, members, incarnation, lastIndex, place, page } =
+    rpcMessage as Readonly<Record<string, unknown>>;
+  if (kind === 'trace-asked') {
+    const { span = { fromMs: 0, untilMs: 0 } } = rpcMessage as { readonly span?: unknown };
+    const isValid = (place === null || isTraceCursor(place)) && hasIntegerFields(span, ['fromMs', 'untilMs']);
+    return Number.isSafeInteger(askId) && isValid ? (rpcMessage as RpcMessage) : null;
+  }
+  if (kind === 'trace-told')
+    return Number.isSafeInteger(askId) && isTracePage(page) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'state-asked') return isStateChunkRequest(rpcMessage) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'state-told') return isStateChunkResponse(rpcMessage) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'receiving') {
+    const { programs } = rpcMessage as { readonly programs?: object };
+    const isValid = Object.values(programs ?? {}).every((program) => hasIntegerFields(program, ['places', 'sinceMs']));
+    return typeof programs === 'object' && isValid && Number.isSafeInteger(incarnation)
+      ? (rpcMessage as RpcMessage)
+      : null;
+  }
+  if (kind === 'retiring') return Number.isSafeInteger(incarnation) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'retired') return Number.isSafeInteger(lastIndex) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'here') return isUrl(httpUrl) && hasValidLimit(rpcMessage) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'seen') return Array.isArray(members) && members.every(isPeerStatus) ? (rpcMessage as RpcMessage) : null;
+  if (typeof askId !== 'string' || askId === '' || !Number.isSafeInteger(term)) return null;
+  if (kind === 'ask') return hasTypeIn(ask, REQUEST_TYPES) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'answer') return hasTypeIn(answer, RESPONSE_TYPES) ? (rpcMessage as RpcMessage) : null;
+  return null;
+}
+
+/** Accepts only HTTP(S), because users see this URL and may open it. */
+const isUrl = (value: unknown): boolean =>
+  typeof value === 'string' && value.length <= HTTP_URL_CHARS_MAX && /^https?:$/.test(URL.parse(value)?.protocol ?? '');
+
+const hasIntegerFields = (value: unknown, names: readonly string[]): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' &&
+  value !== null &&
+  names.every((name) => Number.isSafeInteger((value as Readonly<Record<string, unknown>>)[name]));
+
+function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
+  return inFlight === undefined || (hasIntegerFields(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
+}
+
+const isTraceCursor = (value: unknown): boolean => hasIntegerFields(value, ['epoch', 'line']);
+
+/** Checks only the envelope. Consumers of the trace validate the records, and nothing here depends on their content. */
+const isTracePage = (value: unknown): boolean =>
+  hasIntegerFields(value, ['epoch', 'skipped']) &&
+  Array.isArray(value.lines) &&
+  value.lines.every((line) => hasIntegerFields(line, ['line']));
+
+function isStateChunkRequest(rpcMessage: object): boolean {
+  const { snapshotId } = rpcMessage as Partial<StateChunkRequest>;
+  return (
+    hasIntegerFields(rpcMessage, ['offset', 'fromIndex']) && (snapshotId === null || typeof snapshotId === 'string')
+  );
+}
+
+function isStateChunkResponse(rpcMessage: object): boolean {
+  const { piece } = rpcMessage as Partial<StateChunkResponse>;
+  if (piece === null) return true;
+  if (!hasIntegerFields(piece, ['offset', 'checksum']) || typeof piece.data !== 'string') return false;
+  const { head } = piece as Partial<NonNullable<StateChunkResponse['piece']>>;
+  return (
+    hasIntegerFields(head, ['index', 'term', 'bytes']) &&
+    typeof head.snapshotId === 'string' &&
+    isConfiguration((head.configuration ?? null) as SnapshotMetadata['configuration'] | null)
+  );
+}
+
+function isPeerStatus(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  const { member, httpUrl, matchIndex, lagMs, alive } = value as Readonly<Record<string, unknown>>;
+  const areNumbers = [matchIndex, lagMs].every((number) => number === null || typeof number === 'number');
+  return typeof member === 'string' && (httpUrl === null || isUrl(httpUrl)) && areNumbers && typeof alive === 'boolean';
+}
+
+const hasTypeIn = (body: unknown, types: ReadonlySet<unknown>): boolean =>
+  typeof body === 'object' && body !== null && types.has((body as Readonly<Record<string, unknown>>).type);
+
+/**
+ * Batch sizes are upper bounds (I10), because encoding everything twice to measure it would cost more than sending it.
+ * The payload is JSON, which has no control characters, so one character takes at most three bytes when it is embedded
+ * in another JSON text.
+ */
+const BYTES_PER_CHAR_MAX = 3;
+/** The overhead of field names and numbers around an entry's data, and around the rest of a message. */
+const ENTRY_FRAME_BYTES = 96;
+const MESSAGE_FRAME_BYTES = 768;
+const BATCH_FRAME_BYTES = 256;
+const READ_ID_BYTES_MAX = 17;
+/** The maximum size of a member's node id, instance and kind. */
+const MEMBER_BYTES_MAX = 192;
+
+/** An RPC message with its size, which is computed once when the message is created. */
+export interface SizedRpcMessage {
+  readonly note: RpcMessage;
+  readonly bytes: number;
+}
+
+export const withSize = (rpcMessage: RpcMessage): SizedRpcMessage => ({
+  note: rpcMessage,
+  bytes: estimateJsonBytes(rpcMessage),
+});
+
+/** An upper bound for the size of a value that is sent as JSON. */
+export const estimateJsonBytes = (value: unknown): number => JSON.stringify(value).length * BYTES_PER_CHAR_MAX;
+
+/** An upper bound for the size of a message, without encoding it. */
+function bytesOfMessage(message: Message): number {
+  switch (message.type) {
+    case 'append':
+      return message.entries.reduce((sum, { data }) => sum + bytesOfEntry(data.length), MESSAGE_FRAME_BYTES);
+    case 'snapshot-chunk':
+      return MESSAGE_FRAME_BYTES + base64Bytes(message.data.length) + bytesOfMembers(message.head.configuration);
+    case 'read-index':
+    case 'read-index-answer':
+      return MESSAGE_FRAME_BYTES + message.readIds.length * READ_ID_BYTES_MAX;
+    default:
+      return MESSAGE_FRAME_BYTES;
+  }
+}
+
+const bytesOfEntry = (chars: number): number => ENTRY_FRAME_BYTES + chars * BYTES_PER_CHAR_MAX;
+const base64Bytes = (bytes: number): number => 4 * Math.ceil(bytes / 3);
+const bytesOfMembers = ({ members, outgoing = [] }: Configuration): number =>
+  (members.length + outgoing.length) * MEMBER_BYTES_MAX;
+
+type Batch = Pick<PeerBatch, 'raft' | 'notes'>;
+
+/**
+ * Splits one turn's output for a peer into batches that the transport can carry (I10). Raft messages come first,
+ * because RPC messages can wait. An RPC message that fits in no batch is dropped, and `onTooLarge` is called.
+ */
+export function* splitIntoBatches(
+  raft: readonly Message[],
+  notes: readonly SizedRpcMessage[],
+  onTooLarge: () => void,
+): Generator<Batch> {
+  let batch: { readonly raft: Message[]; readonly notes: RpcMessage[] } = { raft: [], notes: [] };
+  let bytesLeft = BATCH_BYTES_MAX - BATCH_FRAME_BYTES;
+  const capacity = bytesLeft;
+  function* reserve(bytes: number): Generator<Batch> {
+    if (bytes > bytesLeft) {
+      yield batch;
+      batch = { raft: [], notes: [] };
+      bytesLeft = capacity;
+    }
+    bytesLeft -= bytes;
+  }
+  for (const message of raft) {
+    const bytes = bytesOfMessage(message);
+    invariant(bytes <= capacity, 'I10', `a message ${message.type} of up to ${bytes} bytes fits no batch`);
+    yield* reserve(bytes);
+    batch.raft.push(message);
+  }
+  for (const { note: rpcMessage, bytes } of notes) {
+    if (bytes > capacity) {
+      onTooLarge();
+      continue;
+    }
+    yield* reserve(bytes);
+    batch.notes.push(rpcMessage);
+  }
+  if (batch.raft.length > 0 || batch.notes.length > 0) yield batch;
+}
+
+/** The space for one Raft message. The largest entry and every other message must fit in one batch. */
+const MESSAGE_BYTES_MAX = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
+/** Includes the commas between the decisions and the header before the first one. */
+const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + 64;
+invariant(bytesOfEntry(ENTRY_CHARS_MAX) <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry fits a batch');
+invariant(
+  APPEND_ENTRIES_MAX * ENTRY_FRAME_BYTES + APPEND_BYTES_MAX * BYTES_PER_CHAR_MAX <= MESSAGE_BYTES_MAX,
+  'I10',
+  'the largest append fits a batch',
+);
+invariant(READS_WAITING_MAX * READ_ID_BYTES_MAX <= MESSAGE_BYTES_MAX, 'I10', 'all reads that may wait fit a batch');
+invariant(
+  base64Bytes(SNAPSHOT_CHUNK_BYTES) + 2 * 64 * MEMBER_BYTES_MAX <= MESSAGE_BYTES_MAX,
+  'I10',
+  'a piece of a snapshot fits a batch',
+);
+
+/** The connected workers by name: their total concurrency, and since when at least one has been connected. */
+export type ConnectedWorkers = Readonly<Record<string, { readonly places: number; readonly sinceMs: number }>>;

@@ -1,0 +1,315 @@
+import type { DuePosition } from '../../store/state/projection.ts';
+import { supersededAtMs } from '../../tasks/backlog-policy.ts';
+import type { SchedulePlanner } from '../../tasks/due-times.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { type BacklogAlert, backlogAlertOf } from '../../tasks/notification.ts';
+import { failureKindOf } from '../../tasks/outage.ts';
+import {
+  finalAttemptAtMs,
+  isAwaitingRetry,
+  mayExpediteRetry,
+  previousAttemptStartMs,
+  runStartedAtMs,
+} from '../../tasks/retry-policy.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import {
+  CLAIM_BATCH_SIZE,
+  DOWN_FAILURES,
+  FAILING_TASKS_MAX,
+  OWN_FAILURES_MAX,
+  RELAPSE_MS,
+  WAKE_MS,
+} from '../limits.ts';
+import { PositionHeap } from '../queues/position-heap.ts';
+import { NO_ENTRY, PositionStore } from '../queues/position-store.ts';
+import { type Gate, keyOfPosition, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
+import type { RunQueues } from '../queues/run-queues.ts';
+import type { CircuitBreaker } from './circuit-breaker.ts';
+import { RetryBudget } from './retry-budget.ts';
+import type { NamespaceRoute } from './route.ts';
+import type { AttemptResult, TargetHealth } from './target-health.ts';
+import type { TrackedTarget } from './tracked-target.ts';
+
+/**
+ * Manages the runs that wait for a target on the leader: retries in the `backoff` queues of their route, however far in
+ * the future they are, and runs in the queues of an open circuit breaker.
+ *
+ * A retry leaves its queue when it is due and the route's retry budget admits it, or earlier when it is woken. Waking
+ * moves retries to a `released` queue with slow start, and stops a few seconds after the last success.
+ */
+interface RetryQueuesOptions {
+  readonly queues: RunQueues;
+  readonly health: TargetHealth;
+  readonly planner: SchedulePlanner;
+}
+
+/** The retries of one namespace and origin that are being woken. */
+interface WakeUp {
+  readonly released: QueueKey;
+  /** How many runs each queue may still release. A woken run that fails again needs another success to wake it. */
+  readonly pending: Map<QueueKey, number>;
+  readonly budget: RetryBudget;
+  untilMs: number;
+  consecutiveFailures: number;
+}
+
+/** A waiting run whose owner is notified if it waits a long time. */
+export interface WatchedRun {
+  readonly position: DuePosition;
+  readonly alarm: BacklogAlert;
+  readonly target: TrackedTarget;
+  readonly scheduledAtMs: number;
+  readonly waitingSinceMs: number;
+}
+
+const wakeIdOf = ({ namespace, route }: NamespaceRoute): string => `${namespace ?? ''} ${route.origin}`;
+
+export class RetryQueues {
+  readonly #options: RetryQueuesOptions;
+  /**
+   * The times at which waiting runs expire or become stale, and so need a decision even though their queue is blocked.
+   */
+  readonly #deadlineStore = new PositionStore();
+  #deadlines = new PositionHeap(this.#deadlineStore);
+  readonly #wakes = new Map<string, WakeUp>();
+  readonly #activeWakes = new Set<WakeUp>();
+  /** Per run: its consecutive failures despite successes on its route in between. */
+  readonly #ownFailures = new Map<string, number>();
+  /** Runs that may pass an open circuit breaker once, and whether each has survived one pruning pass. */
+  readonly #trials = new Map<string, boolean>();
+  readonly #watched = new Map<string, WatchedRun>();
+  #prunedAtMs = 0;
+
+  constructor(options: RetryQueuesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Queues a run that waits for its next attempt. Returns false for other runs, and if too many routes are tracked.
+   * `isChecked` means that the claimer has just evaluated the run.
+   */
+  park(task: Task, execution: Execution, nowMs: number, isChecked = false): boolean {
+    const { queues, health, planner } = this.#options;
+    const { taskId, run, nextAttemptAtMs, scheduledAtMs, attempts } = execution;
+    const last = attempts.at(-1);
+    const use = isAwaitingRetry(execution) ? health.track(task.definition, nowMs) : undefined;
+    if (use === undefined || last === undefined || nextAttemptAtMs === null) return false;
+    const position = { dueAtMs: nextAttemptAtMs, taskId, run };
+    const isWakeable =
+      mayExpediteRetry(task, execution, 'success') &&
+      (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < OWN_FAILURES_MAX;
+    queues.put(isWakeable ? use.wakeable : use.dormant, position, 'pinned');
+    updateOldest(use.gate, scheduledAtMs);
+    const isTargetFailure = failureKindOf(last) !== null;
+    const deadlines = [
+      finalAttemptAtMs(task, execution),
+      isTargetFailure ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
+    ];
+    this.#setDeadline(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
+    if (isTargetFailure) this.#watch(position, task, execution, use.route, runStartedAtMs(execution));
+    // The target recovered while this request was in flight, or before this node had read the run.
+    if (isWakeable && !isChecked && use.wokenAtMs > last.claimedAtMs) this.wake([use], nowMs);
+    return true;
+  }
+
+  /**
+   * Applies the route's claim rate to a due retry that has a slot. Over the rate, it requeues the run and returns
+   * false.
+   */
+  admitClaim(task: Task, execution: Execution, nowMs: number): boolean {
+    const use = this.#options.health.namespaceRouteOf(task.definition);
+    if (use === undefined || use.budget.isEarning(nowMs) || nowMs >= finalAttemptAtMs(task, execution)) return true;
+    const { claimRate } = use.route;
+    if (claimRate.nextAtMs(nowMs) > nowMs) {
+      use.budget.pauseUntil(claimRate.nextAtMs(nowMs));
+      return !this.park(task, execution, nowMs, true);
+    }
+    claimRate.take(nowMs);
+    return true;
+  }
+
+  /** Queues a run behind an open circuit breaker, and evaluates it again at `untilMs`. */
+  hold(
+    position: DuePosition,
+    task: Task,
+    execution: Execution | undefined,
+    breaker: CircuitBreaker,
+    untilMs: number,
+  ): void {
+    const { name: target, gate, sinceMs } = breaker;
+    const key: QueueKey = {
+      ...SHARED_QUEUE_KEY,
+      namespace: task.definition.namespace ?? null,
+      target,
+      kind: 'circuit_breaker',
+      gate,
+    };
+    const dueAtMs = Math.min(position.dueAtMs, execution === undefined ? position.dueAtMs : runStartedAtMs(execution));
+    this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
+    updateOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
+    this.#setDeadline(position, untilMs);
+    this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
+  }
+
+  allowTrial(position: DuePosition): void {
+    this.#trials.set(keyOfPosition(position), false);
+  }
+  isTrial(position: DuePosition): boolean {
+    return this.#trials.size > 0 && this.#trials.has(keyOfPosition(position));
+  }
+
+  /** Drops the deadline and the trial permit of a run that was claimed or has ended. */
+  forget(taskId: TaskId, run: number): void {
+    const position = { dueAtMs: 0, taskId, run };
+    this.#setDeadline(position, Number.POSITIVE_INFINITY);
+    if (this.#trials.size > 0) this.#trials.delete(keyOfPosition(position));
+  }
+
+  /** Updates failure counts and slow start with the result of a retry. Call it before `TargetHealth.record`. */
+  onResult(task: Task, execution: Execution, { kind }: AttemptResult, nowMs: number): void {
+    const use = execution.attempts.length > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
+    if (use === undefined) return;
+    const key = keyOfPosition({ dueAtMs: 0, ...execution });
+    const before = this.#ownFailures.get(key) ?? 0;
+    this.#ownFailures.delete(key);
+    if (execution.state === 'waiting' && use.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
+      setBounded(this.#ownFailures, key, before + 1);
+    const wake = this.#wakes.get(wakeIdOf(use));
+    if (wake === undefined) return;
+    const didRespond = kind === 'success' || kind === 'response';
+    wake.consecutiveFailures = didRespond ? 0 : wake.consecutiveFailures + 1;
+    if (wake.consecutiveFailures >= DOWN_FAILURES && nowMs <= wake.untilMs) {
+      wake.budget.isCautious = true;
+      wake.untilMs = nowMs;
+    }
+    if (!didRespond) return;
+    wake.budget.earn(kind === 'success' ? 2 : 1, nowMs);
+    if (wake.pending.size > 0) this.#activate(wake, nowMs);
+  }
+
+  /** Starts releasing the retries of these routes early. An operator also wakes the dormant retries. */
+  wake(uses: Iterable<NamespaceRoute>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
+    const { queues } = this.#options;
+    for (const use of uses)
+      for (const key of use.gate.waiting === 0
+        ? []
+        : by === 'operator'
+          ? [use.wakeable, use.dormant]
+          : [use.wakeable]) {
+        const size = queues.sizeOf(key);
+        if (size === 0) continue;
+        const wake = this.#wakes.get(wakeIdOf(use)) ?? {
+          released: { ...SHARED_QUEUE_KEY, namespace: use.namespace, target: use.route.origin, kind: 'released' },
+          pending: new Map(),
+          budget: new RetryBudget(),
+          untilMs: nowMs,
+          consecutiveFailures: 0,
+        };
+        this.#wakes.set(wakeIdOf(use), wake);
+        wake.pending.set(key, size);
+        this.#activate(wake, nowMs);
+      }
+  }
+
+  #activate(wake: WakeUp, nowMs: number): void {
+    wake.untilMs = nowMs + WAKE_MS;
+    wake.consecutiveFailures = 0;
+    this.#activeWakes.add(wake);
+  }
+
+  /** Returns when `advance` next has work to do. */
+  nextAtMs(nowMs: number): number {
+    let nextMs =
+      this.#deadlines.size === 0 ? Number.POSITIVE_INFINITY : this.#deadlineStore.dueAtMs(this.#deadlines.head);
+    for (const { budget } of this.#activeWakes) nextMs = Math.min(nextMs, budget.nextAtMs(nowMs));
+    return nextMs;
+  }
+
+  /** Releases woken retries, and calls `recheck` for each waiting run whose deadline has passed. */
+  advance(nowMs: number, recheck: (position: DuePosition) => void): void {
+    const { queues } = this.#options;
+    for (let count = 0; count < CLAIM_BATCH_SIZE && this.#deadlines.size > 0; count += 1) {
+      const position = this.#deadlineStore.position(this.#deadlines.head);
+      if (position.dueAtMs > nowMs) break;
+      this.#setDeadline(position, Number.POSITIVE_INFINITY);
+      const queued = queues.find(position.taskId, position.run);
+      if (queued?.key.gate != null) recheck({ ...position, dueAtMs: Math.min(queued.position.dueAtMs, nowMs) });
+    }
+    for (const wake of this.#activeWakes) this.#release(wake, nowMs);
+    if (Math.abs(nowMs - this.#prunedAtMs) < RELAPSE_MS) return;
+    this.#prunedAtMs = nowMs;
+    for (const [id, wake] of this.#wakes) if (Math.abs(nowMs - wake.untilMs) >= RELAPSE_MS) this.#wakes.delete(id);
+    for (const [key, isOld] of this.#trials)
+      if (isOld) this.#trials.delete(key);
+      else this.#trials.set(key, true);
+  }
+
+  #release(wake: WakeUp, nowMs: number): void {
+    const { queues } = this.#options;
+    const { pending, budget, released } = wake;
+    if (nowMs >= wake.untilMs) {
+      this.#activeWakes.delete(wake);
+      return;
+    }
+    for (const [key, count] of pending) {
+      let left = count;
+      for (; left > 0 && queues.sizeOf(key) > 0; left -= 1) {
+        if (budget.nextAtMs(nowMs) > nowMs) {
+          pending.set(key, left);
+          return;
+        }
+        budget.take(nowMs);
+        queues.moveHead(key, released, nowMs);
+      }
+      pending.delete(key);
+    }
+    this.#activeWakes.delete(wake);
+  }
+
+  /** Returns the waiting runs that have an alarm, and drops the runs that no longer wait. */
+  listWatched(): readonly WatchedRun[] {
+    for (const [key, { position }] of this.#watched)
+      if (this.#options.queues.find(position.taskId, position.run)?.key.gate == null) this.#watched.delete(key);
+    return [...this.#watched.values()];
+  }
+
+  clear(): void {
+    this.#deadlineStore.clear();
+    this.#deadlines = new PositionHeap(this.#deadlineStore);
+    for (const all of [this.#wakes, this.#activeWakes, this.#ownFailures, this.#trials, this.#watched]) all.clear();
+  }
+
+  #watch(
+    position: DuePosition,
+    task: Task,
+    execution: Execution | undefined,
+    target: TrackedTarget,
+    waitingSinceMs: number,
+  ): void {
+    const alarm = backlogAlertOf(task.definition, execution !== undefined);
+    const scheduledAtMs = execution?.scheduledAtMs ?? position.dueAtMs;
+    if (alarm !== null)
+      setBounded(this.#watched, keyOfPosition(position), { position, alarm, target, scheduledAtMs, waitingSinceMs });
+    else this.#watched.delete(keyOfPosition(position));
+  }
+
+  #setDeadline(position: DuePosition, atMs: number): void {
+    const existing = this.#deadlineStore.find(position.taskId, position.run);
+    if (existing !== NO_ENTRY) {
+      this.#deadlines.remove(existing);
+      this.#deadlineStore.delete(existing);
+    }
+    if (Number.isFinite(atMs)) this.#deadlines.push(this.#deadlineStore.add({ ...position, dueAtMs: atMs }, 0));
+  }
+}
+
+function updateOldest(gate: Gate, scheduledAtMs: number): void {
+  gate.oldestScheduledAtMs = Math.min(gate.waiting > 1 ? gate.oldestScheduledAtMs : scheduledAtMs, scheduledAtMs);
+}
+
+/** Sets a map entry, evicting the oldest one if the map is full. */
+function setBounded<Value>(map: Map<string, Value>, key: string, value: Value): void {
+  const [oldest] = map.size < FAILING_TASKS_MAX || map.has(key) ? [] : map.keys();
+  if (oldest !== undefined) map.delete(oldest);
+  map.set(key, value);
+}

@@ -1,0 +1,96 @@
+import type { TaskId } from '../../tasks/task.ts';
+import { DOWN_FAILURES, DOWN_SLOW_FAILURES, DOWN_SLOW_MS } from '../limits.ts';
+import { createGate, type Gate, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
+import type { CircuitBreaker } from './circuit-breaker.ts';
+import { RetryBudget, SlidingWindow } from './retry-budget.ts';
+import { TrackedTarget } from './tracked-target.ts';
+
+/** Consecutive gateway errors and timeouts, with no response from the application in between. */
+class FailureStreak {
+  count = 0;
+  sinceMs = 0;
+  #lastAtMs = 0;
+  #firstTask: TaskId | null = null;
+  #hasSeveralTasks = false;
+
+  add(taskId: TaskId, nowMs: number): void {
+    if (this.count === 0) this.#firstTask = taskId;
+    this.sinceMs = this.count === 0 ? nowMs : Math.min(this.sinceMs, nowMs);
+    this.#hasSeveralTasks = this.count > 0 && (this.#hasSeveralTasks || taskId !== this.#firstTask);
+    this.#lastAtMs = nowMs;
+    this.count += 1;
+  }
+
+  get durationMs(): number {
+    return this.count === 0 ? 0 : this.#lastAtMs - this.sinceMs;
+  }
+
+  get isOutage(): boolean {
+    if (this.count >= DOWN_FAILURES && this.#hasSeveralTasks) return true;
+    return this.count >= DOWN_SLOW_FAILURES && this.durationMs >= DOWN_SLOW_MS;
+  }
+}
+
+/**
+ * An origin and a path, with ids normalized. A route that is down is listed and reported, but blocks no run. All
+ * namespaces share its minimum retry rate.
+ */
+export class Route extends TrackedTarget {
+  readonly origin: string;
+  readonly streak = new FailureStreak();
+  readonly namespaces = new Map<string | null, NamespaceRoute>();
+  readonly minimumRate = new SlidingWindow();
+  /** Limits the claims of retries, which can pile up waiting for a slot after the budget has admitted them. */
+  readonly claimRate = new SlidingWindow();
+  respondedAtMs = 0;
+
+  constructor(name: string, origin: string) {
+    super(name);
+    this.origin = origin;
+  }
+
+  /** Released versions stored the outage of several routes under the name of their origin. */
+  override get isPrefix(): boolean {
+    return this.name === this.origin;
+  }
+
+  get gates(): readonly Gate[] {
+    const gates: Gate[] = [];
+    for (const { gate, breaker } of this.namespaces.values()) {
+      gates.push(gate);
+      if (breaker !== null) gates.push(breaker.gate);
+    }
+    return gates;
+  }
+}
+
+/** The health of a route as one namespace sees it, and the queues of that namespace's retries. */
+export class NamespaceRoute {
+  readonly route: Route;
+  readonly namespace: string | null;
+  readonly streak = new FailureStreak();
+  /** Admits the retries that are due. */
+  readonly budget: RetryBudget;
+  readonly gate: Gate;
+  /** The queue of retries that a success wakes. Only an operator wakes those in `dormant`. */
+  readonly wakeable: QueueKey;
+  readonly dormant: QueueKey;
+  respondedAtMs = 0;
+  /** When a success, on this route or after an outage of its origin, last woke the retries. */
+  wokenAtMs = 0;
+  /** The circuit breaker for `at_most_once` runs. */
+  breaker: CircuitBreaker | null = null;
+
+  constructor(route: Route, namespace: string | null) {
+    this.route = route;
+    this.namespace = namespace;
+    this.budget = new RetryBudget(route.minimumRate);
+    this.gate = createGate(
+      'retry_budget',
+      (nowMs) => this.budget.nextAtMs(nowMs),
+      (nowMs) => this.budget.take(nowMs),
+    );
+    this.wakeable = { ...SHARED_QUEUE_KEY, namespace, target: route.name, kind: 'backoff', gate: this.gate };
+    this.dormant = { ...this.wakeable, lane: 'failing' };
+  }
+}

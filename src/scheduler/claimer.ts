@@ -1,0 +1,601 @@
+import { type PathSpeeds, SLOW_REQUEST_MS } from '../delivery/http/slots.ts';
+import type { NotificationAppender, OutcomeDecider } from '../delivery/outcome-deciders.ts';
+import { generateReportKey } from '../delivery/report-tokens.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { DuePosition, Projection } from '../store/state/projection.ts';
+import { decideBacklogWait, decideSupersededRetry } from '../tasks/backlog-policy.ts';
+import {
+  type ClaimContext,
+  decideAttempt,
+  decideClaim,
+  decidePostpone,
+  decideSkipDueTimes,
+  decideSkipMissedRun,
+  type MisfireContext,
+  postponedUntilMs,
+} from '../tasks/claim.ts';
+import { nextPollAtMs, restrictToCurrentSchedule } from '../tasks/due-times.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
+import { DAYS_OFF_LEVEL } from '../tasks/entry-version.ts';
+import type { TaskEvent } from '../tasks/event.ts';
+import { openRun } from '../tasks/evolve.ts';
+import type { Execution } from '../tasks/execution.ts';
+import { decideExpiry } from '../tasks/expiry.ts';
+import { decideDeadlineExtension } from '../tasks/job.ts';
+import { DEFAULT_TIMEOUT_MS } from '../tasks/limits.ts';
+import { mayBePreclaimed } from '../tasks/preclaim.ts';
+import { effectiveCallbackUrl, isReceiverUrl, NOT_CONNECTED, receiverNameOf } from '../tasks/receiver.ts';
+import { replanAfterForwardStep } from '../tasks/replan.ts';
+import { earliestRetryMs, finalAttemptAtMs, isAwaitingRetry, mayExpediteRetry } from '../tasks/retry-policy.ts';
+import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
+import type { CircuitBreaker } from './breaker/circuit-breaker.ts';
+import type { RetryQueues } from './breaker/retry-queues.ts';
+import type { TargetHealth } from './breaker/target-health.ts';
+import type { DueScanner } from './due-scanner.ts';
+import type { ConcurrencyLimiter, WorkerSlots } from './limits/concurrency-limiter.ts';
+import { RateOwners, type RateOwnersOptions } from './limits/rate-limiter.ts';
+import {
+  BACKLOG_EXPIRY_RETRY_MS,
+  CATCH_UP_MAX,
+  LANE_REVIEW_INTERVAL_MS,
+  ON_TIME_MS,
+  SHUTDOWN_SLOW_REQUEST_MS,
+} from './limits.ts';
+import {
+  keyOfPosition,
+  type QueueKey,
+  type QueueRouter,
+  type SlotKey,
+  targetOf,
+  toUncheckedKey,
+} from './queues/queue-key.ts';
+import type { QueuedRun, QueuePlacement, QueuePolicy, RunQueues } from './queues/run-queues.ts';
+import type { SenderPool } from './sender-pool.ts';
+
+/**
+ * The claimer evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or
+ * another decision, or moves the run to the queue in which it has to wait.
+ */
+export interface ClaimerOptions
+  extends JobDeciders,
+    Omit<RateOwnersOptions, 'projection'>,
+    Pick<QueuePolicy, 'blockerOf'> {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly senders: SenderPool;
+  readonly limiter: ConcurrencyLimiter;
+  readonly health: TargetHealth;
+  readonly retries: RetryQueues;
+  readonly queues: RunQueues;
+  readonly scanner: DueScanner;
+  readonly router: QueueRouter;
+  readonly speeds: PathSpeeds;
+  readonly workers: WorkerSlots;
+}
+
+type Context = ClaimContext & MisfireContext;
+
+interface DueRun extends QueuedRun {
+  readonly task: Task;
+  /** Undefined for the next due time of the task. */
+  readonly execution: Execution | undefined;
+  /** Whether this retry has reached its scheduled time, as opposed to being woken or released early. */
+  readonly isOnSchedule?: boolean;
+}
+
+/** The lanes in order, from the one that may use all slots of a target to the slowest. */
+const LANES: readonly QueueKey['lane'][] = [null, 'other paths', 'slow paths'];
+
+export class Claimer {
+  readonly #options: ClaimerOptions;
+  /** Runs with a proposed decision that is not applied yet. A run has at most one. */
+  readonly #deciding = new Set<string>();
+  readonly rateOwners: RateOwners;
+  /** Origins that have had a slow response since the last `reviewLanes`. */
+  readonly #slowTargets = new Set<string>();
+  #reviewedAtMs = Number.NEGATIVE_INFINITY;
+  /** Tasks that get no more claims during a graceful shutdown. Null until the shutdown begins. */
+  #excluded: Set<TaskId> | null = null;
+
+  constructor(options: ClaimerOptions) {
+    this.#options = options;
+    this.rateOwners = new RateOwners(options);
+  }
+
+  /** The number of runs with a decision in flight. */
+  get deciding(): number {
+    return this.#deciding.size;
+  }
+
+  isDeciding(position: DuePosition): boolean {
+    return this.#deciding.has(keyOfPosition(position));
+  }
+
+  clear(): void {
+    this.#deciding.clear();
+  }
+
+  /**
+   * Called during a graceful shutdown when no other node can send. Stops claiming for tasks with slow requests and for
+   * `at_most_once` tasks. Returns whether any request that was in flight at `sinceMs` is still in flight.
+   */
+  drainSlowRequests(sinceMs: number, monotonicMs: number): boolean {
+    const { limiter } = this.#options;
+    this.#excluded ??= new Set();
+    for (const taskId of limiter.inFlightSince(monotonicMs - SHUTDOWN_SLOW_REQUEST_MS)) this.#excluded.add(taskId);
+    return limiter.inFlightSince(sinceMs).length > 0;
+  }
+
+  /**
+   * Tracks rate owners and request durations. Every node calls this for each entry, so the data survives a failover.
+   */
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    this.rateOwners.onApplied(content, results);
+    for (const [index, { events }] of content.pairs.entries())
+      if (results[index]?.applied === true) for (const event of events) this.#recordDuration(event, content.atMs);
+  }
+
+  #recordDuration(event: TaskEvent, atMs: number): void {
+    if (!('endedAtMs' in event) && event.type !== 'JobAwaited' && event.type !== 'ExecutionDoubted') return;
+    const { projection, clock, speeds, limiter } = this.#options;
+    const task = projection.entities.task(event.taskId);
+    const durationMs = task === undefined ? null : requestDurationMsOf(event, task.definition, atMs);
+    if (task === undefined || durationMs === null) return;
+    const { callback } = task.definition;
+    const target = targetOf({ callback });
+    speeds.record(target, callback.url, durationMs, clock.monotonicMs());
+    if (durationMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiverUrl(target))
+      this.#slowTargets.add(target);
+  }
+
+  /** Moves the open claims of paths that have become slow to the slow lane. */
+  reviewLanes(): void {
+    const { projection, clock, limiter, router, scanner } = this.#options;
+    if (this.#slowTargets.size === 0 || clock.monotonicMs() - this.#reviewedAtMs < LANE_REVIEW_INTERVAL_MS) return;
+    this.#reviewedAtMs = clock.monotonicMs();
+    limiter.moveToSlowLane(this.#slowTargets, (taskId) => {
+      const other = scanner.isLoaded({ dueAtMs: 0, taskId, run: 0 }) ? projection.entities.task(taskId) : undefined;
+      return other !== undefined && router.slotKey(other.definition, 'first_attempt').lane === 'slow paths';
+    });
+    this.#slowTargets.clear();
+  }
+
+  /** Evaluates a due run, and claims, ends or requeues it. The rows of the run must be in memory. */
+  decide({ position, key }: QueuedRun, context: Context): void {
+    const { projection, health, workers } = this.#options;
+    const { taskId, run } = position;
+    const stored = projection.entities.task(taskId);
+    // Resuming a paused task queues its runs again.
+    if (stored?.state !== 'scheduled' || this.isDeciding(position)) return;
+    if (this.#excluded !== null && (this.#excluded.has(taskId) || stored.definition.delivery === 'at_most_once'))
+      return;
+    const execution = run === 0 ? undefined : projection.entities.execution(taskId, run);
+    if (run !== 0 && execution === undefined) return;
+    const replanned = run === 0 ? replanAfterForwardStep(stored, projection.entities.meta(), context.planner) : null;
+    if (replanned !== null) {
+      this.#propose(position, replanned);
+      return;
+    }
+    const due: DueRun = { position, key, task: restrictToCurrentSchedule(stored), execution };
+    const worker = receiverNameOf(effectiveCallbackUrl(stored.definition));
+    if (worker !== null && workers.of(worker) === 0) health.onNoWorker(stored.definition, context.nowMs);
+    const breaker = health.breakerOf(stored.definition);
+    const { waitedSinceMs: _, ...baseContext } = context;
+    const breakerContext = breaker === null ? context : { ...baseContext, awaySinceMs: breaker.sinceMs };
+    if (execution !== undefined) this.#admitRun({ ...due, execution }, breakerContext, breaker);
+    else if (!this.#requeueBehindEarlierRun(due) && !this.#endStaleRunsFirst(due, breakerContext))
+      this.#applyBreaker(due, breakerContext, breaker);
+  }
+
+  /** Checks that the next attempt of a run is due, and that the retry budget of its route admits it. */
+  #admitRun(due: DueRun & { readonly execution: Execution }, context: Context, breaker: CircuitBreaker | null): void {
+    const { queues, retries, scanner } = this.#options;
+    const { position, key, task, execution } = due;
+    const { nowMs } = context;
+    if (this.#endIfStale(task, execution, context)) return;
+    const isDue = (execution.nextAttemptAtMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const admit = (isOnSchedule: boolean): void =>
+      this.#applyBreaker({ ...due, isOnSchedule }, { ...context, isWaitingForTarget: true }, breaker);
+    const park = (): void => {
+      if (retries.park(task, execution, nowMs, true)) return;
+      if (isDue) admit(true);
+      else scanner.refresh(task.taskId, execution.run);
+    };
+    if (key.kind === 'first_attempt' || key.kind === 'retry' || key.kind === 'circuit_breaker')
+      admit(key.lane === 'failing');
+    else if (!isAwaitingRetry(execution)) {
+      if (isDue) admit(false);
+      else scanner.refresh(task.taskId, execution.run);
+    } else if (key.kind === 'released') {
+      const earliestMs = earliestRetryMs(task, execution);
+      if (!isDue && !mayExpediteRetry(task, execution, 'operator')) park();
+      else if (earliestMs > nowMs) queues.put(key, { ...position, dueAtMs: earliestMs }, 'blocked');
+      else admit(false);
+    } else if (
+      isDue &&
+      (key.gate !== null || breaker?.state === 'down' || nowMs >= finalAttemptAtMs(task, execution))
+    ) {
+      if (breaker?.state !== 'down') key.gate?.take(nowMs);
+      admit(true);
+    } else park();
+  }
+
+  #endIfStale(task: Task, execution: Execution, context: Context): boolean {
+    const { health, appendNotifications } = this.#options;
+    const { taskId, run, scheduledAtMs } = execution;
+    const use = isAwaitingRetry(execution) ? health.namespaceRouteOf(task.definition) : undefined;
+    const ended = decideSupersededRetry(task, execution, context, use?.streak.isOutage === true);
+    if (ended === null) return false;
+    if (use?.gate.oldestScheduledAtMs === scheduledAtMs) use.gate.oldestScheduledAtMs = Number.POSITIVE_INFINITY;
+    const position = { dueAtMs: context.nowMs, taskId, run };
+    if (!this.isDeciding(position)) this.#propose(position, appendNotifications(ended.pair, task, ended.run));
+    return true;
+  }
+
+  /**
+   * Ends the stale retries of a task before `overlap` or `max_runs` is applied to its next run. Ending a retry
+   * refreshes the task. Returns whether the next run has to wait.
+   */
+  #endStaleRunsFirst(due: DueRun, context: Context): boolean {
+    const { projection, scanner } = this.#options;
+    const { taskId, definition, openRuns } = due.task;
+    if (definition.overlap === 'allow' && definition.maxRuns === undefined) return false;
+    const open = openRuns.map((run) => ({ dueAtMs: 0, taskId, run }));
+    if (!open.every((position) => scanner.isLoaded(position))) {
+      scanner.load([...open, due.position], () => scanner.refresh(taskId, 0));
+      return true;
+    }
+    const executions = openRuns.flatMap((run) => projection.entities.execution(taskId, run) ?? []);
+    const isEnding = executions.filter((execution) => this.#endIfStale(due.task, execution, context)).length > 0;
+    if (isEnding) this.#postpone(due, toUncheckedKey(this.#slotKeyOf(due)), context.nowMs);
+    return isEnding;
+  }
+
+  /**
+   * Requeues a due time behind an earlier run of its task, so that after a failover the reclaimed run is sent first.
+   * Returns whether it did.
+   */
+  #requeueBehindEarlierRun({ position, key, task }: DueRun): boolean {
+    const { queues } = this.#options;
+    if (position.run !== 0 || key.kind === 'unchecked') return false;
+    for (const run of task.openRuns) {
+      const earlier = queues.find(task.taskId, run);
+      if (earlier?.key.kind !== 'unchecked' || earlier.position.dueAtMs >= position.dueAtMs) continue;
+      queues.put(earlier.key, position);
+      return true;
+    }
+    return false;
+  }
+
+  #applyBreaker(due: DueRun, context: Context, breaker: CircuitBreaker | null): void {
+    const { appendNotifications, retries } = this.#options;
+    const { position, key, task, execution } = due;
+    const isReleased = breaker !== null && key.gate === breaker.gate;
+    if (breaker === null || (breaker.state !== 'down' && !isReleased)) {
+      this.#applyPolicies(due, context);
+      return;
+    }
+    const verdict = decideBacklogWait(task, execution, {
+      ...context,
+      awaySinceMs: breaker.sinceMs,
+      hasNoWorker: breaker.reason === NOT_CONNECTED,
+    });
+    if (verdict.kind === 'ends') this.#propose(position, appendNotifications(verdict.pair, task, verdict.run));
+    else if (
+      verdict.kind === 'waits' &&
+      !isReleased &&
+      (!retries.isTrial(position) || breaker.reason === NOT_CONNECTED)
+    )
+      retries.hold(
+        position,
+        task,
+        execution,
+        breaker,
+        Math.max(verdict.untilMs, context.nowMs + BACKLOG_EXPIRY_RETRY_MS),
+      );
+    else {
+      if (isReleased) breaker.gate.take(context.nowMs);
+      if (isReleased && breaker.state === 'down') retries.allowTrial(position);
+      this.#applyPolicies(due, context);
+    }
+  }
+
+  /**
+   * Applies the task's policies (skip, expire, postpone). Proposes their decision if there is one, and otherwise starts
+   * or queues the run.
+   */
+  #applyPolicies(due: DueRun, context: Context): void {
+    const { projection, appendNotifications } = this.#options;
+    const { position, task, execution } = due;
+    const skipped =
+      execution === undefined
+        ? decideSkipDueTimes(task, context)
+        : (decideMissingReport(task, execution, context, this.#options) ??
+          decideSkipMissedRun(task, execution, context));
+    // Members below this feature level cannot postpone a run until the end of a calendar's days off.
+    const untilMs = (context.level ?? 0) < DAYS_OFF_LEVEL ? null : postponedUntilMs(task, execution, context);
+    const expired = skipped === null ? decideExpiry(task, execution, context, untilMs) : null;
+    const decision =
+      (expired && appendNotifications(expired.pair, task, expired.run)) ??
+      skipped ??
+      (untilMs === null ? null : decidePostpone(task, execution, untilMs)) ??
+      decideReportKey(task, projection.entities.meta(), this.#options);
+    if (decision === null) this.#startOrEnqueue(due, context);
+    else this.#propose(position, decision);
+  }
+
+  #startOrEnqueue(due: DueRun, context: Context): void {
+    const { limiter, queues } = this.#options;
+    const { position, task, execution } = due;
+    const { taskId, definition } = task;
+    const key = this.#slotKeyOf(due);
+    // With any other `overlap`, that policy decides what happens while an earlier run is in flight.
+    const freeForTask = definition.overlap === 'allow' ? limiter.freeForTask(key, taskId) : Number.POSITIVE_INFINITY;
+    const isReplacing = definition.overlap === 'replace' && execution === undefined && limiter.hasClaims(taskId);
+    const free = limiter.free(key, isReplacing ? taskId : null);
+    const isFromSlotQueue = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
+    if (freeForTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
+    // Q5: in its normal queue, a replacing run would wait for the slot that it is about to free.
+    else if (free <= 0 && isReplacing && limiter.blockerOf(key) !== 'rate_limit')
+      this.#block(due, toUncheckedKey(key), context.nowMs);
+    else if (free <= 0) this.#block(due, key, context.nowMs);
+    else if (!isFromSlotQueue && (queues.hasDue(key) || !limiter.admits(key.namespace, 'backlog'))) {
+      const to = queues.put(key, queuedPosition(due), placementOf(due, context.nowMs));
+      if (to.kind === 'unchecked') this.#postpone(due, to, context.nowMs);
+    } else if (
+      execution === undefined ||
+      due.isOnSchedule !== true ||
+      this.#options.retries.admitClaim(task, execution, context.nowMs)
+    ) {
+      const assigned = this.#assignSender(key, context);
+      // During an outage, each run passes the circuit breaker on its own.
+      const claimsMax =
+        key.needsFreeSlot || context.awaySinceMs !== undefined ? 1 : Math.min(free, freeForTask, CATCH_UP_MAX);
+      const claims =
+        execution === undefined
+          ? this.#decideDueTimes(task, claimsMax, assigned)
+          : this.#decideAttempt(task, execution, assigned);
+      this.#proposeClaims(position, key, claims, assigned);
+    }
+  }
+
+  /**
+   * Chooses the slot key of a run. A queued run only moves to a slower lane, or a backlog would move each time its path
+   * changes speed.
+   */
+  #slotKeyOf(due: DueRun): SlotKey {
+    const { router, limiter } = this.#options;
+    const { key: from, task, execution, isOnSchedule = false } = due;
+    const isRetry = execution?.attempts.at(-1)?.result === 'failed';
+    const key = router.slotKey(task.definition, isRetry ? 'retry' : 'first_attempt');
+    if (isRetry ? isOnSchedule : this.#isLikelyToFail(task)) return { ...key, lane: 'failing' };
+    if (from.lane === 'failing') return key;
+    const isFaster = from.target === key.target && LANES.indexOf(key.lane) < LANES.indexOf(from.lane);
+    return isFaster && limiter.free(key) <= 0 ? { ...key, lane: from.lane } : key;
+  }
+
+  /**
+   * Predicts a failure of the task. The slots of a named limit are scarce, so under a limit a task that has never
+   * succeeded also counts as failing if its route is.
+   */
+  #isLikelyToFail({ taskId, definition, lastSuccessMs }: Task): boolean {
+    const { health } = this.#options;
+    if (health.isIdle) return false;
+    if (health.isFailing(taskId)) return true;
+    return (
+      definition.limit !== undefined &&
+      lastSuccessMs === undefined &&
+      (health.namespaceRouteOf(definition)?.streak.count ?? 0) > 0
+    );
+  }
+
+  /** Queues a run that cannot start. An overflow queue can wait for a named limit, but not for one target. */
+  #block(due: DueRun, key: QueueKey, nowMs: number): void {
+    const { queues, limiter, blockerOf } = this.#options;
+    const to = queues.put(
+      key,
+      queuedPosition(due),
+      limiter.limitBlocker(key) === null ? 'blocked' : placementOf(due, nowMs),
+    );
+    if (blockerOf(to) === null) this.#postpone(due, to, nowMs);
+  }
+
+  /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
+  #postpone({ position }: DueRun, key: QueueKey, nowMs: number): void {
+    this.#options.queues.put(key, { ...position, dueAtMs: nowMs + BACKLOG_EXPIRY_RETRY_MS }, 'blocked');
+  }
+
+  #propose(position: DuePosition, pair: LogDecision): void {
+    this.#deciding.add(keyOfPosition(position));
+    this.#options.replica.propose(pair, ({ kind }) => {
+      this.#deciding.delete(keyOfPosition(position));
+      if (kind !== 'unknown') this.#options.scanner.refresh(position.taskId, position.run);
+    });
+  }
+
+  /**
+   * Preclaims a run (claims it before it is due), and returns whether it did. Otherwise the run waits for its due time
+   * in an unchecked queue, so that it does not block the preclaiming of later runs.
+   */
+  tryPreclaim({ position, key: from }: QueuedRun, context: ClaimContext): boolean {
+    const { projection, limiter, health, queues } = this.#options;
+    const task = projection.entities.task(position.taskId);
+    if (task?.state !== 'scheduled' || this.isDeciding(position)) return false;
+    const key = this.#slotKeyOf({ position, key: from, task, execution: undefined });
+    const mayClaim =
+      position.run === 0 &&
+      nextPollAtMs(task) === position.dueAtMs &&
+      mayBePreclaimed(task.definition) &&
+      // After a backward clock step, log time may be past this due time, and the run would be sent immediately.
+      projection.entities.meta().logTimeMs < position.dueAtMs &&
+      // The leader cannot know which workers will be free at the due time.
+      !isReceiverUrl(key.target) &&
+      health.breakerOf(task.definition) === null &&
+      limiter.freeForTask(key, task.taskId) > 0;
+    const free = mayClaim ? limiter.freeForPreclaims(key) : 0;
+    const assigned = this.#assignSender(key, context);
+    const claims = decideDueTimes(task, Math.min(free, CATCH_UP_MAX), assigned);
+    if (claims === 'not-due' || claims.length === 0) {
+      const hasOwnLane = mayClaim && key.lane !== from.lane && from.target !== null;
+      queues.put(hasOwnLane ? key : toUncheckedKey(key), position);
+      return false;
+    }
+    this.#proposeClaims(position, key, claims, assigned);
+    return true;
+  }
+
+  /**
+   * Keeps the node that round robin has chosen, unless it already holds its share of this target. Otherwise a node that
+   * cannot reach the target would collect all of its claims.
+   */
+  #assignSender<Assigned extends ClaimContext>(key: SlotKey, context: Assigned): Assigned {
+    const { senders, limiter, workers } = this.#options;
+    const { limit } = key;
+    if (limit !== null && limiter.hasRate(limit)) {
+      const worker = receiverNameOf(key.target);
+      const canReach = (nodeId: string): boolean => worker === null || workers.at(nodeId, worker) > 0;
+      const previousOwner = this.rateOwners.ownerOf(limit);
+      return {
+        ...context,
+        sender:
+          senders.chooseForRateLimit(limit, previousOwner, limiter.isFailing(limit, previousOwner), canReach) ??
+          context.sender,
+      };
+    }
+    const mayAssign = (nodeId: string): boolean => limiter.mayAssign(key, nodeId);
+    const sender = mayAssign(context.sender.nodeId) ? null : senders.next(mayAssign);
+    return sender === null ? context : { ...context, sender };
+  }
+
+  #decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] {
+    const claims = decideDueTimes(task, claimsMax, context);
+    if (claims === 'not-due') this.#options.scanner.refresh(task.taskId, 0);
+    return claims === 'not-due' ? [] : claims;
+  }
+
+  #decideAttempt(task: Task, execution: Execution, context: ClaimContext): readonly Claim[] {
+    const { run, nextAttemptAtMs } = execution;
+    const decided = decideAttempt(task, execution, context);
+    if (decided.ok) return [{ pair: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
+    // The due time in the queue was stale.
+    if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) this.#options.scanner.refresh(task.taskId, run);
+    return [];
+  }
+
+  #proposeClaims(position: DuePosition, key: SlotKey, claims: readonly Claim[], context: ClaimContext): void {
+    const { replica, limiter, scanner, retries } = this.#options;
+    const { taskId, run } = position;
+    if (claims.length === 0) return;
+    retries.forget(taskId, run);
+    this.#deciding.add(keyOfPosition(position));
+    for (const [index, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
+      limiter.takeToken(key);
+      // The number of a new run is provisional, because another claim may still take it.
+      const claimKey = run === 0 ? -claimedRun : claimedRun;
+      limiter.acquire(
+        key,
+        context.sender,
+        taskId,
+        claimKey,
+        Math.max(dueAtMs, position.dueAtMs),
+        run === 0 && dueAtMs > context.nowMs,
+      );
+      replica.propose(pair, (outcome) => {
+        if (index === claims.length - 1) this.#deciding.delete(keyOfPosition(position));
+        if (outcome.kind === 'applied') return;
+        // The state has changed since the decision, or the proposal was rejected.
+        limiter.release(taskId, claimKey);
+        const isOpen = outcome.kind === 'not-applied' || (outcome.kind === 'refused' && outcome.why === 'no_leader');
+        if (isOpen) scanner.refresh(taskId, run);
+      });
+    }
+  }
+}
+
+/** A claim that can be proposed. */
+interface Claim {
+  readonly pair: LogDecision;
+  readonly run: number;
+  readonly dueAtMs: number;
+}
+
+/**
+ * Decides claims for several due times of a task that is catching up or being preclaimed. Each claim is decided on the
+ * state that the previous one leaves. Returns `not-due` if the queued due time is stale.
+ */
+function decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] | 'not-due' {
+  const claims: Claim[] = [];
+  let current = task;
+  while (claims.length < claimsMax) {
+    const decided = decideClaim(current, claims.length === 0 ? context : { ...context, isContinuation: true });
+    if (!decided.ok) return claims.length === 0 && decided.error === 'not-due' ? 'not-due' : claims;
+    const { pair, claimed } = decided.value;
+    claims.push({ pair, run: claimed.run, dueAtMs: claimed.scheduledAtMs });
+    if (claimed.nextAtMs === null || claimed.nextAtMs > context.nowMs + context.aheadMs) return claims;
+    // With an overlap policy, later runs depend on the outcome of this one.
+    if (task.definition.overlap !== 'allow') return claims;
+    current = openRun(current, claimed.run, claimed);
+  }
+  return claims;
+}
+
+/** Returns the duration of the request that this event ends, or null if it ends none. */
+function requestDurationMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): number | null {
+  const { completion, timeoutMs = DEFAULT_TIMEOUT_MS } = definition;
+  if (event.type === 'JobAwaited') return event.accepted === undefined ? null : atMs - event.accepted.startedAtMs;
+  if (event.type === 'ExecutionDoubted') return event.error.endsWith('_timeout') ? timeoutMs : null;
+  const { startedAtMs = null } = 'startedAtMs' in event ? event : {};
+  return 'endedAtMs' in event && completion === undefined && startedAtMs !== null
+    ? event.endedAtMs - startedAtMs
+    : null;
+}
+
+/** Classifies a run as `bulk` (part of a backlog) if it is late or comes from an overflow queue. */
+const placementOf = ({ position, key }: DueRun, nowMs: number): QueuePlacement =>
+  key.target === null || nowMs - position.dueAtMs >= ON_TIME_MS ? 'bulk' : 'normal';
+
+/**
+ * Returns the queue position of a run. A withheld or lost attempt has already waited once, so it goes before runs that
+ * became due later.
+ */
+function queuedPosition({ position, execution }: DueRun): DuePosition {
+  const last = execution?.attempts.at(-1);
+  if (execution === undefined || (last?.result !== 'lost' && last?.result !== 'withheld')) return position;
+  const isFirst = execution.trigger === 'schedule' && execution.failures === 0;
+  return { ...position, dueAtMs: Math.min(position.dueAtMs, isFirst ? execution.scheduledAtMs : last.claimedAtMs) };
+}
+
+/** What the leader needs to decide the outcome of runs that end without a response. */
+export interface JobDeciders {
+  readonly decideResult: OutcomeDecider;
+  readonly appendNotifications: NotificationAppender;
+  /** Generates the key that signs report tokens. Defaults to a random key. */
+  readonly generateKey?: () => string;
+}
+
+/** Extends or fails a job whose deadline has passed without a report. Returns null if there is nothing to decide. */
+function decideMissingReport(
+  task: Task,
+  execution: Execution | undefined,
+  { nowMs, schedulingSinceMs }: { readonly nowMs: number; readonly schedulingSinceMs: number },
+  { decideResult }: JobDeciders,
+): LogDecision | null {
+  if (execution?.state !== 'running' || task.state !== 'scheduled') return null;
+  if (execution.nextAttemptAtMs === null || execution.nextAttemptAtMs > nowMs) return null;
+  const moreTime = decideDeadlineExtension(task, execution, schedulingSinceMs, nowMs);
+  return moreTime ?? decideResult(task, execution, { kind: 'silent' })[0] ?? null;
+}
+
+/**
+ * Creates the report key before the first claim of a task with `completion: report`. Returns null if no new key is
+ * needed.
+ */
+function decideReportKey(
+  { definition }: Task,
+  { reportKey }: StateMeta,
+  { generateKey = generateReportKey }: JobDeciders,
+): LogDecision | null {
+  if (definition.completion === undefined || reportKey !== undefined) return null;
+  return { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: generateKey() }], by: 'schedule' };
+}

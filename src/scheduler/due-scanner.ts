@@ -1,0 +1,262 @@
+import type { Clock } from '../clock.ts';
+import type { DuePosition, Projection, RoutedPosition } from '../store/state/projection.ts';
+import { endOfInstant } from '../store/state/projection.ts';
+import { executionDueAtOf } from '../store/state/row-columns.ts';
+import { nextPollAtMs } from '../tasks/due-times.ts';
+import { type EntityRef, refsOfRun } from '../tasks/entry.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { RetryQueues } from './breaker/retry-queues.ts';
+import {
+  BULK_RANGES_MAX,
+  CLOCK_JUMP_MS_MIN,
+  DUE_AHEAD_MS,
+  PRELOADED_RUNS_MAX,
+  RETRY_PAGE_SIZE,
+  SCAN_INTERVAL_MS,
+} from './limits.ts';
+import { type QueueKey, type QueueRouter, toUncheckedKey } from './queues/queue-key.ts';
+import type { RunQueues } from './queues/run-queues.ts';
+
+/**
+ * Keeps the queues filled with every run that is due up to a horizon, `DUE_AHEAD_MS` from now. One forward scan of the
+ * state adds runs as the horizon moves; `refresh` applies changes behind it.
+ *
+ * A full page means that a backlog may follow. The scan then leaves a part of its range to a bulk cursor and skips past
+ * it, so it reaches the runs that are due now after a few pages, however large the backlog is.
+ */
+interface DueScannerOptions {
+  readonly projection: Projection;
+  readonly clock: Clock;
+  readonly queues: RunQueues;
+  readonly router: QueueRouter;
+  readonly retries: RetryQueues;
+  readonly pageSize: number;
+  /** Whether a decision about the run is in flight. The run is refreshed when that decision completes. */
+  readonly isDeciding: (position: DuePosition) => boolean;
+  /** Called when a page or a set of rows has been read. */
+  readonly onRead: () => void;
+  readonly failed: (error: Error) => void;
+}
+
+/** A range of due positions that has not been read yet. */
+interface Range {
+  readonly after: DuePosition | null;
+  readonly untilMs: number;
+}
+
+/** The state of one scan. A restart replaces it, which discards the reads in flight. */
+interface Scan {
+  horizonMs: number;
+  /** Null when the main cursor has reached the horizon. */
+  main: Range | null;
+  /** The bulk ranges, which are read round robin, one page at a time. The first is being read. */
+  readonly bulk: Range[];
+  loads: number;
+}
+
+/**
+ * The maximum number of bulk ranges that cover a single instant. The rest are reserved for halving, which reaches the
+ * present from any distance.
+ */
+const CROWDED_RANGES_MAX = 4;
+
+const refsOf = ({ taskId, run }: DuePosition): readonly EntityRef[] =>
+  run === 0 ? [{ kind: 'task', taskId }] : refsOfRun(taskId, run);
+
+export class DueScanner {
+  readonly #options: DueScannerOptions;
+  /** Null while this node is not the leader. */
+  #scan: Scan | null = null;
+
+  constructor(options: DueScannerOptions) {
+    this.#options = options;
+  }
+
+  get isReading(): boolean {
+    const scan = this.#scan;
+    return scan !== null && (scan.main !== null || scan.bulk.length + scan.loads > 0);
+  }
+
+  start(): void {
+    const horizonMs = this.#options.clock.nowMs() + DUE_AHEAD_MS;
+    this.#scan = { horizonMs, main: { after: null, untilMs: horizonMs }, bulk: [], loads: 0 };
+    this.#readMain(this.#scan);
+    this.#readRetries(this.#scan, endOfInstant(horizonMs - DUE_AHEAD_MS));
+  }
+
+  /**
+   * Loads all future retries into the queues of their routes, even past the horizon, so that a success can wake them.
+   */
+  #readRetries(scan: Scan, after: DuePosition): void {
+    const { projection, queues, isDeciding, failed } = this.#options;
+    scan.loads += 1;
+    projection.scanDue(after, Number.MAX_SAFE_INTEGER, RETRY_PAGE_SIZE, 'runs').then((page) => {
+      scan.loads -= 1;
+      if (this.#scan !== scan || page.length === 0) return;
+      this.load(page, () => {
+        for (const position of page) {
+          // The main cursor may have queued the run already, but not in its route's queue.
+          const key = queues.find(position.taskId, position.run)?.key;
+          if (!isDeciding(position) && key?.gate == null && key?.kind !== 'released')
+            this.refresh(position.taskId, position.run);
+        }
+        const last = page[RETRY_PAGE_SIZE - 1];
+        if (last !== undefined) this.#readRetries(scan, last);
+      });
+    }, failed);
+  }
+
+  stop(): void {
+    this.#scan = null;
+    this.#options.queues.clear();
+    this.#options.retries.clear();
+  }
+
+  restart(): void {
+    if (this.#scan === null) return;
+    this.stop();
+    this.start();
+  }
+
+  /** Advances the horizon. Restarts the scan after a backward clock step. */
+  advance(nowMs: number): void {
+    const scan = this.#scan;
+    if (scan === null) return;
+    const horizonMs = nowMs + DUE_AHEAD_MS;
+    if (horizonMs < scan.horizonMs - CLOCK_JUMP_MS_MIN) this.restart();
+    else if (scan.main === null && horizonMs >= scan.horizonMs + SCAN_INTERVAL_MS) {
+      scan.main = { after: endOfInstant(scan.horizonMs), untilMs: horizonMs };
+      scan.horizonMs = horizonMs;
+      this.#readMain(scan);
+    }
+  }
+
+  #readMain(scan: Scan): void {
+    const range = scan.main;
+    if (range === null) return;
+    this.#readPage(scan, range, (page) => {
+      const last = page[this.#options.pageSize - 1];
+      const middle = page[this.#options.pageSize >> 1];
+      if (last === undefined) scan.main = null;
+      else if (scan.bulk.length === BULK_RANGES_MAX) scan.main = { ...range, after: last };
+      else {
+        // Skip the rest of a crowded instant, or else half the distance to the present.
+        const nowMs = Math.min(this.#options.clock.nowMs(), range.untilMs);
+        const isCrowded = middle?.dueAtMs === last.dueAtMs && scan.bulk.length < CROWDED_RANGES_MAX;
+        const skippedMs = isCrowded ? 0 : Math.max(0, Math.floor((nowMs - last.dueAtMs) / 2));
+        const untilMs = last.dueAtMs + skippedMs;
+        scan.main = { ...range, after: endOfInstant(untilMs) };
+        if (scan.bulk.push({ after: last, untilMs }) === 1) this.#readBulk(scan);
+      }
+      this.#readMain(scan);
+    });
+  }
+
+  #readBulk(scan: Scan): void {
+    const [range] = scan.bulk;
+    if (range === undefined) return;
+    this.#readPage(scan, range, (page) => {
+      const last = page[this.#options.pageSize - 1];
+      scan.bulk.shift();
+      if (last !== undefined) scan.bulk.push({ ...range, after: last });
+      this.#readBulk(scan);
+    });
+  }
+
+  #readPage(scan: Scan, range: Range, next: (page: readonly RoutedPosition[]) => void): void {
+    const { projection, queues, router, pageSize, isDeciding, onRead, failed } = this.#options;
+    projection.scanDue(range.after, range.untilMs, pageSize).then((page) => {
+      if (this.#scan !== scan) return;
+      const placement = range === scan.main && page.length < pageSize ? 'normal' : 'bulk';
+      for (const position of page) {
+        const { taskId, run, routing } = position;
+        // A log entry that was applied while the page was being read is newer than the page.
+        if (!isDeciding(position) && queues.find(taskId, run) === null)
+          queues.put(router.initialKey(routing, run), position, placement);
+      }
+      if (queues.size <= PRELOADED_RUNS_MAX && !page.every((position) => this.isLoaded(position))) this.load(page);
+      next(page);
+      onRead();
+    }, failed);
+  }
+
+  isLoaded(position: DuePosition): boolean {
+    return this.#options.projection.findMissing(refsOf(position)).length === 0;
+  }
+
+  /**
+   * Loads the rows of these runs without pinning them: runs that wait for a slow target must not keep their bodies in
+   * memory.
+   */
+  load(positions: readonly DuePosition[], done?: () => void): void {
+    this.#load(positions.flatMap(refsOf), done);
+  }
+
+  #load(refs: readonly EntityRef[], done?: () => void): void {
+    const { projection, onRead, failed } = this.#options;
+    const scan = this.#scan;
+    if (scan === null) return;
+    scan.loads += 1;
+    projection.load(refs, false).then(() => {
+      scan.loads -= 1;
+      if (this.#scan !== scan) return;
+      done?.();
+      onRead();
+    }, failed);
+  }
+
+  /** Sets the due time of a run. Null, or a time past the horizon, removes the run from its queue. */
+  update(taskId: TaskId, run: number, dueAtMs: number | null): void {
+    const { queues } = this.#options;
+    if (this.#scan === null) return;
+    if (dueAtMs === null || dueAtMs > this.#scan.horizonMs) queues.remove(taskId, run);
+    else queues.put(this.#initialKey(taskId, run), { dueAtMs, taskId, run }, run === 0 ? 'normal' : 'bulk');
+  }
+
+  /** Queues a run for re-evaluation at the given time, even if its target has no free slot. */
+  recheck(position: DuePosition): void {
+    this.#options.queues.put(toUncheckedKey(this.#initialKey(position.taskId, position.run)), position);
+  }
+
+  #initialKey(taskId: TaskId, run: number): QueueKey {
+    const { projection, router } = this.#options;
+    const task = this.isLoaded({ dueAtMs: 0, taskId, run: 0 }) ? projection.entities.task(taskId) : undefined;
+    return router.initialKey(task?.definition ?? null, run);
+  }
+
+  /** Reads the due time of a run from the state. Run 0 stands for the next due time of the task. */
+  refresh(taskId: TaskId, run: number): void {
+    const { entities } = this.#options.projection;
+    const position = { dueAtMs: 0, taskId, run };
+    if (this.#scan === null) return;
+    if (!this.isLoaded(position)) {
+      this.load([position], () => this.refresh(taskId, run));
+      return;
+    }
+    const task = entities.task(taskId);
+    if (task?.state !== 'scheduled') this.update(taskId, run, null);
+    else if (run === 0) {
+      this.update(taskId, 0, nextPollAtMs(task));
+      // The task's backfill may have waited for another run.
+      const backfill = task.backfills?.[0];
+      if (backfill !== undefined) this.refresh(taskId, backfill.run);
+    } else {
+      const execution = entities.execution(taskId, run);
+      const { retries, clock } = this.#options;
+      if (execution !== undefined && retries.park(task, execution, clock.nowMs())) return;
+      this.update(taskId, run, execution === undefined ? null : executionDueAtOf(execution));
+    }
+  }
+
+  /** Refreshes every open run of a task. The task must be in memory. */
+  refreshOpenRuns(taskId: TaskId): void {
+    const { projection } = this.#options;
+    const refreshAll = (runs: readonly number[]): void => {
+      for (const run of runs) this.refresh(taskId, run);
+    };
+    const runs = projection.entities.task(taskId)?.openRuns ?? [];
+    const missing = projection.findMissing([{ kind: 'open-executions', taskId }]);
+    if (missing.length > 0) this.#load(missing, () => refreshAll(runs));
+    else refreshAll(runs);
+  }
+}

@@ -1,0 +1,557 @@
+import { freeTargetSlots, slotsPerNode } from '../../delivery/http/slots.ts';
+import { Heap } from '../../heap-and-queue.ts';
+import type { RunRef } from '../../store/state/projection.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import type { ClaimHolder } from '../../tasks/event.ts';
+import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { YoungMap } from '../../young-map.ts';
+import {
+  LOOK_AHEAD_MS,
+  PRECLAIM_BONUS_MAX,
+  RECENT_FAILURE_WINDOW_MS,
+  RESERVED_SLOTS_PER_TARGET,
+  TARGET_CLAIMS_MAX,
+  TARGET_QUEUE_LOW_WATERMARK,
+  TARGET_QUEUE_MAX,
+  TARGET_QUEUE_PER_SLOT,
+  TASK_SLOTS_MIN,
+} from '../limits.ts';
+import { type PoolKey, poolIdOf, type SlotKey } from '../queues/queue-key.ts';
+import type { WaitReason } from '../queues/queue-kinds.ts';
+import type { QueueView } from '../queues/queue-stats.ts';
+import type { QueuePriority } from '../queues/run-queues.ts';
+import { ClaimHolders, type CountedHolder } from './claim-holders.ts';
+import { RateLimiter } from './rate-limiter.ts';
+
+/**
+ * The concurrency limiter counts open claims and decides whether another run may start. Four limits apply:
+ *
+ * - the concurrency of the target's pool, plus a short local queue at the senders (decision 0023);
+ * - the task's share of that pool;
+ * - the task's named limit: a concurrency and a rate;
+ * - the namespace's share of the slots of all nodes.
+ *
+ * Runs in the `failing` lane get at most half of a target's slots, and half of a named limit.
+ *
+ * A claim is not a slot: claims beyond a pool's concurrency wait at a sender and hold none.
+ */
+
+/**
+ * Dynamic thresholds, as in the shared buffers of network switches: a namespace may hold this many times the slots that
+ * are still free. A single namespace gets 3/4 of all slots for a backlog, and 7/8 or 15/16 for targets that hold few
+ * slots.
+ */
+const FREE_SLOT_MULTIPLIER: Readonly<Record<QueuePriority, number>> = {
+  responsive: 15,
+  on_time: 7,
+  catching_up: 15,
+  below_share: 3,
+  backlog: 3,
+};
+const BACKLOG_SHARE = FREE_SLOT_MULTIPLIER.backlog / (FREE_SLOT_MULTIPLIER.backlog + 1);
+
+/** The concurrency of the connected workers with a given name: across the cluster, and at one node. */
+export interface WorkerSlots {
+  of(worker: string): number;
+  at(nodeId: string, worker: string): number;
+}
+
+export interface ClusterCapacity {
+  /** The number of nodes that are eligible for claims. */
+  readonly nodes: number;
+  /** The number of nodes that share the concurrency of a target, including unreachable ones. */
+  readonly members: number;
+  /** The total in-flight request limit of the eligible nodes. */
+  readonly slots: number;
+  readonly targets: StateMeta['targets'];
+}
+
+interface ConcurrencyLimiterOptions {
+  readonly limits: () => StateMeta['limits'];
+  readonly workers: WorkerSlots;
+  /**
+   * Whether queued runs need a free slot of this pool. Until they get one, the senders' local queues are not refilled.
+   */
+  readonly needsFreeSlot: (pool: string) => boolean;
+  readonly onSlotFreed: (pool: string) => void;
+}
+
+interface Usage {
+  claims: number;
+  slots: number;
+}
+
+/** The pools of a target share its concurrency, so slots are counted per target. */
+interface TargetUsage extends Usage {
+  readonly byNamespace: Map<string | null, Usage>;
+}
+
+interface Pool {
+  readonly id: string;
+  claims: number;
+  /** How many of `claims` are preclaims that are not due yet. */
+  ahead: number;
+  failing: number;
+  readonly dueByNode: Map<string, number>;
+  /** Per node: when its last request failed without a response. */
+  readonly failedAtMs: Map<string, number>;
+  /** How many requests got a response in the window that began at `windowAtMs`, and in the previous window. */
+  completed: number;
+  completedBefore: number;
+  windowAtMs: number;
+}
+
+/**
+ * In state `job`, the target has accepted the run and is executing it. The run holds no slot, but counts against its
+ * named limit.
+ */
+type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
+  | {
+      state: 'ahead' | 'due' | 'released';
+      readonly dueAtMs: number;
+      key: SlotKey;
+      pool: Pool;
+      readonly holder: CountedHolder;
+    }
+  | { readonly state: 'job' }
+);
+type NodeClaim = Exclude<Claim, { state: 'job' }>;
+
+type LimitKey = Pick<PoolKey, 'limit' | 'lane'>;
+
+const FAILING_SHARE = 1 / 2;
+const NO_CLAIMS: readonly Claim[] = [];
+
+export class ConcurrencyLimiter {
+  readonly #options: ConcurrencyLimiterOptions;
+  readonly #pools = new Map<string, Pool>();
+  readonly #targets = new Map<string, TargetUsage>();
+  readonly #claims = new YoungMap<TaskId, Map<number, Claim>>();
+  readonly #holders = new ClaimHolders();
+  readonly #ahead = new Heap<NodeClaim>((a, b) => a.dueAtMs - b.dueAtMs);
+  readonly #limits: RateLimiter;
+  readonly #openByLimit = new Map<string, number>();
+  readonly #failingLimits: RateLimiter;
+  readonly #failingByLimit = new Map<string, number>();
+  readonly #slotsByNamespace = new Map<string | null, number>();
+  #slotsHeld = 0;
+  #capacity: ClusterCapacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
+  #nowMs = 0;
+  #monotonicMs = 0;
+
+  constructor(options: ConcurrencyLimiterOptions) {
+    this.#options = options;
+    this.#limits = new RateLimiter(options.limits);
+    this.#failingLimits = new RateLimiter(options.limits, FAILING_SHARE);
+  }
+
+  /** Advances the time. Preclaims that have become due take their slots, even if that overfills a pool. */
+  advance(nowMs: number, monotonicMs: number): void {
+    this.#nowMs = nowMs;
+    this.#monotonicMs = monotonicMs;
+    for (let next = this.#ahead.first; next !== undefined && next.dueAtMs <= nowMs; next = this.#ahead.first) {
+      const claim = next;
+      this.#ahead.pop();
+      if (claim.state !== 'ahead') continue;
+      claim.state = 'due';
+      claim.pool.ahead -= 1;
+      addToCount(claim.pool.dueByNode, claim.holder.nodeId, 1);
+    }
+  }
+
+  /** Returns whether the capacity has changed. */
+  setCapacity(capacity: ClusterCapacity): boolean {
+    const { nodes, members, slots, targets } = this.#capacity;
+    this.#capacity = capacity;
+    return (
+      nodes !== capacity.nodes ||
+      members !== capacity.members ||
+      slots !== capacity.slots ||
+      targets !== capacity.targets
+    );
+  }
+
+  /**
+   * Returns why a run of this queue cannot start, or null if it can. `admits` checks the namespace's share separately.
+   */
+  blockerOf(key: SlotKey): WaitReason | null {
+    if (key.taskId !== null && this.freeForTask(key, key.taskId) <= 0) return 'task_concurrency';
+    return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key);
+  }
+
+  limitBlocker(key: LimitKey): WaitReason | null {
+    if (this.#freeInLimit(key, null) > 0) return null;
+    return this.nextTokenAtMs(key) === null ? 'limit_concurrency' : 'rate_limit';
+  }
+
+  /**
+   * Returns how many more claims this key may get. The claims of the task `replacing` end with the new one, so they do
+   * not count.
+   */
+  free(key: SlotKey, replacing: TaskId | null = null): number {
+    return Math.min(this.#freeInPool(key, replacing), this.#freeInLimit(key, replacing));
+  }
+
+  /**
+   * Like `free`, but for preclaims, so existing preclaims count as well. A busy target gets a bonus of as many claims
+   * as it has recently completed within the look-ahead, so preclaims never pile up for a slow target.
+   */
+  freeForPreclaims(key: SlotKey): number {
+    const pool = this.#pools.get(poolIdOf(key));
+    if (pool === undefined) return this.#freeInPool(key, null);
+    this.#rollWindow(pool);
+    return (
+      this.#freeInPool(key, null) +
+      (key.lane === 'failing' ? 0 : Math.min(PRECLAIM_BONUS_MAX, pool.completedBefore) - pool.ahead)
+    );
+  }
+
+  #rollWindow(pool: Pool): void {
+    const ageMs = this.#monotonicMs - pool.windowAtMs;
+    if (ageMs < LOOK_AHEAD_MS) return;
+    pool.completedBefore = ageMs < 2 * LOOK_AHEAD_MS ? pool.completed : 0;
+    pool.completed = 0;
+    pool.windowAtMs = this.#monotonicMs;
+  }
+
+  /** Whether another preclaim is allowed. Half of all slots are reserved for due runs. */
+  get admitsPreclaim(): boolean {
+    return 2 * this.#slotsHeld < this.#capacity.slots;
+  }
+
+  /**
+   * Returns how many more claims one task may get: half of the slots that the other tasks of its pool leave free.
+   * Otherwise a task with slow requests would end up holding all of them. A named limit is not divided among its tasks.
+   */
+  freeForTask(key: SlotKey, taskId: TaskId): number {
+    if (key.limit !== null) return Number.POSITIVE_INFINITY;
+    const pool = this.#pools.get(poolIdOf(key));
+    const own = this.#countClaims(taskId, (claim) => claim.state === 'due' && claim.pool === pool);
+    const left = this.#concurrencyOf(key) - (dueClaimsOf(pool) - own);
+    return Math.max(TASK_SLOTS_MIN, Math.ceil(left / 2)) - own;
+  }
+
+  admits(namespace: string | null, priority: QueuePriority): boolean {
+    const free = this.#capacity.slots - this.#slotsHeld;
+    return (this.#slotsByNamespace.get(namespace) ?? 0) < FREE_SLOT_MULTIPLIER[priority] * free;
+  }
+
+  /** A quarter of the slots that are reserved for on-time runs. */
+  get reservedPerSecond(): number {
+    return this.#capacity.slots / 32;
+  }
+
+  /** Classifies the pool by its claims, relative to an equal share of all slots. */
+  shareOf(key: SlotKey): 'few' | 'below_share' | 'backlog' {
+    const held = this.#pools.get(poolIdOf(key))?.claims ?? 0;
+    const equalShare = (BACKLOG_SHARE * this.#capacity.slots) / (this.#pools.size + 1);
+    if (held > 0 && held + 1 > equalShare) return 'backlog';
+    return held < RESERVED_SLOTS_PER_TARGET ? 'few' : 'below_share';
+  }
+
+  /**
+   * Whether a node holds less than its share of this pool. A node whose requests fail frees its slots immediately and
+   * would attract every run, so it is skipped briefly after a failure.
+   */
+  mayAssign(key: SlotKey, nodeId: string): boolean {
+    const pool = this.#pools.get(poolIdOf(key));
+    const held = pool?.dueByNode.get(nodeId) ?? 0;
+    const worker = receiverNameOf(key.target);
+    if (worker !== null) return held < this.#options.workers.at(nodeId, worker);
+    if (pool === undefined) return true;
+    const failedAtMs = pool.failedAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY;
+    const share = Math.ceil(this.#claimsMax(key) / this.#capacity.nodes);
+    return held < share && this.#monotonicMs - failedAtMs > RECENT_FAILURE_WINDOW_MS;
+  }
+
+  hasRate(limit: string): boolean {
+    return this.#limits.hasRate(limit);
+  }
+  /**
+   * Consumes a rate token. This is separate from `acquire`, because the claims of an earlier leader already have
+   * theirs.
+   */
+  takeToken({ limit, lane }: LimitKey): void {
+    if (limit === null) return;
+    this.#limits.takeToken(limit, this.#monotonicMs);
+    if (lane === 'failing') this.#failingLimits.takeToken(limit, this.#monotonicMs);
+  }
+  /**
+   * Returns the time of the next rate token, by the monotonic clock. Null if the limit has no rate, or is at its
+   * concurrency.
+   */
+  nextTokenAtMs({ limit, lane }: LimitKey): number | null {
+    if (limit === null) return null;
+    const atMs = this.#limits.nextAtMs(limit, this.#openByLimit.get(limit) ?? 0);
+    if (lane !== 'failing' || atMs === null) return atMs;
+    const failingAtMs = this.#failingLimits.nextAtMs(limit, this.#failingByLimit.get(limit) ?? 0);
+    return failingAtMs === null ? null : Math.max(atMs, failingAtMs);
+  }
+  /** Whether the node's requests for the limit have had no response for a while. */
+  isFailing(limit: string, nodeId: string | undefined): boolean {
+    return this.#limits.isFailing(limit, nodeId, this.#monotonicMs);
+  }
+
+  /**
+   * Counts the claim of a run that is due at `dueAtMs`. A run number is negative while it is provisional, because
+   * another claim may still take it; `release` accepts both signs.
+   */
+  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs = 0, isPreclaim = false): void {
+    const claims = this.#claimsOf(taskId);
+    if (claims.has(run)) return;
+    const claim: NodeClaim = {
+      state: isPreclaim ? 'ahead' : 'due',
+      dueAtMs,
+      limit: key.limit,
+      sinceMs: this.#monotonicMs + (isPreclaim ? dueAtMs - this.#nowMs : 0),
+      key,
+      pool: this.#poolFor(key),
+      holder: this.#holders.acquire(sender),
+    };
+    claims.set(run, claim);
+    if (isPreclaim) this.#ahead.push(claim);
+    this.#updateCounts(claim, 1);
+  }
+
+  /** Converts a claim into a job that the target has accepted, possibly under an earlier leader. */
+  acceptJob(taskId: TaskId, run: number, limit: string | null = null): void {
+    const claims = this.#claims.get(taskId);
+    const claim = claims?.get(run) ?? claims?.get(-run);
+    const counted = claim?.limit ?? limit;
+    this.release(taskId, run);
+    if (counted === null) return;
+    this.#claimsOf(taskId).set(run, { state: 'job', limit: counted, sinceMs: this.#monotonicMs });
+    addToCount(this.#openByLimit, counted, 1);
+  }
+
+  /**
+   * Frees the slot of an attempt that has ended or was never sent. With `ended`, only a claim of that node is released:
+   * the node may have been declared lost, and then the slot belongs to the next attempt. Returns whether a turn is
+   * needed to refill the slot, which is not the case while the senders have a long local queue.
+   */
+  release(taskId: TaskId, run: number, ended?: { readonly nodeId: string; readonly didRespond: boolean }): boolean {
+    const claims = this.#claims.get(taskId);
+    const claimKey = run > 0 && claims?.has(run) === false ? -run : run;
+    const claim = claims?.get(claimKey);
+    if (claims === undefined || claim === undefined) return false;
+    if (ended !== undefined && (claim.state === 'job' || claim.holder.nodeId !== ended.nodeId)) return false;
+    claims.delete(claimKey);
+    if (claims.size === 0) this.#claims.delete(taskId);
+    if (claim.state === 'job') {
+      if (claim.limit !== null) addToCount(this.#openByLimit, claim.limit, -1);
+      return true;
+    }
+    const { pool, limit, holder } = claim;
+    if (ended !== undefined && claim.state === 'due') {
+      if (limit !== null) this.#limits.onRequestEnded(limit, ended.nodeId, ended.didRespond, this.#monotonicMs);
+      this.#rollWindow(pool);
+      pool.completed += Number(ended.didRespond);
+      if (ended.didRespond) pool.failedAtMs.delete(ended.nodeId);
+      else pool.failedAtMs.set(ended.nodeId, this.#monotonicMs);
+    }
+    this.#holders.release(holder);
+    this.#updateCounts(claim, -1);
+    claim.state = 'released';
+    this.#options.onSlotFreed(pool.id);
+    return dueClaimsOf(pool) - this.#concurrencyOf(claim.key) <= TARGET_QUEUE_LOW_WATERMARK;
+  }
+
+  /**
+   * Moves the open claims for newly slow paths of these origins to the slow lane, as their senders do, so that they do
+   * not block the fast paths.
+   */
+  moveToSlowLane(targets: ReadonlySet<string>, isSlow: (taskId: TaskId) => boolean): void {
+    for (const [taskId, claims] of this.#claims)
+      for (const claim of claims.values()) {
+        if (claim.state === 'job' || !targets.has(claim.key.target)) continue;
+        const { key, pool } = claim;
+        if (key.limit !== null || (key.lane !== null && key.lane !== 'other paths') || !isSlow(taskId)) continue;
+        this.#updateCounts(claim, -1);
+        claim.key = { ...key, lane: 'slow paths' };
+        claim.pool = this.#poolFor(claim.key);
+        this.#updateCounts(claim, 1);
+        this.#options.onSlotFreed(pool.id);
+      }
+  }
+
+  /**
+   * Releases the claims of a cancelled task, except this process's own: only this process still reports the end of its
+   * requests.
+   */
+  releaseOthers(taskId: TaskId, self: ClaimHolder): void {
+    const isOwn = ({ nodeId, incarnation, instance = self.instance }: ClaimHolder): boolean =>
+      nodeId === self.nodeId && incarnation === self.incarnation && instance === self.instance;
+    for (const [run, claim] of [...(this.#claims.get(taskId) ?? [])])
+      if (claim.state === 'job' || !isOwn(claim.holder)) this.release(taskId, run);
+  }
+
+  /** Returns the due claims beyond the concurrency of their pools. They wait in the local queues of the senders. */
+  listQueuedAtSenders(): readonly QueueView[] {
+    if (this.#holders.open === 0) return [];
+    const due: NodeClaim[] = [];
+    for (const [, claims] of this.#claims)
+      for (const claim of claims.values()) if (claim.state === 'due') due.push(claim);
+    return [...Map.groupBy(due, ({ pool }) => pool).values()].flatMap((claims) =>
+      claims
+        .sort((a, b) => a.sinceMs - b.sinceMs)
+        .slice(this.#concurrencyOf((claims[0] as NodeClaim).key))
+        .map(
+          ({ key, dueAtMs }): QueueView => ({ key, depth: 1, oldestDueAtMs: dueAtMs, blockedBy: 'target_concurrency' }),
+        ),
+    );
+  }
+
+  get openClaims(): number {
+    return this.#holders.open;
+  }
+  openClaimsOf(nodeId: string): number {
+    return this.#holders.openClaimsOf(nodeId);
+  }
+  /** The node incarnations that have open claims. */
+  get holders(): readonly ClaimHolder[] {
+    return this.#holders.all;
+  }
+  hasClaims(taskId: TaskId): boolean {
+    return this.#claims.has(taskId);
+  }
+  holdersOf(taskId: TaskId): readonly string[] {
+    const claims = [...(this.#claims.get(taskId)?.values() ?? [])];
+    return [...new Set(claims.flatMap((claim) => (claim.state === 'job' ? [] : claim.holder.nodeId)))];
+  }
+
+  /** Returns the tasks with a request that has been in flight since this time, by the monotonic clock. */
+  inFlightSince(ms: number): readonly TaskId[] {
+    const isOld = ({ state, sinceMs }: Claim): boolean => state === 'due' && sinceMs <= ms;
+    return [...this.#claims].filter(([, claims]) => [...claims.values()].some(isOld)).map(([taskId]) => taskId);
+  }
+
+  /** Returns the open claims that became due in this interval, by the monotonic clock. */
+  claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] {
+    const found: RunRef[] = [];
+    for (const [taskId, claims] of this.#claims)
+      for (const [run, { sinceMs }] of claims)
+        if (afterMs < sinceMs && sinceMs <= throughMs) found.push({ taskId, run: Math.abs(run) });
+    return found;
+  }
+
+  clear(): void {
+    for (const all of [this.#pools, this.#targets, this.#claims, this.#holders, this.#ahead, this.#limits]) all.clear();
+    for (const all of [this.#openByLimit, this.#failingLimits, this.#failingByLimit]) all.clear();
+    this.#slotsByNamespace.clear();
+    this.#slotsHeld = 0;
+  }
+
+  #freeInPool(key: SlotKey, replacing: TaskId | null): number {
+    const pool = this.#pools.get(poolIdOf(key));
+    const replaced = this.#countClaims(replacing, (claim) => claim.state === 'due' && claim.pool === pool);
+    const free = this.#claimsMax(key) - dueClaimsOf(pool) + replaced;
+    if (key.lane !== 'failing') return free;
+    const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
+    return Math.min(free, Math.max(1, Math.floor(FAILING_SHARE * concurrency)) - (pool?.failing ?? 0) + replaced);
+  }
+
+  #freeInLimit({ limit, lane }: LimitKey, replacing: TaskId | null): number {
+    if (limit === null) return Number.POSITIVE_INFINITY;
+    const replaced = this.#countClaims(replacing, (claim) => claim.limit === limit);
+    const free = this.#limits.freeSlots(limit, (this.#openByLimit.get(limit) ?? 0) - replaced, this.#monotonicMs);
+    if (lane !== 'failing') return free;
+    const failing = (this.#failingByLimit.get(limit) ?? 0) - replaced;
+    return Math.min(free, this.#failingLimits.freeSlots(limit, failing, this.#monotonicMs));
+  }
+
+  /**
+   * Returns the claim limit of a pool. A worker gets no local queue, because a worker at another node may be free
+   * sooner.
+   */
+  #claimsMax(key: SlotKey): number {
+    const queuedAtSenders = this.#holders.open - this.#slotsHeld;
+    const mayQueue =
+      !key.needsFreeSlot &&
+      !isReceiverUrl(key.target) &&
+      queuedAtSenders < this.#capacity.slots &&
+      !this.#options.needsFreeSlot(poolIdOf(key));
+    const concurrency = this.#concurrencyOf(key);
+    return concurrency + (mayQueue ? Math.min(TARGET_QUEUE_MAX, TARGET_QUEUE_PER_SLOT * concurrency) : 0);
+  }
+
+  /** Returns how many concurrent requests the eligible nodes may send to this pool. */
+  #concurrencyOf({ target, limit, lane }: PoolKey): number {
+    const worker = receiverNameOf(target);
+    if (worker !== null) return this.#options.workers.of(worker);
+    const { nodes, members, targets } = this.#capacity;
+    const totalSlots = nodes * slotsPerNode(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
+    return freeTargetSlots({ slots: totalSlots, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
+  }
+
+  #updateCounts({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {
+    const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
+    const target = this.#targets.get(key.target) ?? { claims: 0, slots: 0, byNamespace: new Map() };
+    const namespaceUsage = target.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
+    this.#slotsHeld += updateUsage(target, change, concurrency);
+    addToCount(this.#slotsByNamespace, key.namespace, updateUsage(namespaceUsage, change, concurrency));
+    storeOrDeleteUsage(target.byNamespace, key.namespace, namespaceUsage);
+    storeOrDeleteUsage(this.#targets, key.target, target);
+    pool.claims += change;
+    if (key.lane === 'failing') pool.failing += change;
+    if (key.lane === 'failing' && key.limit !== null) addToCount(this.#failingByLimit, key.limit, change);
+    if (state === 'ahead') pool.ahead += change;
+    else addToCount(pool.dueByNode, holder.nodeId, change);
+    if (key.limit !== null) addToCount(this.#openByLimit, key.limit, change);
+    if (pool.claims === 0) this.#pools.delete(pool.id);
+  }
+
+  #countClaims(taskId: TaskId | null, matches: (claim: Claim) => boolean): number {
+    let count = 0;
+    for (const claim of (taskId === null ? undefined : this.#claims.get(taskId)?.values()) ?? NO_CLAIMS)
+      if (matches(claim)) count += 1;
+    return count;
+  }
+
+  #claimsOf(taskId: TaskId): Map<number, Claim> {
+    const claims = this.#claims.get(taskId) ?? new Map<number, Claim>();
+    this.#claims.set(taskId, claims);
+    return claims;
+  }
+
+  #poolFor(key: SlotKey): Pool {
+    const id = poolIdOf(key);
+    let pool = this.#pools.get(id);
+    if (pool === undefined) {
+      pool = {
+        id,
+        claims: 0,
+        ahead: 0,
+        failing: 0,
+        dueByNode: new Map(),
+        failedAtMs: new Map(),
+        completed: 0,
+        completedBefore: 0,
+        windowAtMs: this.#monotonicMs,
+      };
+      this.#pools.set(id, pool);
+    }
+    return pool;
+  }
+}
+
+const dueClaimsOf = (pool: Pool | undefined): number => (pool === undefined ? 0 : pool.claims - pool.ahead);
+
+/** Updates the usage, and returns the change in slots held. */
+function updateUsage(usage: Usage, change: number, concurrency: number): number {
+  const before = usage.slots;
+  usage.claims += change;
+  usage.slots = Math.min(usage.claims, concurrency);
+  return usage.slots - before;
+}
+
+function storeOrDeleteUsage<Key, Used extends Usage>(usages: Map<Key, Used>, key: Key, usage: Used): void {
+  if (usage.claims === 0) usages.delete(key);
+  else if (usage.claims === 1) usages.set(key, usage);
+}
+
+function addToCount<Key>(counts: Map<Key, number>, key: Key, change: number): void {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count === 0) counts.delete(key);
+  else counts.set(key, count);
+}

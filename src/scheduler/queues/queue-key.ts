@@ -1,0 +1,148 @@
+import type { Lane, PathSpeeds } from '../../delivery/http/slots.ts';
+import type { DuePosition, TaskRouting } from '../../store/state/projection.ts';
+import { effectiveCallbackUrl, isReceiverUrl } from '../../tasks/receiver.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { ORIGIN_CACHE_SIZE_MAX } from '../limits.ts';
+import type { QueueKind, WaitReason } from './queue-kinds.ts';
+
+/** Identifies a queue. Runs share a queue only if the same things can block them. */
+export interface QueueKey {
+  readonly namespace: string | null;
+  /** An origin, `xcron://NAME`, or the name of a circuit breaker or route. Null for an overflow queue. */
+  readonly target: string | null;
+  readonly limit: string | null;
+  /**
+   * `failing`: retries that have reached their scheduled time, and first attempts of tasks whose last request failed.
+   */
+  readonly lane: Lane | 'failing' | null;
+  /** `backoff`: retries that wait for their scheduled time. `released`: retries that were woken early. */
+  readonly kind: QueueKind | 'backoff' | 'released';
+  /** Set for the queues of a circuit breaker or a route. */
+  readonly gate: Gate | null;
+  /**
+   * Whether the runs must not wait in a sender's local queue. If that node is lost, the leader cannot know whether it
+   * sent an `at_most_once` run, and would wait for the report of a job until its deadline.
+   */
+  readonly needsFreeSlot: boolean;
+  /** Set for the runs of a task that has used up its share of the target's slots. */
+  readonly taskId: TaskId | null;
+}
+
+/** Controls when the queues of a circuit breaker or a route may release their next run. */
+export interface Gate {
+  readonly id: string;
+  readonly reason: WaitReason;
+  /** Returns when the gate admits the next run. If that time moves earlier, the gate's owner wakes it. */
+  opensAtMs(nowMs: number): number;
+  take(nowMs: number): void;
+  /** The number of runs in the gate's queues, maintained by `RunQueues`. */
+  waiting: number;
+  /** The earliest due time of the runs that have joined since the gate was last empty, or lost its oldest run. */
+  oldestScheduledAtMs: number;
+}
+
+let gateCount = 0;
+
+export function createGate(reason: WaitReason, opensAtMs: Gate['opensAtMs'], take: Gate['take']): Gate {
+  gateCount += 1;
+  return {
+    id: `gate ${gateCount}`,
+    reason,
+    opensAtMs,
+    take,
+    waiting: 0,
+    oldestScheduledAtMs: Number.POSITIVE_INFINITY,
+  };
+}
+
+/** The key under which a run gets a slot. */
+export interface SlotKey extends QueueKey {
+  readonly target: string;
+}
+
+export type PoolKey = Pick<SlotKey, 'target' | 'limit' | 'lane'>;
+
+/** The queue for runs whose task is not in memory, and the last resort when there are too many queues. */
+export const SHARED_QUEUE_KEY: QueueKey = {
+  namespace: null,
+  target: null,
+  limit: null,
+  lane: null,
+  kind: 'unchecked',
+  gate: null,
+  needsFreeSlot: false,
+  taskId: null,
+};
+
+/** Serializes a queue key for use as a map key. The result is never parsed. */
+export const queueIdOf = ({ namespace, target, limit, lane, kind, gate, needsFreeSlot, taskId }: QueueKey): string =>
+  `${namespace ?? ''}|${gate?.id ?? target}|${limit ?? ''}|${lane}|${kind}|${needsFreeSlot}|${taskId}`;
+
+/**
+ * Returns the map key of the slot pool, which all namespaces share. Like a sender, the leader counts each lane and each
+ * limit of an origin separately. A worker has one pool.
+ */
+export const poolIdOf = ({ target, limit, lane }: PoolKey): string =>
+  (limit ?? lane) === null || isReceiverUrl(target) ? target : `${target}|${limit ?? lane}`;
+
+export const isSlotKey = (key: QueueKey): key is SlotKey =>
+  key.target !== null && (key.kind === 'first_attempt' || key.kind === 'retry');
+
+/** Returns a map key for a run. Run 0, the next due time of a task, needs no new string. */
+export const keyOfPosition = ({ taskId, run }: DuePosition): string => (run === 0 ? taskId : `${taskId}/${run}`);
+
+/** Chooses the queues of runs. */
+export class QueueRouter {
+  readonly #speeds: PathSpeeds;
+  readonly #monotonicMs: () => number;
+
+  constructor(speeds: PathSpeeds, monotonicMs: () => number) {
+    this.#speeds = speeds;
+    this.#monotonicMs = monotonicMs;
+  }
+
+  slotKey(routing: TaskRouting, kind: 'first_attempt' | 'retry'): SlotKey {
+    const { namespace = null, limit = null, callback, delivery, completion } = routing;
+    const target = targetOf(routing);
+    const hasLanes = limit === null && !isReceiverUrl(target);
+    const lane = hasLanes ? (this.#speeds.laneOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
+    const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined;
+    return { namespace, target, limit, lane, kind, gate: null, needsFreeSlot, taskId: null };
+  }
+
+  /**
+   * Returns the queue for a run that the scheduler has not evaluated yet. Only a simple first attempt may wait for a
+   * slot without evaluation. Other runs may need a decision that takes no slot, or that frees one: the deadline of a
+   * job, an overlap policy, or a worker that is not connected.
+   */
+  initialKey(routing: TaskRouting | null, run: number): QueueKey {
+    if (routing === null) return SHARED_QUEUE_KEY;
+    const key = this.slotKey(routing, 'first_attempt');
+    const isSimple = run === 0 && routing.overlap === 'allow' && !key.needsFreeSlot && !isReceiverUrl(key.target);
+    return isSimple ? key : toUncheckedKey(key);
+  }
+}
+
+export const toUncheckedKey = (key: QueueKey): QueueKey => ({ ...key, kind: 'unchecked', needsFreeSlot: false });
+
+/** Caches origins by the URL text before the path. Many tasks call few targets, and parsing a URL takes 2 µs. */
+const origins = new Map<string, string>();
+/** The last lookup, cached because tasks that are due together often call the same target. */
+let lastLookup: { readonly prefix: string; readonly origin: string } | null = null;
+
+/** Returns the origin that a task calls, or `xcron://NAME` for a worker. */
+export function targetOf(routing: Pick<TaskRouting, 'namespace' | 'callback'>): string {
+  const url = effectiveCallbackUrl(routing);
+  if (lastLookup !== null && url.startsWith(lastLookup.prefix)) return lastLookup.origin;
+  // An unusual form like `http:///host` is parsed as a complete URL, as it is when the request is sent.
+  const [originText = url] = /^[^/]*\/\/[^/?#\\]+/.exec(url) ?? [];
+  let origin = origins.get(originText);
+  if (origin === undefined) {
+    // The WHATWG URL parser returns an origin only for standard schemes.
+    origin = isReceiverUrl(originText) ? originText : (URL.parse(originText)?.origin ?? originText);
+    if (origins.size === ORIGIN_CACHE_SIZE_MAX) origins.clear();
+    origins.set(originText, origin);
+  }
+  lastLookup = { prefix: `${originText}/`, origin };
+  return origin;
+}

@@ -1,0 +1,81 @@
+import { inlineCalendars } from '../schedule/calendars.ts';
+import { daysOffEndMs, isSameRun, latestFireMs, movedFireMs, nextFireMs } from '../schedule/next-fire.ts';
+import { normalizeScheduleText } from '../schedule/normalize-text.ts';
+import { parseSchedule } from '../schedule/parse.ts';
+import { applyRestrictions } from '../schedule/restrict.ts';
+import { getZoneData } from '../schedule/time-zone.ts';
+import type { Calendars, CronSchedule, Schedule, ScheduleContext } from '../schedule/types.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+
+/**
+ * The size of the cache of parsed schedules. Many tasks share a schedule, so each cron expression is parsed only once.
+ * `H`, `~`, intervals and instants are not cached, because they depend on the task or the current time. The cache has
+ * three levels of maps, because a composite key would allocate a string for each task.
+ */
+const CACHED_SCHEDULES_MAX = 2_000;
+const cache = new Map<string, Map<string, Map<string, CronSchedule>>>();
+let cacheSize = 0;
+const HASH = /[h~]/i;
+
+function addToCache(format: string, { timezone, dst }: ScheduleContext, schedule: CronSchedule): void {
+  if (cacheSize >= CACHED_SCHEDULES_MAX) {
+    cache.clear();
+    cacheSize = 0;
+  }
+  cacheSize += 1;
+  const byDstRule = cache.get(timezone) ?? new Map<string, Map<string, CronSchedule>>();
+  cache.set(timezone, byDstRule);
+  const byExpression = byDstRule.get(dst) ?? new Map<string, CronSchedule>();
+  byDstRule.set(dst, byExpression);
+  byExpression.set(format, schedule);
+}
+
+/** Adapts `src/schedule` to the interface that the pure `src/tasks` module depends on. */
+export const schedulePlanner: SchedulePlanner = {
+  get tzdata() {
+    return getZoneData()?.version ?? process.versions.tz ?? 'unknown';
+  },
+  parse(format, context) {
+    const cached = cache.get(context.timezone)?.get(context.dst)?.get(format);
+    if (cached !== undefined) return applyRestrictions(cached, context);
+    const parsed = parseSchedule(format, context);
+    const isCacheable =
+      parsed.ok &&
+      parsed.value.kind === 'cron' &&
+      context.within === undefined &&
+      !HASH.test(normalizeScheduleText(format));
+    if (isCacheable) addToCache(format, context, parsed.value);
+    return parsed;
+  },
+  nextFireMs,
+  latestFireMs,
+  movedFireMs,
+  offUntilMs: daysOffEndMs,
+  isSameRun,
+  resolveCalendars: (schedule) => schedule,
+};
+
+const NO_CALENDARS: Calendars = {};
+
+/** Wraps a planner so that it resolves the calendars that schedules refer to by name. */
+export function createCalendarPlanner(
+  planner: SchedulePlanner,
+  getCalendars: () => Calendars | undefined,
+): SchedulePlanner {
+  const calendars = (): Calendars => getCalendars() ?? NO_CALENDARS;
+  const resolveCalendars = (schedule: Schedule): Schedule => inlineCalendars(schedule, calendars());
+  return {
+    get tzdata() {
+      return planner.tzdata;
+    },
+    parse: (format, context) =>
+      planner.parse(format, context.within === undefined ? context : { ...context, calendars: calendars() }),
+    nextFireMs: (schedule, afterMs) => planner.nextFireMs(resolveCalendars(schedule), afterMs),
+    latestFireMs: (schedule, ...rest) => planner.latestFireMs(resolveCalendars(schedule), ...rest),
+    movedFireMs: (before, after, fireMs) =>
+      planner.movedFireMs(resolveCalendars(before), resolveCalendars(after), fireMs),
+    offUntilMs: (schedule, atMs) => planner.offUntilMs(resolveCalendars(schedule), atMs),
+    isSameRun: (schedule, ...rest) => planner.isSameRun(resolveCalendars(schedule), ...rest),
+    resolveCalendars,
+  };
+}

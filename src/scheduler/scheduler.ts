@@ -1,0 +1,654 @@
+import type { Clock } from '../clock.ts';
+import type { Sender } from '../delivery/http/sender.ts';
+import { PathSpeeds } from '../delivery/http/slots.ts';
+import { invariant } from '../invariant.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import type { Configuration } from '../raft/types.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { ConnectedWorkers } from '../rpc/messages.ts';
+import type { Projection, RunRef } from '../store/state/projection.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
+import { LOOK_AHEAD_LEVEL, PRECLAIM_STATE_LEVEL } from '../tasks/entry-version.ts';
+import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../tasks/event.ts';
+import type { Execution } from '../tasks/execution.ts';
+import { OPEN_RUNS_MAX } from '../tasks/limits.ts';
+import { isPreclaimed } from '../tasks/preclaim.ts';
+import { isReceiverUrl, receiverNameOf } from '../tasks/receiver.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+import { attemptResultOf } from './breaker/attempt-result.ts';
+import { Prober } from './breaker/prober.ts';
+import { RetryQueues } from './breaker/retry-queues.ts';
+import { Route } from './breaker/route.ts';
+import type { TargetHealth } from './breaker/target-health.ts';
+import type { TrackedTarget } from './breaker/tracked-target.ts';
+import { Claimer, type JobDeciders } from './claimer.ts';
+import { DueScanner } from './due-scanner.ts';
+import { DueTimer } from './due-timer.ts';
+import { ConcurrencyLimiter, type WorkerSlots } from './limits/concurrency-limiter.ts';
+import type { ReceiverCapacity } from './limits/receiver-capacity.ts';
+import {
+  CLAIM_BATCH_SIZE,
+  CLAIM_TIME_BUDGET_MS,
+  LOOK_AHEAD_MAX_MS,
+  PRECLAIM_BATCH_WINDOW_MS,
+  QUEUE_LIMITS,
+  type QueueLimits,
+  SEND_LEASE_EXPIRY_WAIT_MS,
+  SINGLE_NODE_LOOK_AHEAD_MS,
+} from './limits.ts';
+import { isSlotKey, type QueueKey, QueueRouter } from './queues/queue-key.ts';
+import type { WaitReason } from './queues/queue-kinds.ts';
+import { collectQueueStats, type QueueStats, type RunLocation } from './queues/queue-stats.ts';
+import { type QueuePriority, RunQueues } from './queues/run-queues.ts';
+import { FormerHolders, type SenderPool } from './sender-pool.ts';
+
+/**
+ * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is
+ * sent (I6). If the state has changed since the decision, the claim is rejected when it is applied (I5).
+ *
+ *   state --DueScanner--> RunQueues --head of a queue--> Claimer --claim--> log
+ *                             ^                             |
+ *                             '---------- must wait --------'        ConcurrencyLimiter: counts claims, wakes queues
+ *
+ * Every run that is due by the scanner's horizon is in a queue: one per namespace, target, named limit, lane and kind
+ * (`queue-key.ts`). A queue that has no slot or rate token is blocked as a whole and costs nothing until it is woken,
+ * so a backlog delays only the runs behind it. Queues hold positions, and rows are loaded only near their heads. They
+ * live in the leader's memory: the next leader finds the same runs with its own scan. A preclaim is a claim that is
+ * made up to `lookAheadMs` before the due time.
+ *
+ * Invariants:
+ * - Q1: No cursor of the scan moves back. An election, a repair, or a backward clock step restarts the scan.
+ * - Q2: A run is in at most one queue. An entry is a hint: the state and the log's preconditions decide.
+ * - Q3: A run never leaves its queue because its rows are not in memory.
+ * - Q4: Whatever blocks a queue wakes it. The limiter wakes a pool that frees a slot, a circuit breaker or a retry
+ *   budget wakes its gate or names a time, and named limits that block a queue are polled in each turn.
+ * - Q5: A decision that frees a slot never waits for that slot.
+ * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
+ * - Q7: The number of queues is bounded.
+ */
+interface SchedulerOptions extends JobDeciders {
+  readonly isSingleNode: () => boolean;
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly planner: SchedulePlanner;
+  readonly clock: Clock;
+  readonly self: ClaimHolder;
+  /** How long before its due time a run may be preclaimed. 0 disables preclaims. */
+  readonly lookAheadMs: number;
+  readonly queueLimits?: QueueLimits;
+  /** Creates the pool of nodes that may get claims. `openClaimsOf` returns the number of open claims of a node. */
+  readonly senders: (openClaimsOf: (nodeId: string) => number) => SenderPool;
+  readonly health: TargetHealth;
+  readonly sender: Pick<Sender, 'send' | 'connect'>;
+  readonly receiverCapacity?: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'>;
+  readonly failed: (error: Error) => void;
+}
+
+export class Scheduler {
+  readonly #projection: Projection;
+  readonly #replica: Replica;
+  readonly #planner: SchedulePlanner;
+  readonly #clock: Clock;
+  readonly #self: ClaimHolder;
+  readonly #lookAheadMs: number;
+  readonly #senders: SenderPool;
+  readonly #scanner: DueScanner;
+  readonly #queues: RunQueues;
+  readonly #router: QueueRouter;
+  readonly #limiter: ConcurrencyLimiter;
+  readonly #speeds = new PathSpeeds();
+  readonly #health: TargetHealth;
+  readonly #prober: Prober;
+  readonly retries: RetryQueues;
+  readonly #workers: WorkerSlots;
+  readonly #receiverCapacity: NonNullable<SchedulerOptions['receiverCapacity']>;
+  readonly claimer: Claimer;
+  /** Whether open claims are being counted. Counting starts before this leader makes any claim. */
+  #isCounting = false;
+  #isActive = false;
+  #activeSinceMs = 0;
+  #turnAtMs = 0;
+  /** The end of the last downtime, by the wall clock. A pause of all scheduling counts as downtime (decision 0013). */
+  #presentSinceMs = 0;
+  /** When a due run last found no eligible sender, by the wall clock. */
+  #noSenderAtMs = 0;
+  readonly #formerHolders = new FormerHolders();
+  /** Whether all senders are at their limit for claims, and for preclaims. */
+  #areSendersFull = false;
+  #arePreclaimsFull = false;
+  readonly #timer: DueTimer;
+
+  constructor(options: SchedulerOptions) {
+    const { clock, projection, receiverCapacity = NO_RECEIVER_CAPACITY, queueLimits = QUEUE_LIMITS } = options;
+    invariant(options.lookAheadMs <= LOOK_AHEAD_MAX_MS, 'I10', `a look-ahead of ${options.lookAheadMs} ms`);
+    this.#projection = projection;
+    this.#replica = options.replica;
+    this.#planner = options.planner;
+    this.#clock = clock;
+    this.#self = options.self;
+    this.#lookAheadMs = options.lookAheadMs;
+    this.#receiverCapacity = receiverCapacity;
+    this.#health = options.health;
+    this.#prober = new Prober({
+      ...options,
+      onResult: (breaker, failure) => {
+        this.#health.onProbed(breaker, failure, clock.nowMs());
+        this.#armTimer();
+      },
+    });
+    // Only nodes that are eligible for claims count, even if other nodes have connected workers.
+    this.#workers = {
+      at: (nodeId, worker) => receiverCapacity.slotsAt(nodeId, worker),
+      of: (worker) => this.#senders.nodeIds.reduce((sum, nodeId) => sum + receiverCapacity.slotsAt(nodeId, worker), 0),
+    };
+    this.#router = new QueueRouter(this.#speeds, () => clock.monotonicMs());
+    this.#limiter = new ConcurrencyLimiter({
+      limits: () => projection.entities.meta().limits,
+      workers: this.#workers,
+      needsFreeSlot: (pool) => this.#queues.needsFreeSlot(pool),
+      onSlotFreed: (pool) => this.#queues.wake(pool),
+    });
+    this.#queues = new RunQueues(
+      {
+        blockerOf: (key) => this.#blockerOf(key),
+        priorityOf: (key, isOnTime) => this.#priorityOf(key, isOnTime),
+        admits: (namespace, priority) => this.#limiter.admits(namespace, priority),
+        reservedPerSecond: () => this.#limiter.reservedPerSecond,
+        hasPreclaimSlot: (key) => !isSlotKey(key) || this.#limiter.freeForPreclaims(key) > 0,
+        isLoaded: (position) => this.#scanner.isLoaded(position),
+        load: (positions, done) => this.#scanner.load(positions, done),
+      },
+      queueLimits.queuesMax,
+    );
+    this.#senders = options.senders((nodeId) => this.#limiter.openClaimsOf(nodeId));
+    this.retries = new RetryQueues({ ...options, queues: this.#queues });
+    const shared = { ...options, queues: this.#queues, router: this.#router, retries: this.retries };
+    this.#scanner = new DueScanner({
+      ...shared,
+      pageSize: queueLimits.pageSize,
+      isDeciding: (position) => this.claimer.isDeciding(position),
+      onRead: () => {
+        this.#armTimer();
+        this.#replica.wake();
+      },
+    });
+    this.claimer = new Claimer({
+      ...shared,
+      senders: this.#senders,
+      limiter: this.#limiter,
+      scanner: this.#scanner,
+      speeds: this.#speeds,
+      blockerOf: (key) => this.#blockerOf(key),
+      workers: this.#workers,
+    });
+    this.#timer = new DueTimer(clock, {
+      poll: () => {
+        this.#replica.wake();
+        this.#armTimer();
+      },
+      onStall: (nowMs) => {
+        this.#presentSinceMs = nowMs;
+      },
+    });
+  }
+
+  #blockerOf(key: QueueKey): WaitReason | null {
+    const { gate } = key;
+    if (gate !== null) return gate.opensAtMs(this.#turnAtMs) <= this.#turnAtMs ? null : gate.reason;
+    if (key.kind === 'unchecked' || key.kind === 'released') return null;
+    if (!isSlotKey(key)) return this.#limiter.limitBlocker(key);
+    // Without a connected worker, the runs move on to its circuit breaker.
+    const worker = receiverNameOf(key.target);
+    return worker !== null && this.#workers.of(worker) === 0 ? null : this.#limiter.blockerOf(key);
+  }
+
+  #priorityOf(key: QueueKey, isOnTime: boolean): QueuePriority {
+    if (!isSlotKey(key)) return isOnTime ? 'on_time' : 'below_share';
+    const share = this.#limiter.shareOf(key);
+    if (share !== 'few') return share;
+    const isResponsive = key.lane === null && this.#speeds.isResponsive(key.target, this.#clock.monotonicMs());
+    if (isResponsive) return isOnTime ? 'responsive' : 'catching_up';
+    return isOnTime ? 'on_time' : 'below_share';
+  }
+
+  /** Returns where a run waits, and why. Null if it is in flight, finished, or past the horizon. */
+  locate(taskId: TaskId, run: number): RunLocation | null {
+    const queued = this.#queues.find(taskId, run);
+    if (queued === null) return null;
+    const { key, position } = queued;
+    if (position.dueAtMs > this.#clock.nowMs()) return { state: 'not_due', queue: key };
+    return {
+      state: 'queued',
+      queue: key,
+      blockedBy: this.#hasSender ? this.#queues.blockerOf(taskId, run) : 'no_sender',
+    };
+  }
+
+  queueStats(): readonly QueueStats[] {
+    if (!this.#isActive) return [];
+    const queues = [...this.#queues.list(this.#clock.nowMs()), ...this.#limiter.listQueuedAtSenders()];
+    return collectQueueStats(queues, this.#hasSender);
+  }
+  /** The earliest due time of a queued run. It may be in the future. */
+  get oldestQueuedAtMs(): number | null {
+    const atSenders = this.#limiter.listQueuedAtSenders().map(({ oldestDueAtMs }) => oldestDueAtMs);
+    return atSenders.reduce(earlier, this.#queues.oldestAtMs);
+  }
+  /** The number of due runs that wait for a slot or a rate token. */
+  get parked(): number {
+    let count = 0;
+    for (const { key, depth } of this.#queues.list(this.#clock.nowMs()))
+      if (key.kind === 'first_attempt' || key.kind === 'retry') count += depth;
+    return count;
+  }
+  get dueInMemory(): number {
+    return this.#queues.size;
+  }
+  get openClaims(): number {
+    return this.#limiter.openClaims;
+  }
+  /** Whether a due run could start now, or has a claim that has not ended. */
+  get isBusy(): boolean {
+    if (this.#scanner.isReading || this.claimer.deciding > 0 || this.#limiter.openClaims > 0 || this.#prober.isBusy)
+      return true;
+    return !this.#areSendersFull && (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= this.#clock.nowMs();
+  }
+  get #hasSender(): boolean {
+    return this.#senders.eligibleCount > 0;
+  }
+
+  get senders(): SenderPool {
+    return this.#senders;
+  }
+  /** The number of nodes that share the concurrency of one target. Preclaims go to nodes other than the leader. */
+  get senderCount(): number {
+    const { memberCount } = this.#senders;
+    return this.#aheadMs === 0 || this.#isActive ? memberCount : Math.max(1, memberCount - 1);
+  }
+  /** The node incarnations that have open claims. */
+  get holders(): readonly ClaimHolder[] {
+    return this.#limiter.holders;
+  }
+  /**
+   * Returns the other nodes that had claims of a task when it was changed, including lost nodes whose lease may not
+   * have expired. Call it right after the change is applied. Returns null if that is unknown, because this leader was
+   * elected less than one lease ago.
+   */
+  holdersOf(taskId: TaskId | null): readonly string[] | null {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#isActive || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_EXPIRY_WAIT_MS) return null;
+    return [...this.#formerHolders.holdersOf(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
+  }
+
+  /** See `ConcurrencyLimiter.claimsBetween`. Null until the claims of earlier leaders are counted. */
+  claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] | null {
+    return this.#isActive ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
+  }
+
+  /** The workers that are connected to eligible nodes. */
+  get connectedWorkers(): ConnectedWorkers {
+    return this.#receiverCapacity.workersAt(this.#senders.nodeIds);
+  }
+
+  /** Updates circuit breakers and queues after workers have connected or disconnected. */
+  onWorkersChanged(): void {
+    if (!this.#isActive) return;
+    this.#health.onWorkersChanged((target) => this.#workers.of(receiverNameOf(target) ?? '') > 0, this.#clock.nowMs());
+    this.#queues.wakeWhere(({ target }) => target !== null && isReceiverUrl(target));
+    this.#armTimer();
+  }
+
+  /** Probes the matching targets and wakes their retries, at an operator's request. Returns those targets. */
+  retryTargets(matches: (target: TrackedTarget) => boolean): readonly TrackedTarget[] {
+    const nowMs = this.#clock.nowMs();
+    const targets = this.#health.expedite(matches, nowMs);
+    for (const target of targets)
+      if (target instanceof Route) this.retries.wake(target.namespaces.values(), nowMs, 'operator');
+    this.#armTimer();
+    return targets;
+  }
+
+  /** Starts subtracting the claims that end. The caller must add the existing open claims with `adopt`. */
+  startCounting(): void {
+    this.#isCounting = true;
+  }
+
+  /** Counts a claim that was already open when this node became the leader. */
+  adopt(task: Task, execution: Execution): void {
+    if (!this.#isCounting) return;
+    const holder = execution.attempts.at(-1);
+    if (holder === undefined) return;
+    const { taskId, definition } = task;
+    this.#limiter.advance(this.#clock.nowMs(), this.#clock.monotonicMs());
+    if (execution.state === 'running') this.#limiter.acceptJob(taskId, execution.run, definition.limit);
+    else {
+      const key = this.#router.slotKey(definition, 'first_attempt');
+      this.#limiter.acquire(
+        key,
+        holder,
+        taskId,
+        execution.run,
+        isPreclaimed(execution) ? execution.scheduledAtMs : holder.claimedAtMs,
+        isPreclaimed(execution),
+      );
+    }
+  }
+
+  /** Starts scheduling. The leader calls this after it has reclaimed the claims of earlier incarnations. */
+  start(): void {
+    this.#isActive = true;
+    this.#presentSinceMs = this.#clock.nowMs();
+    this.#activeSinceMs = this.#clock.monotonicMs();
+    this.#health.start(
+      { wakeGate: ({ id }) => this.#queues.wake(id), wakeRetries: (uses, nowMs) => this.retries.wake(uses, nowMs) },
+      this.#projection.entities.meta(),
+      this.#presentSinceMs,
+    );
+    this.#queues.advance(this.#presentSinceMs);
+    this.#scanner.start();
+    // Workers may have connected before this node became the leader.
+    this.onWorkersChanged();
+  }
+
+  stop(): void {
+    this.#isCounting = false;
+    this.#isActive = false;
+    this.#timer.stop();
+    this.#scanner.stop();
+    this.#limiter.clear();
+    this.#health.stop();
+    this.#formerHolders.clear();
+    this.claimer.clear();
+  }
+
+  /** Restarts the scan after a state repair, because the corruption may have hidden due times. */
+  onStateRepaired(): void {
+    this.#scanner.restart();
+  }
+
+  /** Proposes the claims for this turn's log entry. */
+  proposeClaims(nowMs: number): void {
+    // During a leadership transfer the log rejects proposals. The queues are kept in case the transfer fails.
+    if (!this.#isActive || this.#replica.core.transfer !== null) return;
+    this.#timer.checkStall(nowMs);
+    this.#turnAtMs = nowMs;
+    this.#senders.refresh();
+    this.#scanner.advance(nowMs);
+    this.#limiter.advance(nowMs, this.#clock.monotonicMs());
+    // An idle node has a turn for every tick and message, so it skips listing the senders.
+    if (this.#queues.hasWaiting || (this.#nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
+    this.#areSendersFull = false;
+    this.claimer.reviewLanes();
+    this.#health.configure(this.#projection.entities.meta().healthChecks, nowMs);
+    this.#health.sweep(nowMs, (breaker) => this.#prober.probe(breaker));
+    this.retries.advance(nowMs, (position) => this.#scanner.recheck(position));
+    this.#queues.advance(nowMs);
+    const decided = this.#claimDue(nowMs);
+    if (decided < CLAIM_BATCH_SIZE) this.#preclaim(nowMs, CLAIM_BATCH_SIZE - decided);
+    this.#queues.loadMissingRows();
+    // Set the timer here, because moving a run between queues produces no log entry whose application would set it.
+    if (!this.#health.isIdle || this.#queues.size > 0) this.#armTimer();
+  }
+
+  #updateCapacity(): void {
+    const { eligibleCount: nodes, memberCount: members, slots } = this.#senders;
+    const { targets } = this.#projection.entities.meta();
+    if (nodes > 0 && this.#limiter.setCapacity({ nodes, members, slots, targets })) this.#queues.wakeWhere(() => true);
+  }
+
+  /** Returns how many runs got a decision. A run that only moves to another queue does not count. */
+  #claimDue(nowMs: number): number {
+    const level = featureLevelOf(this.#replica.core.configuration);
+    const startedAtMs = this.#clock.monotonicMs();
+    const before = this.claimer.deciding;
+    const schedulingSinceMs = this.#presentSinceMs;
+    const waitedSinceMs = Math.max(schedulingSinceMs, Math.min(this.#noSenderAtMs, nowMs));
+    const planner = this.#planner;
+    while (this.claimer.deciding - before < CLAIM_BATCH_SIZE && this.#queues.hasRunnable) {
+      if (this.#clock.monotonicMs() - startedAtMs > CLAIM_TIME_BUDGET_MS) return CLAIM_BATCH_SIZE;
+      const sender = this.#senders.next();
+      if (sender === null) {
+        this.#areSendersFull = true;
+        if (!this.#hasSender) this.#noSenderAtMs = nowMs;
+        break;
+      }
+      const run = this.#queues.take();
+      if (run === null) break;
+      this.claimer.decide(run, { nowMs, schedulingSinceMs, waitedSinceMs, aheadMs: 0, planner, sender, level });
+    }
+    return this.claimer.deciding - before;
+  }
+
+  #preclaim(nowMs: number, runsMax: number): void {
+    const aheadMs = this.#aheadMs;
+    const nextAtMs = this.#queues.nextPreclaimAtMs;
+    if (aheadMs === 0 || nextAtMs === null || nextAtMs > nowMs + aheadMs) return;
+    if (!this.#arePreclaimsFull && preclaimBatchAtMs(nextAtMs, aheadMs) > nowMs) return;
+    for (let count = 0; count < runsMax; count += 1) {
+      const sender = this.#limiter.admitsPreclaim ? this.#senders.nextForPreclaim() : null;
+      this.#arePreclaimsFull = sender === null;
+      const run = sender === null ? null : this.#queues.takeForPreclaim(nowMs + aheadMs);
+      if (sender === null || run === null) return;
+      if (this.claimer.tryPreclaim(run, { nowMs, aheadMs, planner: this.#planner, sender }))
+        this.#senders.advancePast(sender);
+    }
+    this.#replica.wake();
+  }
+
+  /**
+   * The effective look-ahead. A single node has no follower to give preclaims to, but saves writes by claiming many
+   * runs at once.
+   */
+  get #aheadMs(): number {
+    if (this.#lookAheadMs === 0) return 0;
+    if (!mayLookAhead(this.#replica.core.configuration, this.#projection.entities.meta())) return 0;
+    if (this.#senders.memberCount !== 1) return this.#lookAheadMs;
+    // Below this feature level, the log cannot record that a preclaimed run has started.
+    const isSupported = featureLevelOf(this.#replica.core.configuration) >= PRECLAIM_STATE_LEVEL;
+    return isSupported ? Math.min(this.#lookAheadMs, SINGLE_NODE_LOOK_AHEAD_MS) : 0;
+  }
+
+  /** Frees the slot of an attempt whose request has ended or was never sent. */
+  onRequestEnded(taskId: TaskId, run: number, didRespond: boolean, nodeId: string = this.#self.nodeId): void {
+    // A long local queue needs no extra turn: the results of its requests soon cause one, which refills it.
+    if (!this.#isCounting || !this.#limiter.release(taskId, run, { nodeId, didRespond })) return;
+    this.#areSendersFull = false;
+    this.#arePreclaimsFull = false;
+    this.#armTimer();
+  }
+
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    this.claimer.onApplied(content, results);
+    for (const [index, { events }] of content.pairs.entries())
+      if (results[index]?.applied === true) for (const event of events) this.#recordResult(event, content.atMs);
+    if (!this.#isActive) this.#health.sweep(content.atMs);
+    if (!this.#isCounting) return;
+    this.#formerHolders.startEntry();
+    this.#areSendersFull = false;
+    this.#arePreclaimsFull = false;
+    for (const [index, pair] of content.pairs.entries()) {
+      if (results[index]?.applied !== true) continue;
+      for (const event of pair.events) this.#handleEvent(event);
+    }
+    this.#armTimer();
+  }
+
+  #recordResult(event: TaskEvent, atMs: number): void {
+    if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#health.forgetTask(event.taskId);
+    const result = attemptResultOf(event);
+    if (result === null || !('attempt' in event)) return;
+    const task = this.#projection.entities.task(event.taskId);
+    const execution = this.#projection.entities.execution(event.taskId, event.run);
+    if (task === undefined || execution === undefined) return;
+    if (result.kind === 'success') this.#health.recordSuccessTime(task.definition, atMs);
+    if (result.kind === 'success' && this.#health.isIdle) return;
+    if (this.#isActive) this.retries.onResult(task, execution, result, atMs);
+    this.#health.record(task, execution, result, atMs);
+    if (task.state === 'completed') this.#health.forgetTask(task.taskId);
+  }
+
+  /**
+   * Lets a manually triggered run pass an open circuit breaker as a trial. An `at_most_once` run must not be a trial,
+   * so the breaker is probed instead.
+   */
+  #expedite(taskId: TaskId, run: number): void {
+    const definition = this.#projection.entities.task(taskId)?.definition;
+    const breaker = definition === undefined ? null : this.#health.breakerOf(definition);
+    if (breaker?.state !== 'down') return;
+    if (definition?.delivery === 'at_most_once')
+      this.#health.expedite((target) => target === breaker, this.#clock.nowMs());
+    else this.retries.allowTrial({ dueAtMs: 0, taskId, run });
+  }
+
+  #handleEvent(event: TaskEvent): void {
+    if (event.type === 'DueTimeHurried') this.#expedite(event.taskId, 0);
+    if (event.type === 'ExecutionRevived' || (event.type === 'ExecutionRequested' && event.backfill === undefined))
+      this.#expedite(event.taskId, event.run);
+    if (mayHaveLostItsNode(event))
+      this.#formerHolders.recordLost(event.taskId, this.#limiter.holdersOf(event.taskId), this.#clock.monotonicMs());
+    switch (event.type) {
+      case 'TaskCreated':
+        this.#scanner.update(event.taskId, 0, event.nextAtMs);
+        return;
+      case 'TaskUpdated':
+      case 'TaskPaused':
+        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#scanner.refresh(event.taskId, 0);
+        // The task's open runs may be queued for its previous target.
+        this.#scanner.refreshOpenRuns(event.taskId);
+        return;
+      case 'ExecutionClaimed':
+      case 'DueTimeHurried':
+      case 'DueTimesSkipped':
+        this.#scanner.refresh(event.taskId, 0);
+        return;
+      case 'RunsReplaced':
+        for (const run of event.runs) this.#scanner.refresh(event.taskId, run);
+        return;
+      case 'TaskReplanned':
+        this.#scanner.refresh(event.taskId, 0);
+        for (const run of event.setRight?.runs ?? []) this.#scanner.refresh(event.taskId, run);
+        return;
+      case 'TaskResumed':
+        this.#scanner.refresh(event.taskId, 0);
+        this.#scanner.refreshOpenRuns(event.taskId);
+        return;
+      case 'TaskCancelled':
+        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#limiter.releaseOthers(event.taskId, this.#self);
+        this.#queues.remove(event.taskId, 0);
+        this.#removeEndedRuns(event.taskId);
+        return;
+      case 'AttemptClaimed':
+        // If this was a run of a backfill, the next one may now be due.
+        if (event.attempt === 1) this.#scanner.refresh(event.taskId, 0);
+        return;
+      case 'ExecutionsWithdrawn':
+        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
+        for (const run of event.runs) {
+          this.#limiter.release(event.taskId, run);
+          this.#queues.remove(event.taskId, run);
+        }
+        this.#scanner.refresh(event.taskId, 0);
+        return;
+      case 'TaskRemoved':
+        this.#queues.remove(event.taskId, 0);
+        return;
+      case 'SchedulingResumed':
+        this.#presentSinceMs = this.#clock.nowMs();
+        return;
+      case 'RunPutOff':
+        this.#scanner.refresh(event.taskId, event.run ?? 0);
+        return;
+      case 'ExecutionRequested':
+      case 'ExecutionRevived':
+        this.#scanner.refresh(event.taskId, event.run);
+        return;
+      case 'JobAwaited':
+        this.#limiter.acceptJob(event.taskId, event.run);
+        this.#scanner.refresh(event.taskId, event.run);
+        return;
+      case 'AttemptFailed':
+      case 'AttemptLost':
+      case 'AttemptWithheld':
+        this.#limiter.release(event.taskId, event.run);
+        this.#scanner.refresh(event.taskId, event.run);
+        return;
+      case 'ExecutionSucceeded':
+      case 'ExecutionFailed':
+      case 'ExecutionDoubted':
+        this.#limiter.release(event.taskId, event.run);
+        this.#queues.remove(event.taskId, event.run);
+        // The task may have waited because too many of its executions were open.
+        this.#scanner.refresh(event.taskId, 0);
+        return;
+      default:
+        return;
+    }
+  }
+
+  /**
+   * Dequeues the runs of a cancelled task, which the event does not list. Older runs are dropped when they reach the
+   * head of their queue.
+   */
+  #removeEndedRuns(taskId: TaskId): void {
+    const newest = this.#projection.entities.task(taskId)?.runCount ?? 0;
+    for (let run = newest; run > Math.max(0, newest - OPEN_RUNS_MAX); run -= 1) this.#queues.remove(taskId, run);
+  }
+
+  /** When a rate limit or a circuit breaker lets the next waiting run start, by the wall clock. */
+  get nextUnblockAtMs(): number | null {
+    const nowMs = this.#clock.nowMs();
+    const targetsAtMs = Math.min(
+      this.#isActive ? this.#health.nextAtMs : Number.POSITIVE_INFINITY,
+      this.retries.nextAtMs(nowMs),
+    );
+    let nextMs = earlier(Number.isFinite(targetsAtMs) ? targetsAtMs : null, this.#queues.nextGateAtMs);
+    for (const key of this.#queues.blockedByLimits()) {
+      const atMs = this.#limiter.nextTokenAtMs(key);
+      if (atMs !== null) nextMs = earlier(nextMs, Math.ceil(atMs - this.#clock.monotonicMs() + nowMs));
+    }
+    return nextMs;
+  }
+
+  /** When the next turn has work to do. */
+  get #nextAtMs(): number | null {
+    if (this.#queues.hasReady) return Number.NEGATIVE_INFINITY;
+    const dueAtMs = earlier(this.#queues.nextDueAtMs, this.nextUnblockAtMs);
+    const preclaimAtMs = this.#arePreclaimsFull ? null : this.#queues.nextPreclaimAtMs;
+    const aheadMs = preclaimAtMs === null ? 0 : this.#aheadMs;
+    return preclaimAtMs === null || aheadMs === 0
+      ? dueAtMs
+      : earlier(dueAtMs, preclaimBatchAtMs(preclaimAtMs, aheadMs));
+  }
+
+  /** Sets the timer. While all senders are full, no timer is needed: the next attempt that ends sets it again. */
+  #armTimer(): void {
+    if (this.#timer.set(this.#isActive && !this.#areSendersFull ? this.#nextAtMs : null)) this.#replica.wake();
+  }
+}
+
+/** Returns when a run is preclaimed. A short delay batches it with later runs, because each alone would cost a turn. */
+const preclaimBatchAtMs = (dueAtMs: number, aheadMs: number): number =>
+  dueAtMs - aheadMs + Math.min(aheadMs, PRECLAIM_BATCH_WINDOW_MS);
+
+const NO_RECEIVER_CAPACITY = { slotsAt: () => 0, workersAt: () => ({}) };
+
+/** Whether the event may come from a lost node, which can still send the attempt until its lease expires. */
+const mayHaveLostItsNode = (event: TaskEvent): event is AttemptLost | ExecutionDoubted | JobAwaited =>
+  event.type === 'AttemptLost' ||
+  event.type === 'ExecutionDoubted' ||
+  (event.type === 'JobAwaited' && event.accepted === undefined);
+
+const earlier = (one: number | null, other: number | null): number | null =>
+  one === null || other === null ? (one ?? other) : Math.min(one, other);
+
+/**
+ * Whether preclaims are allowed. A node of an older version would show preclaimed runs as in flight too early. After a
+ * backward clock step, tasks are corrected first: if the clock stepped back again during the correction, a run
+ * preclaimed in between would appear due by the first wrong clock, and would be sent immediately.
+ */
+const mayLookAhead = (configuration: Configuration, { setBack }: StateMeta): boolean =>
+  featureLevelOf(configuration) >= LOOK_AHEAD_LEVEL && setBack?.isOver !== false;

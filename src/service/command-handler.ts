@@ -1,0 +1,575 @@
+import type { Clock } from '../clock.ts';
+import { invariant } from '../invariant.ts';
+import type { BulkItemOutcome, PutResult, SubmitOutcome, UnavailableReason, WriteCommand } from '../node/api.ts';
+import type { LogIndex } from '../raft/types.ts';
+import type { Leadership } from '../replication/leadership.ts';
+import { DECISION_CHARS_MAX } from '../replication/limits.ts';
+import type { DeposedPolicy, ProposeOutcome } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
+import { findKeyOwner, keyTakenRefusal } from '../replication/task-by-key.ts';
+import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
+import type { Projection } from '../store/state/projection.ts';
+import { accessScopeOf } from '../tasks/access-scope.ts';
+import {
+  type ChangeCommand,
+  type Command,
+  type CommandId,
+  type CreateTask,
+  commandResultKey,
+  isCommandResultKey,
+  type PutTask,
+  type Refusal,
+  type RunTask,
+  refusal,
+  type UpdateTask,
+} from '../tasks/command.ts';
+import {
+  type DecisionContext,
+  decideChange,
+  decideCreate,
+  needsOpenRuns,
+  reconstructTaskAtVersion,
+} from '../tasks/decide.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { LogDecision, Precondition } from '../tasks/entry.ts';
+import { RUNS_LEVEL } from '../tasks/entry-version.ts';
+import type { CommandDone } from '../tasks/event.ts';
+import { resultVersionOf } from '../tasks/evolve.ts';
+import type { Execution } from '../tasks/execution.ts';
+import { isManualRunCommand } from '../tasks/manual-runs.ts';
+import { type NamespacedKey, namespacedKeyOf, toNamespacedKey } from '../tasks/namespaced-key.ts';
+import { planPut } from '../tasks/put.ts';
+import { nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
+import { rowOfTaskKey } from '../tasks/task-key.ts';
+import { DECISION_ATTEMPTS_MAX, RETRY_AFTER_MS } from './limits.ts';
+
+/**
+ * Decides client commands on the leader, against the applied state, with optimistic concurrency: if the state changes
+ * before a decision is applied, the decision is made again (I5).
+ */
+interface CommandHandlerOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly planner: SchedulePlanner;
+  readonly clock: Clock;
+  readonly taskIdAt: (nowMs: number) => TaskId;
+  /** The newest entry version that every member can read. */
+  readonly level: () => number;
+  /**
+   * Resolves to true when no node can still send the task as it was before the change at `index` (I6), or to false if
+   * this node can no longer determine that. With a null task id, it waits for all claims.
+   */
+  readonly waitForSenders: (index: LogIndex, taskId: TaskId | null) => Promise<boolean>;
+}
+
+export class CommandHandler {
+  readonly #options: CommandHandlerOptions;
+  /** The last change in flight for each task, by task id, or by key for a put. */
+  readonly #pendingChanges = new Map<string, Promise<void>>();
+  readonly #keyed: KeyedWriteHandler;
+
+  constructor(options: CommandHandlerOptions) {
+    this.#options = options;
+    this.#keyed = new KeyedWriteHandler({
+      ...options,
+      contextOf: (by) => this.contextOf(by),
+      create: (...args) => this.#create(...args),
+      change: (...args) => this.#changeOnce(...args),
+      refuse: (...args) => this.#refuseOrReplay(...args),
+    });
+  }
+
+  /**
+   * Submits a command. The result is stored for a while under `commandId`, so that a retry gets the same outcome.
+   * `commandId` is null if the command is never retried.
+   */
+  submit(command: Command, by: string, commandId: CommandId | null): Promise<SubmitOutcome> {
+    return commandId === null ? this.#decide(command, by, null) : this.#submitOnce(command, by, commandId);
+  }
+
+  async #submitOnce(command: Command, by: string, commandId: CommandId): Promise<SubmitOutcome> {
+    return (await this.#findStoredOutcome(command, by, commandId)) ?? this.#decide(command, by, commandId);
+  }
+
+  async #findStoredOutcome(command: Command, by: string, commandId: CommandId): Promise<SubmitOutcome | null> {
+    const { projection } = this.#options;
+    const record = await projection.readKey(commandResultKey(commandId));
+    if (record === undefined) return null;
+    const task = await projection.readTask(record.taskId);
+    const unknown: SubmitOutcome = { outcome: 'unknown', taskId: record.taskId };
+    if (task === undefined) return unknown;
+    const version = resultVersionOf(record);
+    const created = command.type === 'CreateTask' || (command.type === 'PutTask' && version === null);
+    // An earlier leader committed the command, and may not have waited for the nodes that held claims then.
+    const { replica, waitForSenders } = this.#options;
+    if (!created && invalidatesClaims(command) && !(await waitForSenders(replica.appliedIndex, null))) return unknown;
+    const change: ChangeCommand =
+      'draft' in command ? { type: 'UpdateTask', taskId: task.taskId, version: null, changes: command.draft } : command;
+    const resultingTask = reconstructTaskAtVersion(
+      task,
+      version ?? (created ? 1 : task.version),
+      change,
+      this.contextOf(by),
+    );
+    if (command.type !== 'PutTask') return { outcome: 'committed', task: resultingTask, created };
+    const result = created ? 'created' : 'changed';
+    return { outcome: 'committed', task: resultingTask, created, put: { result, changed: [] } };
+  }
+
+  #decide(command: Command, by: string, commandId: CommandId | null): Promise<SubmitOutcome> {
+    if (command.type === 'PutTask')
+      return this.#serialize(rowOfTaskKey(keyOfPut(command)), () => this.#keyed.put(command, by, commandId));
+    if (command.type !== 'CreateTask')
+      return this.#serialize(command.taskId, () => this.#change(command, by, commandId));
+    const key = namespacedKeyOf(command.draft);
+    return key === null
+      ? this.#create(command, this.contextOf(by), commandId)
+      : this.#keyed.create(command, key, by, commandId);
+  }
+
+  contextOf(by: string): DecisionContext {
+    const { clock, planner, projection, level } = this.#options;
+    const { logTimeMs, limits } = projection.entities.meta();
+    return { nowMs: clock.nowMs(), logTimeMs, planner, by, level: level(), limits };
+  }
+
+  /**
+   * Hot path: only two promises lie between here and the outcome. Each additional one would cost a microtask and its
+   * garbage for every new task.
+   */
+  #create(
+    command: CreateTask,
+    context: DecisionContext,
+    commandId: CommandId | null,
+    { former, scheduledRuns, retry, originalCommand }: KeyedCreateOptions = UNKEYED,
+  ): Promise<SubmitOutcome> {
+    const taskId = this.#options.taskIdAt(context.nowMs);
+    const decided = decideCreate(command, taskId, context, former, scheduledRuns);
+    if (!decided.ok) return this.#refuseOrReplay(command, decided.error);
+    // With a command id, any leader can look up the outcome in its log on a retry, so this node need not wait for it.
+    const deposedPolicy = commandId === null ? 'follow' : 'doubt';
+    return this.#propose(withCommandResult(decided.value, commandId, { taskId }), () => {}, deposedPolicy).then(
+      (outcome) => {
+        if (outcome.kind !== 'not-applied') return this.#toSubmitOutcome(outcome, taskId, true);
+        if (commandId !== null && isDuplicateCommand(outcome.failed))
+          return this.#replayCommand(originalCommand ?? command, context.by, commandId);
+        if (outcome.failed.type === 'task-key-is-free') return retry();
+        invariant(outcome.failed.type === 'key-is-free', 'I5', `a new task was refused for ${outcome.failed.type}`);
+        return this.#replay(command);
+      },
+    );
+  }
+
+  /**
+   * A repeated request gets the same outcome as the first, even if it would now be refused because its time has passed.
+   */
+  async #refuseOrReplay(command: CreateTask, error: Refusal): Promise<SubmitOutcome> {
+    if (command.idempotency !== null && (await this.#options.replica.readBarrier())) {
+      if ((await this.#options.projection.readKey(command.idempotency.key)) !== undefined) return this.#replay(command);
+    }
+    return refusedOutcome(error);
+  }
+
+  async #hasIdempotencyRecord({ idempotency = null }: RunTask): Promise<boolean> {
+    return idempotency !== null && (await this.#options.projection.readKey(idempotency.key)) !== undefined;
+  }
+
+  async #replay({ idempotency = null }: Pick<RunTask, 'idempotency'>): Promise<SubmitOutcome> {
+    const { projection } = this.#options;
+    const record = idempotency === null ? undefined : await projection.readKey(idempotency.key);
+    if (record === undefined) return unavailableOutcome('overloaded');
+    if (record.fingerprint !== idempotency?.fingerprint) {
+      return refusedOutcome(refusal('idempotency_key_reused', 'this Idempotency-Key came with another request before'));
+    }
+    const task = await projection.readTask(record.taskId);
+    if (task === undefined)
+      return refusedOutcome(refusal('task_not_found', `this key belongs to task ${record.taskId}, which is gone`));
+    return { outcome: 'committed', task, created: false };
+  }
+
+  /**
+   * Serializes the changes of one task. If they were decided concurrently, all but one would have to be decided again.
+   */
+  async #serialize(key: string, decide: () => Promise<SubmitOutcome>): Promise<SubmitOutcome> {
+    const before = this.#pendingChanges.get(key) ?? Promise.resolve();
+    const outcome = before.then(decide);
+    const done = outcome.then(
+      () => undefined,
+      () => undefined,
+    );
+    this.#pendingChanges.set(key, done);
+    try {
+      return await outcome;
+    } finally {
+      if (this.#pendingChanges.get(key) === done) this.#pendingChanges.delete(key);
+    }
+  }
+
+  async #change(command: ChangeCommand, by: string, commandId: CommandId | null): Promise<SubmitOutcome> {
+    const { projection, replica } = this.#options;
+    if (!(await replica.readBarrier())) return unavailableOutcome('no_leader');
+    for (let decisions = 0; decisions < DECISION_ATTEMPTS_MAX; decisions += 1) {
+      const task = await projection.readTask(command.taskId);
+      const outcome = await this.#changeOnce(command, task, by, commandId);
+      if (outcome !== null) return outcome;
+    }
+    return unavailableOutcome('overloaded');
+  }
+
+  /**
+   * Makes one attempt at a change. Resolves to null if the state changed meanwhile and the command must be decided
+   * again.
+   */
+  async #changeOnce(
+    command: ChangeCommand,
+    task: Task | undefined,
+    by: string,
+    commandId: CommandId | null,
+    originalCommand: Command = command,
+  ): Promise<SubmitOutcome | null> {
+    const { projection, waitForSenders } = this.#options;
+    const { taskId } = command;
+    if (command.type === 'RunTask' && (await this.#hasIdempotencyRecord(command))) return this.#replay(command);
+    const open = task === undefined ? [] : await this.#readRunsFor(command, task);
+    const key = newKeyOf(command, task);
+    const owner = key === null ? null : await findKeyOwner(projection, key);
+    if (key !== null && owner?.isActive === true) return refusedOutcome(keyTakenRefusal(key, owner));
+    // Use the current time rather than the request's, because changes of one task queue behind each other.
+    const context = this.contextOf(by);
+    const decided = decideChange(command, task, open, context, owner?.taskId);
+    if (!decided.ok) return refusedOutcome(decided.error);
+    const version = (task?.version ?? 0) + (isManualRunCommand(command) ? 0 : 1);
+    const withdraws = decided.value.events.some(({ type }) => type === 'ExecutionsWithdrawn');
+    const result = context.level < RUNS_LEVEL ? { taskId } : { taskId, version };
+    let sendersStopped: Promise<boolean> | null = null;
+    let resultingTask: Task | undefined;
+    const outcome = await this.#propose(withCommandResult(decided.value, commandId, result), (index) => {
+      // Read the task now, because other commands may change it while this one waits for the senders.
+      resultingTask = projection.entities.task(taskId);
+      if (invalidatesClaims(command) && (withdraws || command.type !== 'SkipRun'))
+        sendersStopped = waitForSenders(index, taskId);
+    });
+    if ((await sendersStopped) === false) return { outcome: 'unknown', taskId };
+    if (outcome.kind === 'applied') return committedOutcome(taskId, resultingTask, false);
+    if (outcome.kind !== 'not-applied') return this.#toSubmitOutcome(outcome, taskId, false);
+    const { failed } = outcome;
+    if (commandId !== null && isDuplicateCommand(failed)) return this.#replayCommand(originalCommand, by, commandId);
+    if (failed.type !== 'has-task-key') return null;
+    const later = await findKeyOwner(projection, failed.key);
+    return later === null ? null : refusedOutcome(keyTakenRefusal(failed.key, later));
+  }
+
+  /** Reads the executions that the decision depends on. */
+  async #readRunsFor(command: ChangeCommand, { taskId, openRuns }: Task): Promise<readonly Execution[]> {
+    const { projection } = this.#options;
+    const runs = command.type === 'RetryRun' ? [command.run] : needsOpenRuns(command) ? openRuns : [];
+    const executions = await Promise.all(runs.map((run) => projection.readExecution(taskId, run)));
+    return executions.filter((execution) => execution !== undefined);
+  }
+
+  async #replayCommand(command: Command, by: string, commandId: CommandId): Promise<SubmitOutcome> {
+    return (await this.#findStoredOutcome(command, by, commandId)) ?? { outcome: 'unknown', taskId: null };
+  }
+
+  /**
+   * Proposes a decision and calls `applied` synchronously, before the next entry is applied. A promise would resolve
+   * only after all entries of the turn.
+   */
+  #propose(
+    decision: LogDecision,
+    applied: (index: LogIndex) => void,
+    deposedPolicy: DeposedPolicy = 'doubt',
+  ): Promise<ProposeOutcome> {
+    const { replica, clock } = this.#options;
+    return new Promise((settle) => {
+      // One timer per proposal. A shared timer with a Set of deadlines cost more in garbage collection than it saved:
+      // 1.6 µs on V8's own threads.
+      const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
+      const settled = (outcome: ProposeOutcome): void => {
+        deadline.cancel();
+        if (outcome.kind === 'applied') applied(outcome.index);
+        settle(outcome);
+      };
+      replica.propose(decision, settled, 'client', deposedPolicy);
+    });
+  }
+
+  #toSubmitOutcome(
+    outcome: Exclude<ProposeOutcome, { kind: 'not-applied' }>,
+    taskId: TaskId,
+    created: boolean,
+  ): SubmitOutcome | Promise<SubmitOutcome> {
+    switch (outcome.kind) {
+      case 'refused':
+        return toRefusedProposalOutcome(outcome.why);
+      case 'unknown':
+        return { outcome: 'unknown', taskId };
+      default: {
+        const { projection } = this.#options;
+        const inMemory = projection.findMissing([{ kind: 'task', taskId }]).length === 0;
+        return inMemory
+          ? committedOutcome(taskId, projection.entities.task(taskId), created)
+          : projection.readTask(taskId).then((task) => committedOutcome(taskId, task, created));
+      }
+    }
+  }
+}
+
+/** Returns the key that a command assigns to the task, or null if the key does not change. */
+function newKeyOf(command: ChangeCommand, task: Task | undefined): NamespacedKey | null {
+  const key = command.type === 'UpdateTask' ? (command.changes.key ?? null) : null;
+  return key === null || key === task?.definition.key ? null : toNamespacedKey(task?.definition.namespace, key);
+}
+
+const keyOfPut = ({ draft: { namespace, key } }: PutTask): NamespacedKey => toNamespacedKey(namespace, key);
+
+/** Whether runs that were claimed before this command must no longer be sent. */
+const invalidatesClaims = ({ type }: Command): boolean =>
+  type === 'PauseTask' || type === 'UpdateTask' || type === 'PutTask' || type === 'CancelTask' || type === 'SkipRun';
+
+/**
+ * Adds the command's result to the decision, so that both are applied atomically. The duplicate check is the first
+ * precondition. Otherwise a retry would fail on a later one, such as the key that its own task has taken.
+ */
+function withCommandResult(
+  decision: LogDecision,
+  commandId: CommandId | null,
+  result: Pick<CommandDone, 'taskId' | 'version'>,
+): LogDecision {
+  if (commandId === null) return decision;
+  return {
+    ...decision,
+    requires: [{ type: 'key-is-free', key: commandResultKey(commandId) }, ...decision.requires],
+    events: [...decision.events, { type: 'CommandDone', commandId, ...result }],
+  };
+}
+
+const isDuplicateCommand = (failed: Precondition): boolean =>
+  failed.type === 'key-is-free' && isCommandResultKey(failed.key);
+
+interface KeyedWriteHandlerOptions {
+  readonly projection: Projection;
+  readonly replica: Pick<Replica, 'readBarrier'>;
+  readonly contextOf: (by: string) => DecisionContext;
+  readonly create: (
+    command: CreateTask,
+    context: DecisionContext,
+    commandId: CommandId | null,
+    keyed: KeyedCreateOptions,
+  ) => Promise<SubmitOutcome>;
+  /** Resolves to null if the task was changed in the meantime. */
+  readonly change: (
+    command: UpdateTask,
+    task: Task,
+    by: string,
+    commandId: CommandId | null,
+    originalCommand: Command,
+  ) => Promise<SubmitOutcome | null>;
+  /** Refuses the creation, unless it is a retry of one that was executed. */
+  readonly refuse: (command: CreateTask, refusal: Refusal) => Promise<SubmitOutcome>;
+}
+
+interface KeyedCreateOptions {
+  /** The finished task that last had the key. */
+  readonly former: TaskId | null;
+  /** The number of scheduled runs of a purged task with the same key and schedule. */
+  readonly scheduledRuns: number;
+  /** Decides again. Called if another task has taken the key. */
+  readonly retry: () => Promise<SubmitOutcome>;
+  /** The client's command, if the creation is only part of it. */
+  readonly originalCommand: Command | null;
+}
+
+const failAsOverloaded = (): Promise<SubmitOutcome> => Promise.resolve(unavailableOutcome('overloaded'));
+const UNKEYED: KeyedCreateOptions = { former: null, scheduledRuns: 0, retry: failAsOverloaded, originalCommand: null };
+
+/**
+ * Handles creations and puts of tasks with a key. If another request takes the key before the decision is applied, the
+ * decision has no effect and is made again.
+ */
+class KeyedWriteHandler {
+  readonly #options: KeyedWriteHandlerOptions;
+
+  constructor(options: KeyedWriteHandlerOptions) {
+    this.#options = options;
+  }
+
+  async create(
+    command: CreateTask,
+    key: NamespacedKey,
+    by: string,
+    commandId: CommandId | null,
+    decisions = 1,
+  ): Promise<SubmitOutcome> {
+    const { projection, replica, contextOf, create, refuse } = this.#options;
+    // Without the barrier, a deposed leader might refuse the request because of a task that no longer exists.
+    if (!(await replica.readBarrier())) return unavailableOutcome('no_leader');
+    const owner = await findKeyOwner(projection, key);
+    if (owner?.isActive === true) return refuse(command, keyTakenRefusal(key, owner));
+    const retry = () => this.create(command, key, by, commandId, decisions + 1);
+    const keyed = {
+      former: owner?.taskId ?? null,
+      scheduledRuns: 0,
+      retry: decisions < DECISION_ATTEMPTS_MAX ? retry : failAsOverloaded,
+      originalCommand: null,
+    };
+    return create(command, contextOf(by), commandId, keyed);
+  }
+
+  async put(command: PutTask, by: string, commandId: CommandId | null, decisions = 1): Promise<SubmitOutcome> {
+    const { projection, replica, contextOf, create, change } = this.#options;
+    if (!(await replica.readBarrier())) return unavailableOutcome('no_leader');
+    const owner = await findKeyOwner(projection, keyOfPut(command));
+    const context = contextOf(by);
+    const verdict = planPut(command, owner?.task, context, owner?.past);
+    if (!verdict.ok) return refusedOutcome(verdict.error);
+    const retry =
+      decisions < DECISION_ATTEMPTS_MAX ? () => this.put(command, by, commandId, decisions + 1) : failAsOverloaded;
+    if (verdict.value.kind === 'over') return unchangedOutcome(verdict.value.task);
+    if (owner?.task === undefined || verdict.value.kind === 'create') {
+      const creation: CreateTask = { type: 'CreateTask', draft: command.draft, idempotency: null };
+      const { scheduledRuns = 0 } = verdict.value.kind === 'create' ? verdict.value : {};
+      const keyed = { former: owner?.taskId ?? null, scheduledRuns, retry, originalCommand: command };
+      return withPutResult(await create(creation, context, commandId, keyed), { result: 'created', changed: [] });
+    }
+    if (verdict.value.kind === 'unchanged') return unchangedOutcome(owner.task);
+    const { changes, changed } = verdict.value;
+    const update: UpdateTask = {
+      type: 'UpdateTask',
+      taskId: owner.taskId,
+      version: null,
+      changes,
+      ...accessScopeOf(command),
+    };
+    const outcome = await change(update, owner.task, by, commandId, command);
+    return outcome === null ? retry() : withPutResult(outcome, { result: 'changed', changed });
+  }
+}
+
+/** An existing put result takes precedence: it comes from a repeated decision or from an earlier request. */
+const withPutResult = (outcome: SubmitOutcome, put: PutResult): SubmitOutcome =>
+  outcome.outcome === 'committed' ? { put, ...outcome } : outcome;
+
+interface BulkCommandHandlerOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly leadership: Leadership;
+  readonly commandHandler: CommandHandler;
+  readonly taskIdAt: (nowMs: number) => TaskId;
+  readonly group: number;
+}
+
+/**
+ * Decides, on the leader, a batch of tasks that another node sent in one RPC.
+ *
+ * Storing a result per task would cost more than the rest of its creation (0016), so simple creations share one result.
+ * It is written before them and records the id that precedes their consecutive ids. If the RPC is retried after an
+ * election, each task is looked up by id. A missing task was never created, because a new leader has applied everything
+ * that an earlier one can have committed.
+ */
+export class BulkCommandHandler {
+  readonly #options: BulkCommandHandlerOptions;
+
+  constructor(options: BulkCommandHandlerOptions) {
+    this.#options = options;
+  }
+
+  async submit(commands: readonly WriteCommand[], by: string, rpcId: CommandId): Promise<readonly BulkItemOutcome[]> {
+    const { projection, leadership } = this.#options;
+    const { term } = leadership;
+    const shared = await projection.readKey(commandResultKey(rpcId));
+    // Another leader may have executed the RPC in the meantime.
+    if (!leadership.mayDecide || leadership.term !== term) return commands.map(() => unavailableOutcome('no_leader'));
+    const create =
+      shared === undefined ? this.#prepareCreation(commands, by, rpcId) : this.#prepareLookup(shared.taskId);
+    return Promise.all(
+      commands.map(async (command, at) => {
+        const created = isSimpleCreate(command) ? await create(command) : null;
+        return (
+          created ??
+          toBulkItemOutcome(await this.#options.commandHandler.submit(command, by, `${rpcId}/${at}` as CommandId))
+        );
+      }),
+    );
+  }
+
+  /** The ids are consecutive only if they are all allocated synchronously. */
+  #prepareCreation(commands: readonly WriteCommand[], by: string, commandId: CommandId) {
+    const { commandHandler, taskIdAt } = this.#options;
+    const context = commandHandler.contextOf(by);
+    if (commands.some(isSimpleCreate)) {
+      const requires = [{ type: 'key-is-free', key: commandResultKey(commandId) }] as const;
+      const taskId = taskIdAt(context.nowMs);
+      void this.#propose({ requires, events: [{ type: 'CommandDone', commandId, taskId }], by });
+    }
+    return (command: CreateTask): Promise<BulkItemOutcome> => this.#create(command, taskIdAt(context.nowMs), context);
+  }
+
+  async #create(command: CreateTask, taskId: TaskId, context: DecisionContext): Promise<BulkItemOutcome> {
+    const decided = decideCreate(command, taskId, context);
+    if (!decided.ok) return { outcome: 'refused', refusal: decided.error };
+    const outcome = await this.#propose(decided.value);
+    if (outcome.kind === 'applied') return { outcome: 'committed', taskId, created: true };
+    return outcome.kind === 'refused' ? toRefusedProposalOutcome(outcome.why) : { outcome: 'unknown', taskId: null };
+  }
+
+  /**
+   * Proposes without a deadline; the caller has its own. The RPC must not count as finished while its tasks can still
+   * be committed, or its next duplicate would create them again.
+   */
+  #propose(decision: LogDecision): Promise<ProposeOutcome> {
+    return new Promise((settle) => this.#options.replica.propose(decision, settle, 'client'));
+  }
+
+  #prepareLookup(before: TaskId) {
+    const { projection, group } = this.#options;
+    let last = before;
+    return async (): Promise<BulkItemOutcome | null> => {
+      const taskId = nextTaskId(last, 0, group);
+      last = taskId;
+      const task = await projection.readTask(taskId);
+      return task === undefined ? null : { outcome: 'committed', taskId, created: true };
+    };
+  }
+}
+
+/** Whether the creation has no key and no idempotency key, so that only a duplicate RPC can conflict with it. */
+const isSimpleCreate = (command: WriteCommand): command is CreateTask =>
+  command.type === 'CreateTask' && command.idempotency === null && (command.draft.key ?? null) === null;
+
+/** The outcome of a write that was not committed, or not known to be. */
+
+type NotCommitted = Exclude<SubmitOutcome, { readonly outcome: 'committed' }>;
+
+export const unavailableOutcome = (reason: UnavailableReason): NotCommitted => ({
+  outcome: 'unavailable',
+  reason,
+  retryAfterMs: RETRY_AFTER_MS,
+});
+
+export const refusedOutcome = (refusal: Refusal): NotCommitted => ({ outcome: 'refused', refusal });
+
+const TOO_LARGE = refusal('task_too_large', `a change can have at most ${DECISION_CHARS_MAX} characters in the log`);
+
+/** The outcome of a decision that the proposal queue refused. */
+const toRefusedProposalOutcome = (why: Extract<ProposeOutcome, { readonly kind: 'refused' }>['why']): NotCommitted =>
+  why === 'too_large' ? refusedOutcome(TOO_LARGE) : unavailableOutcome(why);
+
+function committedOutcome(taskId: TaskId, task: Task | undefined, created: boolean): SubmitOutcome {
+  invariant(task !== undefined, 'I4', `task ${taskId} was written and is not there`);
+  return { outcome: 'committed', task, created };
+}
+
+/** The outcome of a put that found nothing to change. */
+export const unchangedOutcome = (task: Task): SubmitOutcome => ({
+  outcome: 'committed',
+  task,
+  created: false,
+  put: { result: 'unchanged', changed: [], ...(task.isOver === true ? { isOver: true } : {}) },
+});
+
+export function toBulkItemOutcome(outcome: SubmitOutcome): BulkItemOutcome {
+  if (outcome.outcome !== 'committed') return outcome;
+  const { task, ...rest } = outcome;
+  return { ...rest, taskId: task.taskId };
+}

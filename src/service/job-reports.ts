@@ -1,0 +1,96 @@
+import type { Clock } from '../clock.ts';
+import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
+import { exposedSecretsOf } from '../delivery/http/interpolate-secrets.ts';
+import { redactSecrets } from '../delivery/http/redact-secrets.ts';
+import { NO_SECRETS, type Secrets } from '../delivery/http/secrets.ts';
+import { verifyReportToken } from '../delivery/report-tokens.ts';
+import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { ReportOutcome, UnavailableReason } from '../node/api.ts';
+import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import { classifyReport, type JobReport } from '../tasks/job.ts';
+import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
+import type { TaskId } from '../tasks/task.ts';
+import { RETRY_AFTER_MS } from './limits.ts';
+import type { QueryService } from './queries.ts';
+
+/**
+ * Handles job reports from targets, on any node. The leader decides the consequences, as for a callback's response.
+ * Reports are idempotent, because earlier ones are recorded in the state.
+ */
+interface JobReportHandlerOptions {
+  readonly queries: QueryService;
+  readonly resultHandler: ResultHandler;
+  readonly clock: Clock;
+  readonly projection: Pick<Projection, 'readTask'>;
+  readonly secrets?: Secrets | undefined;
+  /** The secret that signs the callbacks of tasks without a `signature`. */
+  readonly signature?: string | null;
+  readonly meta: () => StateMeta;
+  readonly onClosed: () => UnavailableReason | null;
+}
+
+/** No task has this id. Reading it acts as a read barrier. */
+const NO_TASK = '1' as TaskId;
+const RETRY_DELAY_MS = 50;
+
+const unavailable = (reason: UnavailableReason): ReportOutcome => ({
+  outcome: 'unavailable',
+  reason,
+  retryAfterMs: RETRY_AFTER_MS,
+});
+
+export class JobReportHandler {
+  readonly #options: JobReportHandlerOptions;
+
+  constructor(options: JobReportHandlerOptions) {
+    this.#options = options;
+  }
+
+  async handleReport(executionId: string, token: string, report: Omit<JobReport, 'kind'>): Promise<ReportOutcome> {
+    const { queries, resultHandler, clock, onClosed, meta } = this.#options;
+    const untilMs = clock.monotonicMs() + SUBMIT_DEADLINE_MS;
+    // A node that has just started may not have the key yet. A linearizable read makes it catch up.
+    const catchUp = meta().reportKey === undefined ? await queries.readTask(NO_TASK) : null;
+    const subject = verifyReportToken(meta().reportKey, executionId, token);
+    if (subject === null) return catchUp?.ok === false ? unavailable(catchUp.reason) : { outcome: 'forged' };
+    const { taskId, run, attempt } = subject;
+    for (let [attempts, isAccepted] = [0, true]; ; attempts += 1) {
+      // Usually the first report is accepted and visible in the state immediately, so no delay is needed.
+      if (!isAccepted || attempts > 1) await new Promise<void>((resolve) => clock.setTimer(RETRY_DELAY_MS, resolve));
+      const reason = onClosed();
+      if (reason !== null) return unavailable(reason);
+      const read = await queries.readExecution(taskId, run);
+      if (!read.ok) return { outcome: 'unavailable', reason: read.reason, retryAfterMs: read.retryAfterMs };
+      const execution = read.value?.executionId === executionId ? read.value : undefined;
+      const verdict = classifyReport(execution, attempt, report.status);
+      if (typeof verdict === 'object') return { outcome: 'late', message: verdict.late };
+      if (verdict === 'known' && execution !== undefined) return { outcome: 'taken', execution };
+      const message = report.message === null ? null : await this.#redactMessage(report.message, taskId, token);
+      isAccepted = await resultHandler.report({ taskId, run, attempt, outcome: { kind: 'job', ...report, message } });
+      if (isAccepted && report.status === 'running' && execution !== undefined) {
+        // Progress may be written slightly later, batched with the next report.
+        const latest = await queries.readExecution(taskId, run);
+        return { outcome: 'taken', execution: (latest.ok ? latest.value : undefined) ?? execution };
+      }
+      if (clock.monotonicMs() >= untilMs) return { outcome: 'unknown', taskId };
+    }
+  }
+
+  /**
+   * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
+   */
+  async #redactMessage(message: string, taskId: TaskId, token: string): Promise<string> {
+    const { projection, secrets = NO_SECRETS, signature } = this.#options;
+    const definition = (await projection.readTask(taskId))?.definition;
+    const { url = '', headers = {} } = definition?.callback ?? {};
+    const revealed = exposedSecretsOf(
+      { url, headers, signature: definition?.signature ?? signature ?? undefined },
+      secrets,
+    );
+    const redacted = redactSecrets(message, revealed.set(REPORT_TOKEN_HEADER, [token]));
+    // Truncate again, because a secret's name can be longer than its value. Truncation may split a surrogate pair.
+    return redacted === message ? message : redacted.slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed();
+  }
+}

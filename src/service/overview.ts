@@ -1,0 +1,195 @@
+import { type Clock, createPeriodicYield } from '../clock.ts';
+import type { Consistency, ExecutionWithTask, FailingTaskRow, Forecast, Overview, ReadOutcome } from '../node/api.ts';
+import { countFiresByMinute } from '../schedule/fires-by-minute.ts';
+import type {
+  DueMinute,
+  DuePosition,
+  DueSchedule,
+  Projection,
+  ProjectionPage,
+  RunRef,
+} from '../store/state/projection.ts';
+import { createTaskPredicate } from '../store/state/projection-reads.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
+import { excludeNotifications } from '../tasks/notification.ts';
+import { isVisibleToClients } from '../tasks/preclaim.ts';
+import type { TaskId } from '../tasks/task.ts';
+
+/** The maximum number of open attempts scanned to find the longest-running ones. */
+const CLAIM_SCAN_MAX = 2_000;
+const CLAIM_PAGE_SIZE = 500;
+
+type ListReads = <T>(
+  read: (projection: Projection) => Promise<T>,
+  consistency?: Consistency,
+) => Promise<ReadOutcome<T>>;
+
+export function createOverview(
+  list: ListReads,
+  projection: Projection,
+  clock: Clock,
+  planner: ForecastPlanner,
+): Overview {
+  const forecastCache = new ForecastCache(projection, clock, planner);
+  return {
+    failing: (filter, cursor, limit, consistency) =>
+      list(async (from) => {
+        const found = await from.newestFailing(cursor, limit);
+        const read = await Promise.all(found.map(async (one) => ({ ...one, task: await from.readTask(one.taskId) })));
+        // Omit tasks that were removed in the meantime.
+        const matches = createTaskPredicate(excludeNotifications(filter));
+        const rows = read.filter((one): one is FailingTaskRow => one.task !== undefined && matches(one.task));
+        return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
+      }, consistency),
+    soonest: (filter, after, limit, consistency) =>
+      list(async (from) => {
+        // Preclaimed runs are due first. In the due index, their tasks have a later position, or none.
+        const { preclaimed } = after === null ? await scanOpenRuns(from, clock.nowMs()) : { preclaimed: [] };
+        const first = [...new Set(preclaimed.sort(byDueTime).map(({ taskId }) => taskId))].slice(0, limit);
+        const rest = limit - first.length;
+        const due = rest === 0 ? [] : await from.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
+        // The due index also holds the attempts of started runs. Those are listed with their runs instead.
+        const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
+        const read = await Promise.all([...ids].map((taskId) => from.readTask(taskId)));
+        const rows = read
+          .filter((task) => task !== undefined)
+          .filter(createTaskPredicate(excludeNotifications(filter)));
+        return { rows, through: due.length < rest ? null : (due.at(-1) ?? START_POSITION) };
+      }, consistency),
+    failures: (cursor, limit, consistency) => list((from) => from.newestFailures(cursor, limit), consistency),
+    running: (limit, consistency) =>
+      list(async (from) => {
+        const { running, isTruncated } = await scanOpenRuns(from, clock.nowMs());
+        const oldest = running.sort((one, other) => startTimeOf(one) - startTimeOf(other)).slice(0, limit);
+        const runs = await Promise.all(
+          oldest.map(async (execution) => ({ execution, task: await from.readTask(execution.taskId) })),
+        );
+        return {
+          runs: runs.filter((run): run is ExecutionWithTask => run.task !== undefined),
+          isTruncated: isTruncated || running.length > limit,
+        };
+      }, consistency),
+    async forecast(consistency) {
+      const allowed = await list(async () => null, consistency);
+      return allowed.ok ? { ok: true, value: await forecastCache.read() } : allowed;
+    },
+  };
+}
+
+const START_POSITION = { dueAtMs: 0, taskId: '1' as TaskId, run: 0 };
+
+/** Scans the runs with an open attempt, and separates running ones from preclaimed ones that are not due yet. */
+async function scanOpenRuns(projection: Projection, nowMs: number) {
+  const running: Execution[] = [];
+  const preclaimed: Execution[] = [];
+  for (let after: RunRef | null = null, scanned = 0; ; scanned += CLAIM_PAGE_SIZE) {
+    const claims: readonly RunRef[] = await projection.openClaims(after, CLAIM_PAGE_SIZE);
+    const read = await Promise.all(claims.map(({ taskId, run }) => projection.readExecution(taskId, run)));
+    for (const execution of read) {
+      if (!hasOpenAttempt(execution) && execution?.state !== 'running') continue;
+      (isVisibleToClients(execution, nowMs) ? running : preclaimed).push(execution);
+    }
+    after = claims.at(-1) ?? null;
+    const isTruncated = scanned >= CLAIM_SCAN_MAX || running.length >= CLAIM_PAGE_SIZE;
+    if (claims.length < CLAIM_PAGE_SIZE || isTruncated) return { running, preclaimed, isTruncated };
+  }
+}
+
+const byDueTime = (one: Execution, other: Execution): number => one.scheduledAtMs - other.scheduledAtMs;
+const startTimeOf = ({ attempts, scheduledAtMs, createdAtMs }: Execution): number =>
+  Math.max(attempts.at(-1)?.claimedAtMs ?? createdAtMs, scheduledAtMs);
+
+const MINUTE_MS = 60_000;
+const FORECAST_MINUTES = 1_440;
+/** The minimum time that a forecast is cached. A forecast that was slow to compute is cached for longer. */
+const FORECAST_TTL_MIN_MS = 2_000;
+const FORECAST_TTL_FACTOR = 20;
+/** The maximum number of tasks whose schedules are expanded, and of minutes that are evaluated for them. */
+const EXPANDED_TASKS_MAX = 10_000;
+const STEPS_MAX = 200_000;
+const TASK_PAGE_SIZE = 1_000;
+/** The forecast yields to the event loop after this time. */
+const TIME_SLICE_MS = 5;
+
+type ForecastSource = Pick<Projection, 'dueSchedules' | 'dueMinutes'>;
+type ForecastPlanner = Pick<SchedulePlanner, 'resolveCalendars'>;
+
+class ForecastCache {
+  readonly #projection: ForecastSource;
+  readonly #planner: ForecastPlanner;
+  readonly #clock: Clock;
+  #latest: { untilMs: number; readonly forecast: Promise<Forecast> } | null = null;
+
+  constructor(projection: ForecastSource, clock: Clock, planner: ForecastPlanner) {
+    this.#planner = planner;
+    this.#projection = projection;
+    this.#clock = clock;
+  }
+
+  read(): Promise<Forecast> {
+    const startedAtMs = this.#clock.monotonicMs();
+    if (this.#latest !== null && startedAtMs < this.#latest.untilMs) return this.#latest.forecast;
+    const forecast = computeForecast(this.#projection, this.#clock.nowMs(), this.#planner);
+    const latest = { untilMs: Number.POSITIVE_INFINITY, forecast };
+    this.#latest = latest;
+    forecast.then(
+      () => {
+        const nowMs = this.#clock.monotonicMs();
+        latest.untilMs = nowMs + Math.max(FORECAST_TTL_MIN_MS, FORECAST_TTL_FACTOR * (nowMs - startedAtMs));
+      },
+      () => {
+        this.#latest = null;
+      },
+    );
+    return forecast;
+  }
+}
+
+export async function computeForecast(
+  projection: ForecastSource,
+  nowMs: number,
+  planner: ForecastPlanner,
+): Promise<Forecast> {
+  const fromMs = Math.floor(nowMs / MINUTE_MS) * MINUTE_MS;
+  const untilMs = fromMs + FORECAST_MINUTES * MINUTE_MS;
+  const minutes = new Array<number>(FORECAST_MINUTES).fill(0);
+  const count = (atMs: number, runs: number): void => {
+    // Overdue runs are sent as soon as possible.
+    const minute = Math.max(0, Math.floor((atMs - fromMs) / MINUTE_MS));
+    if (minute < FORECAST_MINUTES) minutes[minute] = (minutes[minute] ?? 0) + runs;
+  };
+  const yieldIfNeeded = createPeriodicYield(TIME_SLICE_MS);
+  let after: DuePosition | null = null;
+  let [expanded, steps] = [0, 0];
+  /** The number of expanded tasks that are due at the last instant read. */
+  let tasksAtLastInstant = 0;
+  while (expanded < EXPANDED_TASKS_MAX && steps < STEPS_MAX) {
+    const page: ProjectionPage<DueSchedule, DuePosition> = await projection.dueSchedules(
+      after,
+      untilMs - 1,
+      TASK_PAGE_SIZE,
+    );
+    for (const { schedule, dueAtMs, tasks } of page.rows) {
+      expanded += tasks;
+      const firstMs = Math.max(dueAtMs, fromMs);
+      steps += countFiresByMinute(planner.resolveCalendars(schedule), firstMs, untilMs, (atMs, fires) =>
+        count(atMs, fires * tasks),
+      );
+      await yieldIfNeeded();
+    }
+    if (page.through === null) return { fromMs, minutes, isComplete: true };
+    const { dueAtMs: lastMs } = page.through;
+    const before = after?.dueAtMs === lastMs ? tasksAtLastInstant : 0;
+    tasksAtLastInstant = page.rows.reduce((sum, { dueAtMs, tasks }) => sum + (dueAtMs === lastMs ? tasks : 0), before);
+    after = page.through;
+  }
+  const lastMs = after?.dueAtMs ?? fromMs;
+  count(lastMs, -tasksAtLastInstant);
+  for (let afterMs: number | null = lastMs - 1; afterMs !== null; ) {
+    const page: ProjectionPage<DueMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
+    for (const { atMs, tasks } of page.rows) count(atMs, tasks);
+    afterMs = page.through;
+  }
+  return { fromMs, minutes, isComplete: false };
+}

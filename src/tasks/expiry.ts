@@ -1,0 +1,32 @@
+import { serializeDuration } from '../duration.ts';
+import type { ClaimContext } from './claim.ts';
+import { nextDueExpiresAtMs, runExpiresAtMs } from './due-times.ts';
+import type { Execution } from './execution.ts';
+import type { Task } from './task.ts';
+import { failUnsentRun, type RunEndDecision } from './unsent-runs.ts';
+
+/** Run expiry (`give_up_after`), for runs that are useless if they are late. */
+
+/**
+ * Fails a run that has expired, or returns null if it has not. Without an execution, checks the task's next due time.
+ * If days off postpone the run until `postponedUntilMs` and it would expire before then, it fails immediately.
+ */
+export function decideExpiry(
+  task: Task,
+  execution: Execution | undefined,
+  context: ClaimContext,
+  postponedUntilMs: number | null = null,
+): RunEndDecision | null {
+  const { giveUpAfterMs } = task.definition;
+  if (giveUpAfterMs === undefined) return null;
+  // Days off do not delay a run that is due exactly when they end.
+  const nowMs = postponedUntilMs === null ? context.nowMs : postponedUntilMs - 1;
+  const atMs =
+    execution === undefined ? nextDueExpiresAtMs(task, { ...context, nowMs }) : runExpiresAtMs(task, execution);
+  const duration = serializeDuration(giveUpAfterMs);
+  const detail =
+    context.nowMs < atMs
+      ? `days off keep it for longer than ${duration} after its due time`
+      : `it had not succeeded ${duration} after its due time`;
+  return nowMs < atMs ? null : failUnsentRun(task, execution, context, { error: 'given_up', detail });
+}

@@ -1,0 +1,148 @@
+import { ok, refused } from '../../result.ts';
+import { parseCallbackUrl } from '../normalize-url.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
+import type { FieldCodec, Schema } from './field-codecs.ts';
+
+type Headers = Readonly<Record<string, string>>;
+
+/** The settings of a notification about how a run ended. A null URL disables the notification. */
+export interface NotificationConfig<U extends string | null = string | null> {
+  readonly url: U;
+  readonly headers?: Headers;
+  /** The default, `json`, is never stored. Neither is `false` in the flags below. */
+  readonly format?: NotificationFormat;
+  /** Also notify when runs have waited a long time for their target. */
+  readonly waiting?: boolean;
+  /** Also notify when the task recovers. */
+  readonly recovered?: boolean;
+}
+
+/** A JSON merge patch (RFC 7396): absent properties stay unchanged, and null removes a property. */
+type NotificationPatch<U extends string | null> = {
+  readonly [M in Exclude<keyof NotificationConfig, 'url' | 'headers'>]?: NotificationConfig[M] | null;
+} & { readonly url?: U; readonly headers?: Readonly<Record<string, string | null>> | null };
+
+/** Header names are case-insensitive (RFC 9110 §5.1), and null removes a header. */
+export function mergeHeaders(stored: Headers, patch: Readonly<Record<string, string | null>>): Headers {
+  const headers = new Map(Object.entries(stored));
+  for (const [name, value] of Object.entries(patch)) {
+    for (const known of headers.keys()) if (known.toLowerCase() === name.toLowerCase()) headers.delete(known);
+    if (value !== null) headers.set(name, value);
+  }
+  return Object.fromEntries(headers);
+}
+
+/**
+ * An HTTP token (RFC 9110, section 5.6.2). Some valid names are still rejected, because xcron sets those headers
+ * itself.
+ */
+export const HEADER_NAMES = { pattern: "^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$" };
+
+const REQUEST_PROPERTIES = {
+  headers: {
+    type: ['object', 'null'],
+    propertyNames: HEADER_NAMES,
+    additionalProperties: { type: ['string', 'null'] },
+    description: 'Headers of the call, with the same rules as those of the callback.',
+  },
+  format: {
+    enum: [...NOTIFICATION_FORMATS, null],
+    description: '`chat` sends `{"text": "…"}` with one sentence, which most chats take. The default is `json`.',
+  },
+};
+const flag = (description: string) => ({ type: ['boolean', 'null'], description });
+const FAILURE_REQUEST_PROPERTIES = {
+  waiting: flag('Also call when runs have waited for an hour for a target that does not answer.'),
+  recovered: flag('Also call when a run succeeds after a failure was told.'),
+};
+
+const RESPONSE_PROPERTIES = {
+  headers: { type: 'object', additionalProperties: { type: 'string' } },
+  format: { type: 'string', enum: ['chat'] },
+};
+const FAILURE_RESPONSE_PROPERTIES = { waiting: { type: 'boolean' }, recovered: { type: 'boolean' } };
+
+const notificationField = <U extends string | null>(
+  url: Schema<U>,
+  requestProperties: object,
+  responseProperties: object,
+): FieldCodec<NotificationConfig<U>, NotificationConfig<U>, NotificationConfig<U> | null> => ({
+  requestSchema: {
+    type: 'object',
+    properties: { url, ...REQUEST_PROPERTIES, ...requestProperties },
+    additionalProperties: false,
+  },
+  responseSchema: {
+    type: ['object', 'null'],
+    properties: { url: { type: url.type }, ...RESPONSE_PROPERTIES, ...responseProperties },
+    required: ['url'],
+    additionalProperties: false,
+  },
+  read: (given: NotificationPatch<U>, checks, stored) => {
+    const requestedUrl = given.url === undefined ? stored?.url : given.url;
+    if (requestedUrl === undefined) return refused({ at: '/url', message: 'is required' });
+    if (requestedUrl === null) return ok({ url: requestedUrl });
+    const to = parseCallbackUrl(requestedUrl, checks, stored?.url);
+    if (!to.ok) return refused({ at: '/url', message: to.error, code: 'callback_url_refused' });
+    const headers = given.headers === null ? {} : mergeHeaders(stored?.headers ?? {}, given.headers ?? {});
+    const [fault] = checks.validateHeaders(headers);
+    if (fault !== undefined)
+      return refused({ at: `/headers${fault.path}`, message: fault.message, code: 'callback_headers_refused' });
+    const { format = stored?.format, waiting = stored?.waiting, recovered = stored?.recovered } = given;
+    return ok({
+      url: to.value as U & string,
+      ...(Object.keys(headers).length === 0 ? {} : { headers }),
+      ...(format === 'chat' ? { format } : {}),
+      ...(waiting === true ? { waiting } : {}),
+      ...(recovered === true ? { recovered } : {}),
+    });
+  },
+  show: (stored) => stored ?? null,
+  isValidStored: (value) => {
+    if (typeof value !== 'object' || value === null) return false;
+    const {
+      url: to,
+      headers = {},
+      format = 'chat',
+      waiting = true,
+      recovered = true,
+    } = value as Partial<NotificationConfig>;
+    if (to === null) return [url.type].flat().includes('null');
+    return (
+      typeof to === 'string' &&
+      /^(?:https?|xcron):$/.test(URL.parse(to)?.protocol ?? '') &&
+      typeof headers === 'object' &&
+      Object.values(headers ?? [null]).every((one) => typeof one === 'string') &&
+      [format === 'chat', waiting, recovered].every((one) => one === true)
+    );
+  },
+  // The input is a URL, or JSON if it has further options. The node rejects anything else.
+  parseInput: (typed) => (typed.startsWith('{') ? parseJsonOrKeep(typed) : { url: typed === 'none' ? null : typed }),
+  placeholder: 'URL',
+});
+
+function parseJsonOrKeep(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch {
+    return json;
+  }
+}
+
+export const URL_DESCRIPTION = 'an absolute http or https URL, or xcron://NAME/ and a path for a connected program';
+const URL_OPTIONAL_NOTE = 'A change may leave out one that is set';
+const EXAMPLES = ['https://example.com/told'];
+export const onSuccessField = notificationField<string>(
+  { type: 'string', examples: EXAMPLES, description: `${URL_DESCRIPTION}. ${URL_OPTIONAL_NOTE}` },
+  {},
+  {},
+);
+export const onFailureField = notificationField<string | null>(
+  {
+    type: ['string', 'null'],
+    examples: EXAMPLES,
+    description: `${URL_DESCRIPTION}, or null. ${URL_OPTIONAL_NOTE}`,
+  },
+  FAILURE_REQUEST_PROPERTIES,
+  FAILURE_RESPONSE_PROPERTIES,
+);

@@ -1,0 +1,216 @@
+import { unreachable } from '../invariant.ts';
+import { ok, type Result, refused } from '../result.ts';
+import { nextBackfillRun, replannedAtMs } from './backfill.ts';
+import {
+  type BackfillTask,
+  type ChangeCommand,
+  type ManualRunCommand,
+  type Refusal,
+  refusal,
+  type SkipRun,
+} from './command.ts';
+import { nextDueMs, nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
+import type { Precondition } from './entry.ts';
+import { DAYS_OFF_LEVEL } from './entry-version.ts';
+import type { TaskEvent } from './event.ts';
+import { type Execution, manualExecutionId, scheduledExecutionId } from './execution.ts';
+import { BACKFILLED_SPANS_MAX, BACKFILLS_MAX, OPEN_RUNS_MAX, SKIPPED_RUNS_MAX } from './limits.ts';
+import { isFutureRun } from './preclaim.ts';
+import type { Task } from './task.ts';
+
+/**
+ * Decides client commands on individual runs: trigger a run now, retry a run, skip the next run, or backfill past due
+ * times.
+ */
+
+interface ManualDecision {
+  readonly requires: readonly Precondition[];
+  readonly events: readonly TaskEvent[];
+}
+type ManualDecisionResult = Result<ManualDecision, Refusal>;
+
+interface ManualRunContext {
+  /** The feature level: the newest entry version that every member can read. */
+  readonly level: number;
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+}
+
+const MANUAL_COMMAND_TYPES: Readonly<Record<ManualRunCommand['type'], true>> = {
+  RunTask: true,
+  RetryRun: true,
+  RetryWaiting: true,
+  SkipRun: true,
+  BackfillTask: true,
+  StopBackfill: true,
+};
+
+export const isManualRunCommand = (command: { readonly type: ChangeCommand['type'] }): command is ManualRunCommand =>
+  command.type in MANUAL_COMMAND_TYPES;
+
+export function decideManualRun(
+  command: ManualRunCommand,
+  task: Task,
+  open: readonly Execution[],
+  context: ManualRunContext,
+): ManualDecisionResult {
+  const { taskId } = task;
+  if (command.type === 'StopBackfill') return decideStopBackfill(task);
+  if (task.state === 'paused')
+    return refused(
+      refusal('task_paused', 'the task is paused: resume it first, or give it a new schedule if its last time is over'),
+    );
+  if (command.type === 'SkipRun') return decideSkipRun(command, task, open, context);
+  if (command.type === 'RetryWaiting') return decideRetryWaiting(task, open, context);
+  if (task.openRuns.length >= OPEN_RUNS_MAX) {
+    const message = `the task has ${task.openRuns.length} unfinished executions; at most ${OPEN_RUNS_MAX} are allowed`;
+    return refused(refusal('task_busy', message));
+  }
+  const run = task.runCount + 1;
+  switch (command.type) {
+    case 'RetryRun': {
+      const [execution] = open;
+      return ok({
+        requires: [
+          execution?.state === 'waiting'
+            ? requireStillWaiting(execution)
+            : { type: 'run-failed', taskId, run: command.run },
+        ],
+        events: [{ type: 'ExecutionRevived', taskId, run: command.run }],
+      });
+    }
+    case 'RunTask': {
+      const { own, idempotency = null, trace } = command;
+      const executionId = manualExecutionId(taskId, run);
+      const optionalFields = {
+        ...(own === undefined ? {} : { own }),
+        ...(idempotency === null ? {} : { idempotency }),
+        ...(trace === undefined || context.level < DAYS_OFF_LEVEL ? {} : { trace }),
+      };
+      return ok({
+        requires: [
+          ...(idempotency === null ? [] : [{ type: 'key-is-free' as const, key: idempotency.key }]),
+          { type: 'run-is-next', taskId, run },
+        ],
+        events: [{ type: 'ExecutionRequested', taskId, run, executionId, ...optionalFields }],
+      });
+    }
+    case 'BackfillTask':
+      return decideBackfill(command, task, run, context);
+    default:
+      return unreachable(command);
+  }
+}
+
+const requireStillWaiting = ({ taskId, run, attempts }: Execution): Precondition => ({
+  type: 'attempt-due',
+  taskId,
+  run,
+  attempt: (attempts.at(-1)?.number ?? 0) + 1,
+});
+
+function decideRetryWaiting(task: Task, open: readonly Execution[], { nowMs }: ManualRunContext): ManualDecisionResult {
+  const { taskId } = task;
+  const waiting = open.filter((execution) => execution.state === 'waiting' && !isFutureRun(execution, nowMs));
+  const isDue = (nextPollAtMs(task) ?? Number.POSITIVE_INFINITY) <= nowMs;
+  if (waiting.length === 0 && !isDue) return refused(refusal('run_not_failed', 'no run of the task waits'));
+  const revived = waiting.map(({ run }): TaskEvent => ({ type: 'ExecutionRevived', taskId, run }));
+  return ok({
+    requires: waiting.map(requireStillWaiting),
+    events: isDue ? [...revived, { type: 'DueTimeHurried', taskId }] : revived,
+  });
+}
+
+function decideSkipRun(
+  { dueAtMs }: SkipRun,
+  task: Task,
+  open: readonly Execution[],
+  context: ManualRunContext,
+): ManualDecisionResult {
+  const { taskId, nextAtMs, sentEarly = [] } = task;
+  if (sentEarly.length >= SKIPPED_RUNS_MAX)
+    return refused(refusal('task_busy', `${sentEarly.length} coming runs are skipped already: pause the task instead`));
+  const skipped = { type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs: dueAtMs } as const;
+  const isNext: Precondition[] = nextAtMs === null ? [] : [{ type: 'task-due', taskId, dueAtMs: nextAtMs }];
+  // A node may already have preclaimed the run.
+  const held = open.find((execution) => execution.scheduledAtMs === dueAtMs && isFutureRun(execution, context.nowMs));
+  if (held !== undefined) {
+    const runs = [held.run];
+    return ok({
+      requires: [...isNext, { type: 'executions-open', taskId, runs }],
+      events: [
+        { ...skipped, nextAtMs },
+        { type: 'ExecutionsWithdrawn', taskId, runs, takenThroughMs: null },
+      ],
+    });
+  }
+  // A run that is postponed until the days off end is skipped together with the run that is due at that time.
+  const shownMs = nextPollAtMs(task);
+  if (nextAtMs === null || shownMs !== dueAtMs) {
+    const next = shownMs === null ? 'there is none' : `that is the one of ${new Date(shownMs).toISOString()}`;
+    return refused(refusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
+  }
+  const events = [
+    { ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(restrictToCurrentSchedule(task), dueAtMs, context.planner) },
+  ];
+  return ok({ requires: isNext, events });
+}
+
+function decideBackfill(
+  { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs }: BackfillTask,
+  task: Task,
+  run: number,
+  { nowMs, planner }: ManualRunContext,
+): ManualDecisionResult {
+  const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
+  const first = nextBackfillRun(spans, task, planner);
+  const taken = [...backfills, ...(again ? [] : backfilled)];
+  const isTaken = taken.some((one) => spans.some((two) => one.fromMs <= two.throughMs && two.fromMs <= one.throughMs));
+  const endMs = task.state === 'scheduled' ? Math.min(nowMs, (nextAtMs ?? Number.POSITIVE_INFINITY) - 1) : nowMs;
+  const isReplanned = replannedAtMs(task) !== scanReplannedAtMs;
+  // Since the due times were scanned, another backfill was requested or the schedule changed.
+  if (first === null || isTaken || isReplanned || spans.some(({ throughMs }) => throughMs > endMs))
+    return refused(refusal('version_mismatch', 'the task has changed since its due times were looked up'));
+  if (backfills.length >= BACKFILLS_MAX || backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX) {
+    const message =
+      backfills.length >= BACKFILLS_MAX
+        ? `${backfills.length} backfills of the task are under way; wait until one of them has ended`
+        : `${backfilled.length} separate ranges of the task were backfilled; choose one that goes on from another`;
+    return refused(refusal('task_busy', message));
+  }
+  const plan = { sinceMs: Math.min(sinceMs, first.scheduledAtMs), ...first, ...(again ? { again } : {}) } as const;
+  // If the clock steps back before this decision is applied, the schedule may send some of these due times itself.
+  const isNext: Precondition[] =
+    task.state === 'scheduled' && nextAtMs !== null ? [{ type: 'task-due', taskId, dueAtMs: nextAtMs }] : [];
+  return ok({
+    requires: [{ type: 'run-is-next', taskId, run }, ...isNext],
+    events: [createBackfillRunEvent(task, run, plan)],
+  });
+}
+
+/**
+ * Creates the event for one backfill run. Unless the run is a repeat, it gets the execution id that the schedule would
+ * have given it.
+ */
+export function createBackfillRunEvent(
+  { taskId }: Task,
+  run: number,
+  plan: NonNullable<Extract<TaskEvent, { type: 'ExecutionRequested' }>['backfill']>,
+): TaskEvent {
+  const executionId =
+    plan.again === true ? manualExecutionId(taskId, run) : scheduledExecutionId(taskId, plan.scheduledAtMs);
+  return { type: 'ExecutionRequested', taskId, run, executionId, backfill: plan };
+}
+
+function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {
+  const runs = backfills.map(({ run }) => run);
+  if (runs.length === 0) return refused(refusal('version_mismatch', 'no backfill of the task is under way'));
+  return ok({
+    requires: [
+      { type: 'executions-open', taskId, runs },
+      // Require that none of the runs has started. No run can start while the task is paused.
+      ...(state === 'paused' ? [] : runs.map((run) => ({ type: 'attempt-due' as const, taskId, run, attempt: 1 }))),
+    ],
+    events: [{ type: 'ExecutionsWithdrawn', taskId, runs, takenThroughMs: null }],
+  });
+}

@@ -1,0 +1,38 @@
+import type { TraceIndex } from './trace-index.ts';
+
+/** A period in which a node was down or unreachable, so the trace has no data for it. */
+export interface NodeDowntime {
+  /** The kind of the note that reported the downtime. */
+  readonly kind: string;
+  /**
+   * The index of the line that starts the downtime. `to` is the index of the line that ends it, or null if the node is
+   * still down.
+   */
+  readonly from: number;
+  readonly fromMs: number;
+  readonly to: number | null;
+  readonly toMs: number | null;
+}
+
+const DOWN_NOTE_KINDS: ReadonlySet<string> = new Set(['does not answer', 'is not seen', 'stopped']);
+const UP_NOTE_KINDS: ReadonlySet<string> = new Set(['answers again', 'is seen again', 'started', 'was started again']);
+
+export function downtimesOf(trace: Pick<TraceIndex, 'notes' | 'line'>, node: string): readonly NodeDowntime[] {
+  const downtimes: NodeDowntime[] = [];
+  let open: NodeDowntime | null = null;
+  for (const lineIndex of trace.notes) {
+    const line = trace.line(lineIndex);
+    if (line?.what !== 'note' || line.node !== node) continue;
+    const { kind, atMs } = line;
+    if (open === null && DOWN_NOTE_KINDS.has(kind))
+      open = { kind, from: lineIndex, fromMs: atMs, to: null, toMs: null };
+    else if (open !== null && UP_NOTE_KINDS.has(kind)) {
+      downtimes.push({ ...open, to: lineIndex, toMs: atMs });
+      open = null;
+    }
+  }
+  return open === null ? downtimes : [...downtimes, open];
+}
+
+export const isDownAt = ({ from, to }: NodeDowntime, lineIndex: number): boolean =>
+  from <= lineIndex && (to === null || lineIndex < to);

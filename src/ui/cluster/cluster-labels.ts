@@ -1,0 +1,227 @@
+import type { MemberChange } from '../../tasks/cluster-history.ts';
+import type {
+  ClusterHistoryResponse,
+  ClusterResponse,
+  MemberResponse,
+  TargetStatusResponse,
+} from '../api/responses.ts';
+import { isolateBidi } from '../components/names.ts';
+import { formatDuration } from '../components/relative-time.ts';
+import type { LiveEvent } from '../live/live-events.ts';
+import { describeFailureReason } from '../tasks/run-labels.ts';
+import { targetName } from './target-labels.ts';
+
+/** The short label of a live event, and the tone to show it in. */
+interface EventLabel {
+  readonly label: string;
+  readonly tone: 'good' | 'bad' | 'warn' | 'accent' | 'idle';
+}
+
+const text = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
+
+export function describeEvent(event: LiveEvent): EventLabel {
+  const field = (name: string): string => text(event[name]);
+  const run = `run ${field('run')}`;
+  const reason = describeFailureReason(field('error') || field('status'));
+  switch (event.kind) {
+    case 'TaskCreated':
+      return { label: appendName('created', event), tone: 'accent' };
+    case 'TaskUpdated':
+      return { label: appendName('changed', event), tone: 'accent' };
+    case 'TaskPaused':
+      return { label: event.reason === 'gone' ? 'paused: its target answered 410' : 'paused', tone: 'warn' };
+    case 'TaskResumed':
+      return { label: 'resumed', tone: 'accent' };
+    case 'TaskCancelled':
+      return { label: 'cancelled', tone: 'idle' };
+    case 'TaskRemoved':
+      return { label: 'deleted after its retention time', tone: 'idle' };
+    case 'ExecutionRequested':
+      return { label: `${run} was started by hand`, tone: 'accent' };
+    case 'ExecutionRevived':
+      return { label: `${run} is tried again`, tone: 'accent' };
+    case 'RunsReplaced':
+      return { label: 'runs for the time before are not tried again', tone: 'idle' };
+    case 'DueTimeHurried':
+      return { label: 'what was due and waited is sent now', tone: 'accent' };
+    case 'DueTimesSkipped':
+      return { label: 'due times were skipped', tone: 'warn' };
+    case 'ExecutionClaimed':
+      return { label: `${run} is due and sent by ${field('node_id')}`, tone: 'idle' };
+    case 'AttemptClaimed':
+      return { label: `attempt ${field('attempt')} of ${run} is sent by ${field('node_id')}`, tone: 'idle' };
+    case 'ExecutionSucceeded':
+      return { label: `${run} succeeded: ${field('status')}`, tone: 'good' };
+    case 'AttemptFailed':
+      return { label: `attempt ${field('attempt')} of ${run} failed: ${reason}`, tone: 'warn' };
+    case 'ExecutionFailed':
+      return { label: `${run} failed for good: ${reason}`, tone: 'bad' };
+    case 'ExecutionDoubted':
+      return { label: `${run}: it is unknown whether the callback arrived`, tone: 'bad' };
+    case 'JobAwaited':
+      return {
+        label: `${run} is running at its target${field('progress') && `: ${field('progress')} %`}`,
+        tone: 'accent',
+      };
+    case 'AttemptLost':
+      return { label: `attempt ${field('attempt')} of ${run} was lost with its node`, tone: 'warn' };
+    case 'AttemptWithheld':
+      return { label: `attempt ${field('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
+    case 'ExecutionsWithdrawn':
+      return { label: 'early claims were withdrawn', tone: 'idle' };
+    case 'RunPutOff':
+      return { label: `a missed run waits until ${field('until')}, when the days off are over`, tone: 'idle' };
+    case 'SuccessMissed':
+      return { label: 'no run has succeeded in time', tone: 'bad' };
+    case 'HistoryPruned':
+      return { label: 'old executions were deleted', tone: 'idle' };
+    case 'TaskReplanned':
+      return { label: 'the next run was computed again', tone: 'idle' };
+    case 'ClockJumped':
+      return { label: `the clock jumped from ${field('from')} to ${field('to')}`, tone: 'warn' };
+    case 'NodeStarted':
+      return { label: `${field('node_id')} started`, tone: 'accent' };
+    case 'LeaderElected':
+      return { label: `${field('node_id')} leads`, tone: 'accent' };
+    case 'MembersRecorded':
+      return { label: describeMemberChanges(event), tone: 'accent' };
+    case 'NodeDrained':
+      return { label: `${field('node_id')} was drained`, tone: 'warn' };
+    case 'NodeUndrained':
+      return { label: `${field('node_id')} sends callbacks again`, tone: 'accent' };
+    case 'LimitSet':
+      return { label: `the limit ${field('name')} was set`, tone: 'accent' };
+    case 'LimitRemoved':
+      return { label: `the limit ${field('name')} was removed`, tone: 'accent' };
+    case 'CalendarSet':
+      return { label: `the calendar ${field('name')} was set`, tone: 'accent' };
+    case 'CalendarRemoved':
+      return { label: `the calendar ${field('name')} was removed`, tone: 'accent' };
+    case 'TargetSet': {
+      if ('health_check' in event) return { label: `a health check of ${field('target')} was changed`, tone: 'accent' };
+      return { label: `the concurrency of ${field('target')} was set`, tone: 'accent' };
+    }
+    case 'TargetsChanged':
+      return describeTargetChanges(event);
+    case 'TokenCreated':
+      return { label: `the token ${field('name')} was created`, tone: 'accent' };
+    case 'TokenRevoked':
+      return { label: `the token ${field('name')} was revoked`, tone: 'accent' };
+    case 'SchedulingPaused':
+      return { label: 'all scheduling was paused', tone: 'warn' };
+    case 'SchedulingResumed':
+      return { label: 'all scheduling was resumed', tone: 'accent' };
+    case 'OperationRequested':
+      return { label: `requested: ${field('operation').replaceAll('-', ' ')}`, tone: 'idle' };
+    case 'OperationEnded':
+      return describeOperationEnd(field('operation'), field('outcome'), field('reason'));
+    case 'TermStarted':
+      return { label: `a leader was elected for term ${field('term')}`, tone: 'accent' };
+    case 'MembersChanged':
+      return { label: 'the members changed', tone: 'accent' };
+    case 'gap':
+      return { label: 'some events are missing', tone: 'warn' };
+    default:
+      return { label: event.kind, tone: 'idle' };
+  }
+}
+
+function describeOperationEnd(operation: string, outcome: string, reason: string): EventLabel {
+  const what = operation.replaceAll('-', ' ');
+  if (outcome === 'done') return { label: `${what}: done`, tone: 'idle' };
+  return outcome === 'refused'
+    ? { label: `${what} was refused: ${reason}`, tone: 'warn' }
+    : { label: `${what}: the outcome is unknown`, tone: 'warn' };
+}
+
+const appendName = (what: string, { name }: LiveEvent): string =>
+  typeof name === 'string' ? `${what}: ${isolateBidi(name)}` : what;
+
+const MEMBER_CHANGE_LABELS: Readonly<Record<MemberChange['change'], string>> = {
+  known: 'is a member',
+  joined: 'joined',
+  returned: 'came back with new data',
+  promoted: 'became a voter',
+  removed: 'was removed',
+  stopped: 'was stopped',
+  silent: 'does not answer',
+  answers: 'answers again',
+};
+
+type MemberChangeResponse = Pick<MemberChange, 'change'> & { readonly node_id: string };
+
+const describeMemberChanges = ({ changes = [] }: LiveEvent): string =>
+  `members: ${(changes as readonly MemberChangeResponse[]).map(({ node_id, change }) => `${node_id} ${MEMBER_CHANGE_LABELS[change]}`).join(', ')}`;
+
+/** Names only the first target of each group. The overview page lists all targets that are down. */
+function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel {
+  const summarize = (targets: unknown, one: string, many: string): readonly string[] => {
+    const [first, ...others] = targets as readonly TargetStatusResponse[];
+    if (first === undefined) return [];
+    return [`${targetName(first)} ${others.length === 0 ? one : `and ${others.length} more ${many}`}`];
+  };
+  const downLabels = summarize(down, 'does not answer', 'do not answer');
+  const label = [...downLabels, ...summarize(back, 'answers again', 'answer again')].join('; ');
+  return { label, tone: downLabels.length > 0 ? 'bad' : 'good' };
+}
+
+export const RECENT_EVENTS_MAX = 20;
+export const RENDER_INTERVAL_MS = 200;
+
+/** Prepends new events, newest first, and keeps at most RECENT_EVENTS_MAX. */
+export function prependEvents(newest: readonly LiveEvent[], before: readonly LiveEvent[]): readonly LiveEvent[] {
+  return [...newest.toReversed(), ...before].slice(0, RECENT_EVENTS_MAX);
+}
+
+/**
+ * Formats a member's replication lag. Only the leader knows the lag and broadcasts it once per second, so on other
+ * nodes the number is an upper bound. The lag of an unresponsive member is unknown.
+ */
+export function formatReplicationLag(
+  { commit_index, role: localRole }: Pick<ClusterResponse, 'commit_index' | 'role'>,
+  { match_index, role, alive }: Pick<MemberResponse, 'match_index' | 'role' | 'alive'>,
+): string {
+  if (!alive) return 'unknown';
+  if (match_index === null) return '–';
+  const behind = commit_index - match_index;
+  return behind <= 0 || role === 'leader'
+    ? 'up to date'
+    : `${localRole === 'leader' ? '' : 'up to '}${behind} ${behind === 1 ? 'entry' : 'entries'}`;
+}
+
+/** Formats the time since the last contact with a member. A node that has no leader does not know this time. */
+export function formatLastContact({ lag_ms, alive }: Pick<MemberResponse, 'lag_ms' | 'alive'>): string {
+  if (lag_ms === null) return alive ? '–' : 'unknown';
+  return lag_ms < 1_000 ? `${lag_ms} ms ago` : `${formatDuration(lag_ms)} ago`;
+}
+
+/** Shorter gaps show no warning, because the node may only have been busy for a moment. */
+const UNRESPONSIVE_AFTER_MS = 2_000;
+
+export const unresponsiveNodeIds = (
+  members: readonly Pick<MemberResponse, 'node_id' | 'alive' | 'lag_ms'>[],
+): readonly string[] =>
+  members
+    .filter(({ alive, lag_ms }) => !alive && (lag_ms === null || lag_ms >= UNRESPONSIVE_AFTER_MS))
+    .map(({ node_id }) => node_id);
+
+/** Describes how many more voters may fail. Only voters count toward the quorum; other members only send callbacks. */
+export function describeFaultTolerance(members: readonly Pick<MemberResponse, 'kind' | 'alive'>[]): string {
+  const voters = members.filter(({ kind }) => kind === 'voter');
+  const aliveCount = voters.filter(({ alive }) => alive).length;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const spare = aliveCount - quorum;
+  return `Other nodes send its callbacks. ${aliveCount} of ${voters.length} voters answer, and ${quorum} are needed: ${
+    spare <= 0 ? 'if one more fails, no task fires' : `${spare} more may fail`
+  }.`;
+}
+
+/** Nodes retain election traces for one day (`ELECTION_HISTORY_RETENTION_MS`). */
+const ELECTION_RETENTION_MS = 24 * 3_600_000;
+
+/**
+ * Whether the nodes may still have the trace of this history item. Admin operations and the initial members have no
+ * trace steps.
+ */
+export const canReplay = ({ kind, at }: ClusterHistoryResponse['items'][number], nowMs: number): boolean =>
+  kind !== 'operation' && kind !== 'member_known' && nowMs - Date.parse(at) < ELECTION_RETENTION_MS;

@@ -1,0 +1,149 @@
+import { useState } from 'preact/hooks';
+import { targetCoversUrl } from '../../tasks/outage.ts';
+import { effectiveCallbackUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
+import type { ApiClient } from '../api/client.ts';
+import type { Problem } from '../api/problem.ts';
+import type { TargetListResponse, TargetStatusResponse, TaskResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { pluralize } from '../components/numbers.ts';
+import { useHasRole } from '../components/permission.tsx';
+import { Timestamp, useNow } from '../components/timestamp.tsx';
+import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
+import type { PageContext } from '../page.ts';
+import { describeOutage, formatDownTargetsTitle, targetName } from './target-labels.ts';
+
+const REFRESH_INTERVAL_MS = 10_000;
+const RELOAD_THROTTLE_MS = 2_000;
+
+export interface DownTargetList {
+  /** The targets that are down or recovering, largest backlog first. Empty if the token may not read targets. */
+  readonly targets: readonly TargetStatusResponse[];
+  readonly isTruncated: boolean;
+  readonly reload: () => void;
+}
+
+export function useDownTargets({ client, events }: PageContext): DownTargetList {
+  const { value, reload } = useFetch<TargetListResponse>(client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
+  useReloadOn(events, affectsTargets, reload, RELOAD_THROTTLE_MS);
+  const targets = value?.items.filter(({ state }) => state !== 'up') ?? [];
+  // Healthy targets are sorted last. If the list contains one, the truncation dropped only healthy targets.
+  return { targets, isTruncated: value?.more === true && targets.length === value.items.length, reload };
+}
+
+const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
+
+type TaskCallback = Pick<TaskResponse, 'namespace' | 'callback'>;
+
+/** Returns the down or recovering target that this task's runs are waiting for, if there is one. */
+export function findDownTarget(
+  { namespace, callback }: TaskCallback,
+  { targets }: DownTargetList,
+): TargetStatusResponse | undefined {
+  const url = effectiveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
+  return targets.find(({ target }) => targetCoversUrl(target, url));
+}
+
+export const isTargetDown = (task: TaskCallback, downTargets: DownTargetList): boolean =>
+  findDownTarget(task, downTargets) !== undefined;
+
+const COLLAPSED_ROWS = 5;
+
+/** Lists the down and recovering targets on the overview page. Renders nothing if the list is empty. */
+export function DownTargetsCard({
+  page,
+  downTargets,
+}: {
+  readonly page: PageContext;
+  readonly downTargets: DownTargetList;
+}) {
+  const { isTruncated, reload } = downTargets;
+  // A disconnected worker is not a problem while no runs are waiting for it.
+  const targets = downTargets.targets.filter(({ reason, waiting }) => reason !== NOT_CONNECTED || waiting > 0);
+  const [isExpanded, setExpanded] = useState(false);
+  const nowMs = useNow();
+  if (targets.length === 0) return null;
+  return (
+    <section class="card" aria-labelledby="targets">
+      <div class="card-head">
+        <h2 id="targets">{formatDownTargetsTitle(targets, isTruncated)}</h2>
+      </div>
+      <ul class="rows" aria-labelledby="targets">
+        {targets.slice(0, isExpanded ? targets.length : COLLAPSED_ROWS).map((target) => (
+          <li key={target.target} class="row-target">
+            <span class="strong">{targetName(target)}</span>
+            <span class="small quiet">{describeOutage(target, nowMs)}</span>
+            <span class="number">{pluralize(target.waiting, 'run waits', 'runs wait')}</span>
+            <RetryTargetButton client={page.client} target={target} onDone={reload} />
+          </li>
+        ))}
+      </ul>
+      {isExpanded || targets.length <= COLLAPSED_ROWS ? null : (
+        <div class="card-foot">
+          <Button onClick={() => setExpanded(true)}>Show all {targets.length}</Button>
+        </div>
+      )}
+    </section>
+  );
+}
+
+/** Explains on a task's page that its runs are waiting for a target that is down or recovering. */
+export function TargetDownAlert({
+  page,
+  target,
+  onDone,
+}: {
+  readonly page: PageContext;
+  readonly target: TargetStatusResponse;
+  readonly onDone: () => void;
+}) {
+  const nowMs = useNow();
+  return (
+    <Alert kind="warn" title={`${targetName(target)} ${describeOutage(target, nowMs)}`}>
+      {target.state === 'down'
+        ? 'Runs that wait for it are sent when it responds again.'
+        : 'The runs that wait are sent now.'}{' '}
+      <RetryTargetButton client={page.client} target={target} onDone={onDone} />
+    </Alert>
+  );
+}
+
+interface RetryTargetButtonProps {
+  readonly client: ApiClient;
+  readonly target: TargetStatusResponse;
+  readonly onDone: () => void;
+}
+
+/**
+ * Probes a down target immediately. If the target responds, it disappears from the page; otherwise the time of the last
+ * probe is shown.
+ */
+function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
+  const [triedAt, setTriedAt] = useState<string | null>(null);
+  const [problem, setProblem] = useState<Problem | null>(null);
+  // A probe cannot help a disconnected worker, which has to reconnect by itself.
+  const hasNoWorker = target.reason === NOT_CONNECTED;
+  if (!useHasRole('editor') || target.state !== 'down' || hasNoWorker) return <span />;
+  const retry = async (): Promise<void> => {
+    const result = await client.send('POST', 'v1/targets/retry', { body: JSON.stringify({ url: target.target }) });
+    setProblem(result.ok ? null : result.problem);
+    if (result.ok) setTriedAt(new Date().toISOString());
+    onDone();
+  };
+  return (
+    <span class="buttons">
+      <span class="small quiet" role="status">
+        {triedAt === null ? null : (
+          <>
+            tried <Timestamp at={triedAt} />
+          </>
+        )}
+      </span>
+      <Button onClick={() => void retry()} label={`Try now: ${targetName(target)}`}>
+        Try now
+      </Button>
+      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+    </span>
+  );
+}

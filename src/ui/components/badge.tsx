@@ -1,0 +1,38 @@
+import type { ExecutionState, TaskState } from '../api/responses.ts';
+
+type Tone = 'good' | 'bad' | 'warn' | 'accent' | 'idle';
+
+const TONE_BY_STATE: Readonly<Record<TaskState | ExecutionState, Tone>> = {
+  scheduled: 'accent',
+  paused: 'warn',
+  completed: 'idle',
+  cancelled: 'idle',
+  attempting: 'accent',
+  running: 'accent',
+  waiting: 'warn',
+  succeeded: 'good',
+  failed: 'bad',
+  skipped: 'warn',
+  unknown: 'bad',
+};
+
+const LABEL_BY_STATE: Partial<Record<TaskState | ExecutionState, string>> = {
+  attempting: 'sending',
+  waiting: 'waiting to retry',
+};
+
+export interface StateBadgeProps {
+  readonly state: TaskState | ExecutionState;
+  /** The number of attempts of the run. A waiting run with no attempts is not labelled as a retry. */
+  readonly attempts?: number;
+}
+
+/** Shows the state of a task or run. The colour only repeats what the label says. */
+export function StateBadge({ state, attempts }: StateBadgeProps) {
+  if (state === 'waiting' && attempts === 0) return <Badge tone="idle">waiting</Badge>;
+  return <Badge tone={TONE_BY_STATE[state]}>{LABEL_BY_STATE[state] ?? state}</Badge>;
+}
+
+export function Badge({ tone, children }: { readonly tone: Tone; readonly children: string }) {
+  return <span class={`badge badge-${tone}`}>{children}</span>;
+}

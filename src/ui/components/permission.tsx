@@ -1,0 +1,61 @@
+import { type ComponentChildren, createContext } from 'preact';
+import { useContext } from 'preact/hooks';
+import { hasRole, type Role } from '../../tasks/grant.ts';
+import type { ApiClient } from '../api/client.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { Alert } from './alert.tsx';
+
+/** The permissions of the user's token. Pages use them to hide actions; the node enforces them regardless. */
+interface WhoAmI {
+  readonly role: Role;
+  /** The token's namespace, or null if it has none. */
+  readonly namespace?: string | null;
+}
+
+const UserContext = createContext<WhoAmI | null>(null);
+const REFRESH_INTERVAL_MS = 60_000;
+
+/** Fetches the user's role once for all components of a page. No actions are offered until the response arrives. */
+export function RoleProvider({
+  client,
+  children,
+}: {
+  readonly client: ApiClient;
+  readonly children: ComponentChildren;
+}) {
+  const { value } = useFetch<WhoAmI>(client, 'v1/whoami', {}, REFRESH_INTERVAL_MS);
+  return <UserContext.Provider value={value}>{children}</UserContext.Provider>;
+}
+
+/** Whether the user has at least this role: `editor` to change tasks, `operator` to change the cluster. */
+export function useHasRole(needed: Role): boolean {
+  const user = useContext(UserContext);
+  return user !== null && hasRole(user.role, needed);
+}
+
+/** Returns the user's role, or null until it has been fetched. */
+export const useRole = (): Role | null => useContext(UserContext)?.role ?? null;
+
+/** The namespace in which the user creates tasks. */
+export const useNamespace = (): string | null => useContext(UserContext)?.namespace ?? null;
+
+/** A link to the new task form, shown only to users who may create tasks. */
+export function NewTaskLink({ children }: { readonly children: string }) {
+  if (!useHasRole('editor')) return null;
+  return (
+    <a class="button button-main" href="#/new">
+      {children}
+    </a>
+  );
+}
+
+/** Guards a form that only editors may submit. Other users can still reach it by URL or keyboard shortcut. */
+export function RequireEditor({ children }: { readonly children: ComponentChildren }) {
+  const user = useContext(UserContext);
+  if (user === null || hasRole(user.role, 'editor')) return <>{children}</>;
+  return (
+    <Alert kind="warn" title="Your token may not change tasks">
+      An admin of the cluster can give you one with the role editor.
+    </Alert>
+  );
+}

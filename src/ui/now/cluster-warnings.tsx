@@ -1,0 +1,23 @@
+import { unresponsiveNodeIds } from '../cluster/cluster-labels.ts';
+import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
+import { Alert } from '../components/alert.tsx';
+import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
+
+/** Shows each cluster problem in one line, with a link to the cluster page for details. */
+export function ClusterWarnings() {
+  const status = useLastKnownStatus();
+  if (status === null) return null;
+  const { members, leader_id, scheduling } = status.cluster;
+  const unresponsive = unresponsiveNodeIds(members);
+  return (
+    <>
+      {!isLeaderless(status) && unresponsive.length > 0 ? (
+        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'does' : 'do'} not answer`}>
+          {leader_id === null ? '' : 'The other nodes send its callbacks. '}
+          <a href="#/cluster">Cluster page</a>
+        </Alert>
+      ) : null}
+      {scheduling === 'paused' ? <SchedulingPausedAlert /> : null}
+    </>
+  );
+}

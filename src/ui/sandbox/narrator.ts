@@ -1,0 +1,248 @@
+import { decodeEntry } from '../../tasks/entry-codec.ts';
+import type { NoteLine, StepLine, TracedEntry, TracedMessage, TraceLine } from '../../trace/format.ts';
+
+/**
+ * Narrates a trace for readers who do not know Raft: one short text per significant line. Each rule is explained the
+ * first time it applies.
+ */
+export class Narrator {
+  readonly #scope: 'all' | 'leaders';
+  readonly #nodes = new Map<string, NodeState>();
+  /** Task names by entry index and term, because only the first trace line with an entry includes its data. */
+  readonly #names = new Map<string, string>();
+  /** The highest log index whose commit has been narrated. */
+  #committedIndex = 0;
+  readonly #explained = new Set<string>();
+
+  /**
+   * The sandbox narrates everything on its three nodes (`all`). A real cluster may have any number of nodes and far
+   * more tasks, so only leadership changes are narrated (`leaders`).
+   */
+  constructor(scope: 'all' | 'leaders' = 'all') {
+    this.#scope = scope;
+  }
+
+  /** Returns the narration of a line, or null if the line is not significant. */
+  narrate(line: TraceLine): string | null {
+    if (line.what === 'note') return this.#describeNote(line);
+    if (line.what !== 'step') return null;
+    const state = this.#getOrCreateState(line.node);
+    if (state.hasRestarted) for (const index of state.log.keys()) if (index > line.last) state.log.delete(index);
+    state.hasRestarted = false;
+    this.#observe(state, line);
+    const discarded = this.#describeDiscarded(state, line);
+    const sentences = [this.#role(state, line), ...this.#describeVoteResponses(state, line)];
+    if (this.#scope === 'all') sentences.unshift(discarded);
+    if (this.#scope === 'all') sentences.push(this.#describeWritten(state, line), this.#describeCommitted(state, line));
+    return [...new Set(sentences)].filter((sentence) => sentence !== null).join(' ') || null;
+  }
+
+  #getOrCreateState(node: string): NodeState {
+    const state = this.#nodes.get(node) ?? {
+      log: new Map(),
+      hasRestarted: true,
+      ackedIndex: 0,
+      downLeader: null,
+      isTransferee: false,
+      voteRequests: new Map(),
+    };
+    this.#nodes.set(node, state);
+    return state;
+  }
+
+  /** Returns the explanation of a rule the first time, and an empty string afterwards. */
+  #explainOnce(rule: string): string {
+    if (this.#explained.has(rule)) return '';
+    this.#explained.add(rule);
+    return ` ${rule}`;
+  }
+
+  #observe(state: NodeState, { also = [], got = [], leader }: StepLine): void {
+    const gone = also.find(({ type }) => type === 'absent')?.peer;
+    if (typeof gone === 'string' && gone === leader) state.downLeader = nodeIdOf(gone);
+    for (const message of got) if (VOTE_REQUEST_KINDS.has(message.kind)) state.voteRequests.set(message.peer, message);
+  }
+
+  #describeNote({ node, kind, says }: NoteLine): string | null {
+    if (kind === 'started' && node !== undefined) this.#getOrCreateState(node).hasRestarted = true;
+    const template = Object.hasOwn(NOTE_TEMPLATES, kind) ? NOTE_TEMPLATES[kind] : undefined;
+    if (kind === 'task is created') return `${template?.(node, says)}${this.#explainOnce(COMMIT_BEFORE_RESPONSE)}`;
+    return template?.(node, says) ?? null;
+  }
+
+  #role(state: NodeState, { node, role, leader, before, moves = [], got = [], sent = [] }: StepLine): string | null {
+    const former = got.find(({ kind }) => kind === 'timeout-now')?.peer;
+    if (former !== undefined && role === 'candidate') {
+      state.isTransferee = true;
+      return `${former} hands over to ${node}, and asks it to hold an election at once.`;
+    }
+    if (sent.some(({ kind }) => kind === 'vote')) {
+      const why = state.isTransferee ? '' : 'Most would, so ';
+      state.isTransferee = false;
+      return `${why}${node} votes for itself and asks the others for their votes.${this.#explainOnce(ONE_VOTE)}`;
+    }
+    if (before === undefined) return null;
+    if (role === 'leader' && before.role !== 'leader') {
+      const voter = got.find(({ kind, says }) => kind === 'vote-answer' && says.granted === true)?.peer;
+      if (this.#scope === 'leaders')
+        return `${node} has a majority of the votes${voter === undefined ? '' : ` with that of ${voter}`}. It leads now.${this.#explainOnce(ONE_WINNER)}`;
+      const whose = voter === undefined ? '' : `, its own and that of ${voter}`;
+      return `${node} has two of three votes${whose}. It leads now.${this.#explainOnce(ONE_MAJORITY)}`;
+    }
+    if (role === 'preCandidate' && before.role !== 'preCandidate') {
+      const { downLeader } = state;
+      state.downLeader = null;
+      const silent = before.leader === null ? 'no leader' : `nothing of ${nodeIdOf(before.leader)}, which led,`;
+      const why =
+        downLeader === null ? `${node} has heard ${silent} for a while` : `${node} finds that ${downLeader} is off`;
+      return `${why}. It asks the others whether they would vote for it.`;
+    }
+    if (before.role === 'leader' && role !== 'leader')
+      return moves.some(({ type }) => type === 'QUORUM_LOST')
+        ? `${node} has heard from nobody for a while. It stops leading, because the others may have chosen another leader.`
+        : `${node} hears that there was another election since. It stops leading${leader === null ? '' : `, and follows ${nodeIdOf(leader)}`}.`;
+    if (role === 'removed' && before.role !== 'removed') return `${node} is no member any more.`;
+    if (role === 'follower' && before.role === 'learner') return `${node} may vote from now on.`;
+    if (leader !== null && leader !== before.leader) return `${node} follows ${nodeIdOf(leader)}.`;
+    return null;
+  }
+
+  #describeVoteResponses(state: NodeState, line: StepLine): readonly string[] {
+    const responses = (line.sent ?? []).filter(({ kind }) => kind === 'vote-answer' || kind === 'pre-vote-answer');
+    return responses.map(({ kind, peer, says }) => {
+      const isVote = kind === 'vote-answer';
+      if (says.granted === true && isVote) return `${line.node} votes for ${peer}.`;
+      if (says.granted === true) return `${line.node} would vote for ${peer}.${this.#explainOnce(NO_LEADER)}`;
+      return `${line.node} ${isVote ? 'does' : 'would'} not vote for ${peer}: ${explainVoteRejection(state, line, peer)}.`;
+    });
+  }
+
+  #describeDiscarded({ log, ...state }: NodeState, { node, wrote = [] }: StepLine): string | null {
+    const [first] = wrote;
+    if (first === undefined) return null;
+    const replaced = [...log.values()].filter(({ index }) => index >= first.index);
+    for (const { index } of replaced) log.delete(index);
+    for (const entry of wrote) {
+      log.set(entry.index, entry);
+      if (entry.kind === 'events' && entry.data !== undefined) this.#names.set(entryKeyOf(entry), taskName(entry.data));
+    }
+    // After a crash, a node may rewrite an entry that had not reached its disk. Such an entry is not lost.
+    const lost = replaced.filter((entry) => entry.kind === 'events' && log.get(entry.index)?.term !== entry.term);
+    if (replaced.length > 0) this.#getOrCreateState(node).ackedIndex = Math.min(state.ackedIndex, first.index - 1);
+    if (lost.length === 0) return null;
+    return `${node} throws ${this.#listTaskNames(lost)} away. Only ${node} had ${pronounFor(lost)}, and no program was told that this worked.`;
+  }
+
+  #describeWritten(state: NodeState, { node, role, commit, wrote = [], sent = [] }: StepLine): string | null {
+    if (role === 'leader') {
+      state.ackedIndex = Math.max(state.ackedIndex, commit);
+      const events = wrote.filter(({ kind }) => kind === 'events');
+      return events.length === 0
+        ? null
+        : `${node} writes ${this.#listTaskNames(events)} to its disk, and sends ${pronounFor(events)} to the others.`;
+    }
+    const response = sent.findLast(({ kind }) => kind === 'appended');
+    const through = Number(response?.says.matchIndex ?? 0);
+    const events = [...state.log.values()].filter(
+      ({ index, kind }) => kind === 'events' && index > state.ackedIndex && index <= through,
+    );
+    state.ackedIndex = Math.max(state.ackedIndex, through);
+    return events.length === 0
+      ? null
+      : `${node} has ${this.#listTaskNames(events)} on its disk too, and tells ${response?.peer}.`;
+  }
+
+  /** Uses the commit index, because the `committed` effect comes later if the leader's own disk is slow. */
+  #describeCommitted({ log }: NodeState, { role, commit }: StepLine): string | null {
+    if (role !== 'leader' || commit <= this.#committedIndex) return null;
+    const events = [...log.values()].filter(
+      ({ index, kind }) => kind === 'events' && index > this.#committedIndex && index <= commit,
+    );
+    this.#committedIndex = commit;
+    if (events.length === 0) return null;
+    const are = events.length === 1 ? 'is' : 'are';
+    return `${capitalize(this.#listTaskNames(events))} ${are} on the disks of a majority, and safe now.${this.#explainOnce(LEADER_COMPLETENESS)}`;
+  }
+
+  #listTaskNames(entries: readonly TracedEntry[]): string {
+    const names = entries.map((entry) => this.#names.get(entryKeyOf(entry)) ?? 'a task');
+    return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
+  }
+}
+
+/** The state that the narrator tracks per node. */
+interface NodeState {
+  readonly log: Map<number, TracedEntry>;
+  /** Whether the node has just started, so that its log has only the entries that reached its disk. */
+  hasRestarted: boolean;
+  /** The highest log index that the node has acknowledged to a leader. */
+  ackedIndex: number;
+  /** The leader that the node detected as down. */
+  downLeader: string | null;
+  /** Whether the leader is transferring leadership to the node, which then campaigns without a pre-vote. */
+  isTransferee: boolean;
+  /** The latest vote or pre-vote request from each peer. */
+  readonly voteRequests: Map<string, TracedMessage>;
+}
+
+const VOTE_REQUEST_KINDS: ReadonlySet<string> = new Set(['pre-vote', 'vote']);
+
+const NO_LEADER = 'It hears no leader either.';
+const ONE_VOTE = 'Every node has one vote in each election.';
+const ONE_MAJORITY = 'That is a majority, so nobody else can win this election.';
+const ONE_WINNER = 'Nobody else can win this election.';
+const LEADER_COMPLETENESS =
+  'A node votes only for one that has all that it has itself, so no later leader misses this.';
+const COMMIT_BEFORE_RESPONSE = 'Nobody gets this answer before the task is safe.';
+
+function explainVoteRejection(
+  { log, voteRequests }: NodeState,
+  { last, leader, vote }: StepLine,
+  peer: string,
+): string {
+  const request = voteRequests.get(peer)?.says;
+  const lastEntryTerm = log.get(last)?.term;
+  const term = lastEntryTerm ?? 0;
+  const [lastTerm, lastIndex] = [Number(request?.lastTerm ?? term), Number(request?.lastIndex ?? last)];
+  if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `${peer} misses something that it has`;
+  if (leader !== null) return `it hears ${nodeIdOf(leader)}, which leads`;
+  if (vote !== null) return `it has voted for ${nodeIdOf(vote)}`;
+  // A trace may begin after the last entry was written.
+  return lastEntryTerm === undefined && lastIndex < last
+    ? `${peer} misses something that it has`
+    : 'it has heard of a later election';
+}
+
+type NoteFields = NoteLine['says'];
+
+const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: NoteFields) => string>> = {
+  started: (node) => `${node} is on again. It knows what is on its disk, and nothing else.`,
+  stopped: (node) => `${node} is off. Its memory is gone, but not its disk.`,
+  'cut off': (node) => `The network of ${node} is cut. It hears nobody, and nobody hears it.`,
+  connected: (node) => `The network of ${node} works again.`,
+  'disk is slow': (node) => `The disk of ${node} is slow now: it takes a hundred times as long to write.`,
+  'disk is quick': (node) => `The disk of ${node} is quick again.`,
+  'asked for a task': (node, says) => `A program asks ${node} to create ${says?.task}.`,
+  'is off': (node) => `There is no answer: ${node} is off.`,
+  'passes on': (node, says) => `${node} does not lead, so it passes the request on to ${says?.to}.`,
+  'knows no leader': (node, says) => `${node} answers that it cannot create ${says?.task} now: it knows no leader.`,
+  'leaves unanswered': (_, says) => `The program that asked for ${says?.task} gets no answer, and must ask again.`,
+  'gets no answer': (node, says) =>
+    `${node} gets no answer from ${says?.to}, so it cannot promise that ${says?.task} is created.`,
+  'task is created': (node, says) => `${node} answers the program: ${says?.task} is created.`,
+  'task is refused': (node, says) => `${node} answers the program: ${says?.task} is not created, please ask again.`,
+};
+
+const entryKeyOf = ({ index, term }: TracedEntry): string => `${index}/${term}`;
+const pronounFor = ({ length }: readonly TracedEntry[]): string => (length === 1 ? 'it' : 'them');
+const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Returns the node ID of a member ID such as `n1/i1`. */
+export const nodeIdOf = (member: string): string => member.split('/', 1)[0] ?? member;
+
+/** Returns the name of the task that a log entry creates. */
+function taskName(data: string): string {
+  const read = decodeEntry(data);
+  const event = read.ok ? read.value.pairs[0]?.events[0] : undefined;
+  return (event?.type === 'TaskCreated' ? event.definition.name : null) ?? 'a task';
+}

@@ -1,0 +1,50 @@
+import { useEffect } from 'preact/hooks';
+import { Button } from '../components/button.tsx';
+
+/** During autoplay, each sentence is shown for this time plus a time per character. */
+const READING_BASE_MS = 900;
+const READING_PER_CHAR_MS = 28;
+
+interface PlaybackControlsProps {
+  /** The current sentence. Its length sets the autoplay delay. */
+  readonly sentence: string;
+  readonly isAtStart: boolean;
+  readonly isAtEnd: boolean;
+  /** Whether no further step is possible. Never true in the sandbox. */
+  readonly isFinished?: boolean;
+  readonly isPlaying: boolean;
+  readonly setPlaying: (isPlaying: boolean) => void;
+  readonly next: () => void;
+  readonly back: () => void;
+  readonly restart: () => void;
+}
+
+/** The buttons that step through a narration or play it automatically. */
+export function PlaybackControls(props: PlaybackControlsProps) {
+  const { sentence, isAtStart, isAtEnd, isFinished = false, isPlaying, setPlaying, next, back, restart } = props;
+  useEffect(() => {
+    if (!isPlaying) return;
+    if (isAtEnd) {
+      setPlaying(false);
+      return;
+    }
+    const timer = setTimeout(next, READING_BASE_MS + READING_PER_CHAR_MS * sentence.length);
+    return () => clearTimeout(timer);
+  });
+  return (
+    <div class="steps">
+      <Button kind="main" disabled={isFinished} onClick={next}>
+        Next step
+      </Button>
+      <Button disabled={isAtEnd} onClick={() => setPlaying(!isPlaying)}>
+        {isPlaying ? 'Pause' : 'Play'}
+      </Button>
+      <Button disabled={isAtStart} onClick={back}>
+        Back
+      </Button>
+      <Button disabled={isAtStart} onClick={restart}>
+        Restart
+      </Button>
+    </div>
+  );
+}

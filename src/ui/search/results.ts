@@ -1,0 +1,102 @@
+import { hasRole, type Role } from '../../tasks/grant.ts';
+import type { ExecutionResponse, TaskResponse, TaskSummaryResponse } from '../api/responses.ts';
+import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
+import { taskLabel } from '../components/names.ts';
+import { formatDateTimeWithZone } from '../components/relative-time.ts';
+import { runUrl, taskListUrl } from '../route.ts';
+import { formatRunState } from '../tasks/run-labels.ts';
+
+/** One search result: a task or run that the node found, or a page or action from this file's static list. */
+export interface SearchResult {
+  readonly id: string;
+  readonly kind: 'Task' | 'Run' | 'Page' | 'Action';
+  readonly title: string;
+  readonly detail: string;
+  /** The URL to open, or the cluster operation to confirm. */
+  readonly destination: string | ClusterOperation;
+}
+
+interface StaticEntry extends Omit<SearchResult, 'id' | 'detail'> {
+  /** Synonyms that also match the entry. */
+  readonly keywords?: string;
+  readonly role: Role;
+}
+
+const page = (title: string, destination: string, keywords = ''): StaticEntry => ({
+  kind: 'Page',
+  title,
+  destination,
+  keywords,
+  role: 'viewer',
+});
+const action = (title: string, destination: string | ClusterOperation, role: Role, keywords = ''): StaticEntry => ({
+  kind: 'Action',
+  title,
+  destination,
+  keywords,
+  role,
+});
+
+const STATIC_ENTRIES: readonly StaticEntry[] = [
+  action('New task', '#/new', 'editor', 'create add'),
+  page('Now', '#/', 'home start'),
+  page('Tasks', '#/tasks', 'list'),
+  page('Failing tasks', taskListUrl({ state: 'failing' }), 'errors'),
+  page('Failures', '#/failed', 'errors dead letters retry'),
+  page('Missed', '#/missed', 'skipped'),
+  page('Cluster', '#/cluster', 'members nodes leader'),
+  page('Debugger', './debug', 'trace'),
+  page('Sandbox', './sandbox', 'raft election learn'),
+  action('Pause all scheduling', pauseScheduling, 'operator', 'stop'),
+  action('Resume all scheduling', resumeScheduling, 'operator', 'start continue'),
+];
+
+/** Returns the pages and actions that have a word starting with each search term. Empty text matches all of them. */
+export function searchPagesAndActions(text: string, role: Role | null): readonly SearchResult[] {
+  const terms = text.toLowerCase().split(/\s+/);
+  return STATIC_ENTRIES.filter((entry) => role !== null && hasRole(role, entry.role))
+    .filter(({ title, keywords }) => {
+      const entryWords = `${title} ${keywords}`.toLowerCase().split(' ');
+      return terms.every((word) => entryWords.some((one) => one.startsWith(word)));
+    })
+    .map(({ kind, title, destination }) => ({ id: `entry-${title}`, kind, title, detail: '', destination }));
+}
+
+type MatchedTask = Pick<TaskResponse, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
+
+export const toTaskResult = (task: MatchedTask): SearchResult => ({
+  id: `task-${task.id}`,
+  kind: 'Task',
+  title: taskLabel(task),
+  detail: [task.name === null ? null : task.key, task.callback.url].filter((part) => part !== null).join(' · '),
+  destination: `#/tasks/${task.id}`,
+});
+
+/**
+ * A parsed run ID, which the target receives as `webhook-id`. It consists of the task ID and either the due time or the
+ * run number.
+ */
+export interface RunId {
+  readonly taskId: string;
+  readonly id: string;
+  /** The run number, or null if the ID contains the due time instead. */
+  readonly run: number | null;
+}
+
+export function parseRunId(text: string): RunId | null {
+  const [id, taskId = '', run] = /^([1-9]\d{0,18})-(?:run-([1-9]\d{0,14})|\d{1,15})$/.exec(text) ?? [];
+  return id === undefined ? null : { taskId, id, run: run === undefined ? null : Number(run) };
+}
+
+export const toRunResult = (task: TaskSummaryResponse, execution: ExecutionResponse): SearchResult => {
+  const { id, run, scheduled_at, ended_at, state, attempts } = execution;
+  const { status = null, error = null } = attempts.at(-1) ?? {};
+  const summary = { id, state, scheduled_at, ended_at, status, error, attempts: attempts.length };
+  return {
+    id: `run-${id}`,
+    kind: 'Run',
+    title: `Run ${run} of ${taskLabel(task)}`,
+    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(summary)}`,
+    destination: runUrl(task.id, run),
+  };
+};

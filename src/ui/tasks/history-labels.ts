@@ -1,0 +1,58 @@
+import type { HistoryRecordResponse, MissedRunsResponse } from '../api/responses.ts';
+import { formatDateTime, formatDateTimeWithZone, formatDuration } from '../components/relative-time.ts';
+
+/** The label of each record type in a task's history. */
+const RECORD_LABELS: Readonly<Record<string, string>> = {
+  TaskCreated: 'Created',
+  TaskUpdated: 'Changed',
+  TaskPaused: 'Paused',
+  TaskResumed: 'Resumed',
+  TaskCancelled: 'Cancelled',
+  TaskReplanned: 'Next due time computed again, because a clock was wrong or time zone rules changed',
+  TaskCompleted: 'Completed: there are no more due times',
+  ExecutionRequested: 'Started by hand',
+};
+
+const SKIPPED = 'DueTimesSkipped';
+
+export function describeHistoryRecord(record: HistoryRecordResponse): string {
+  const { type, changed = [] } = record;
+  const before: Readonly<Record<string, string | undefined>> = record.before ?? {};
+  const describeField = (field: string): string =>
+    `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
+  if (changed.length > 0) return `Changed: ${changed.map(describeField).join(', ')}`;
+  if (type !== SKIPPED) return RECORD_LABELS[type] ?? type;
+  if (isMissed(record) || record.reason !== undefined) return `Left out: ${describeSkipReason(record.reason)}`;
+  return 'Skipped by hand';
+}
+
+/** Whether a history record describes missed due times. A manual skip does not count as missed. */
+export const isMissed = ({ type, by }: HistoryRecordResponse): boolean => type === SKIPPED && by === 'schedule';
+
+const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
+  no_sender: 'no node could send it',
+  overlap: 'the run before was still going',
+  no_room: 'its target or limit had no room',
+  target_down: 'its target did not answer',
+  node_lost: 'its node was off; it may have been sent',
+  changed: 'the task was changed',
+  calendar_changed: 'a calendar was changed',
+};
+
+/** Older versions did not record a reason. */
+const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
+
+/** Describes which due times were skipped, and why. The number of skipped due times is not stored. */
+export const describeMissedRuns = ({ from, through, reason }: Omit<MissedRunsResponse, 'task' | 'at'>): string =>
+  `${formatDueTimeRange(Date.parse(from), Date.parse(through))}: ${describeSkipReason(reason)}`;
+
+/**
+ * Formats a range of skipped due times. The end is shown as an exclusive bound, because it need not be a due time and
+ * the next due time may follow a millisecond later.
+ */
+export function formatDueTimeRange(fromMs: number, throughMs: number): string {
+  if (throughMs - fromMs < SECOND_MS) return formatDateTimeWithZone(fromMs);
+  const endMs = Math.ceil((throughMs + 1) / SECOND_MS) * SECOND_MS;
+  return `${formatDateTime(fromMs)} and all due times before ${formatDateTimeWithZone(endMs)}, ${formatDuration(endMs - fromMs)} later`;
+}
+const SECOND_MS = 1_000;

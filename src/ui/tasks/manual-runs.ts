@@ -1,0 +1,44 @@
+import type { BackfillResponse } from '../api/responses.ts';
+import { parseDateTimeInput } from '../components/relative-time.ts';
+
+/** The request body for a manual run, and the validation error of the typed input. */
+
+export interface ManualRunRequest {
+  readonly text: string;
+  readonly problem: string | undefined;
+}
+
+/**
+ * Builds a manual run request. As in the task form, JSON is sent exactly as typed, and other text is sent as a string.
+ */
+export function buildRunRequest(typed: string): ManualRunRequest {
+  const body = typed.trim();
+  if (body === '') return { text: '{}', problem: undefined };
+  try {
+    JSON.parse(body);
+    return { text: `{"body":${body}}`, problem: undefined };
+  } catch (error) {
+    const isMeantAsJson = /^[[{]/.test(body);
+    const problem = isMeantAsJson ? `is not valid JSON: ${error instanceof Error ? error.message : ''}` : undefined;
+    return { text: JSON.stringify({ body: typed }), problem };
+  }
+}
+
+/** Builds a backfill request, or returns null if the inputs are not a valid range. */
+export function buildBackfillRequest({ from, to }: { readonly from: string; readonly to: string }) {
+  const [fromMs, toMs] = [parseDateTimeInput(from), parseDateTimeInput(to)];
+  if (!(fromMs < toMs)) return null;
+  return { from: new Date(fromMs).toISOString(), to: new Date(toMs).toISOString() };
+}
+
+/** Returns the message to show for an incomplete or reversed range, or null if the range is valid. */
+export function validateBackfillRange({ from, to }: { readonly from: string; readonly to: string }): string | null {
+  if (from === '' || to === '') return 'Choose when the range begins and ends.';
+  return buildBackfillRequest({ from, to }) === null ? 'The end must be later than the beginning.' : null;
+}
+
+export function describeBackfill({ matched, ran_already, next_from }: BackfillResponse): string {
+  const runs = matched === 0 ? 'No time in this range is left to run' : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
+  const others = ran_already === 0 ? '' : `; ${ran_already} ${ran_already === 1 ? 'has' : 'have'} run already`;
+  return `${runs}${others}.${next_from === null ? '' : ' The range is longer: run the rest after these.'}`;
+}

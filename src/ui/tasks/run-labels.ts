@@ -1,0 +1,147 @@
+import { isTargetFailure } from '../../tasks/outage.ts';
+import type { AttemptResponse, LastRunResponse } from '../api/responses.ts';
+import { formatRelativeTime } from '../components/relative-time.ts';
+
+/** The description of each attempt error code. A newer node may send codes that are not listed here. */
+const ERROR_LABELS: Readonly<Record<string, string>> = {
+  blocked_address: 'callbacks to this address are not allowed',
+  dns_failed: 'the host name was not found',
+  connect_refused: 'the connection was refused',
+  not_connected: 'no program is connected',
+  connect_timeout: 'the connection timed out',
+  connect_failed: 'the connection failed',
+  tls_failed: 'the secure connection (TLS) failed',
+  secret_missing: 'a secret that the task names is missing',
+  request_invalid: 'the request is not valid HTTP',
+  headers_timeout: 'there was no answer in time',
+  total_timeout: 'it took longer than the timeout allows',
+  connection_closed: 'the target closed the connection',
+  response_invalid: 'the answer was not valid HTTP',
+  cancelled: 'it was cancelled',
+  job_failed: 'the target reported a failure',
+  job_silent: 'the target did not report in time',
+  target_down: 'the target did not answer for too long',
+  given_up: 'it had not succeeded in the time that the task gives it',
+};
+
+export const describeAttemptError = (error: string): string =>
+  Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
+
+const REMEDIES: Readonly<Record<string, string>> = {
+  target_down: 'When the target answers again, retry the run under',
+  given_up: 'If the run is still needed, retry it under',
+};
+
+/** Returns advice on how to retry a run that was given up, or null. The caller appends a link to the failures page. */
+export const remedyOf = ({ error }: Pick<AttemptResponse, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
+
+/** The conditions that prevent a due task from being sent. */
+export interface RunBlockers {
+  readonly isPaused: boolean;
+  readonly isTargetDown: boolean;
+}
+
+/** Summarizes the latest run, such as `failed 3 min ago: 500`. */
+export function describeLatestRun(run: LastRunResponse, when: string, { isPaused, isTargetDown }: RunBlockers): string {
+  const reason = describeReason(run);
+  switch (run.state) {
+    case 'attempting':
+    case 'running':
+      return run.attempts > 1 ? `running, attempt ${run.attempts}` : 'running';
+    case 'waiting':
+      if (isPaused) return 'waits while paused';
+      if (isTargetDown && (reason === null || failedAtTarget(run)))
+        return `waits for its target${reason === null ? '' : `: ${reason}`}`;
+      return reason === null ? 'about to run' : `retrying: ${reason}`;
+    case 'succeeded':
+      return `succeeded ${when}`;
+    case 'unknown':
+      return `outcome unknown ${when}`;
+    default:
+      return `${run.state} ${when}${reason === null ? '' : `: ${reason}`}`;
+  }
+}
+
+/** Returns the last response status, or the reason why there was no response. */
+const describeReason = ({ status, error }: Pick<LastRunResponse, 'status' | 'error'>): string | null =>
+  status === null ? (error === null ? null : describeAttemptError(error)) : String(status);
+
+/** Describes the reason of a failure group, which is an HTTP status or an error code. */
+export const describeFailureReason = (reason: string): string =>
+  /^\d+$/.test(reason) ? reason : describeAttemptError(reason);
+
+export function formatRunState(run: LastRunResponse): string {
+  const reason = run.state === 'succeeded' ? null : describeReason(run);
+  return `${run.state}${reason === null ? '' : `: ${reason}`}`;
+}
+
+/** Describes the details that a run's state badge does not show. */
+export function describeRunDetails({ state, status, error, attempts }: LastRunResponse): string {
+  const outcome = error === null ? (status === null ? null : `answered ${status}`) : describeAttemptError(error);
+  const attemptCount = attempts > 1 ? `${attempts} attempts` : null;
+  const parts = state === 'succeeded' ? [attemptCount] : [outcome, attemptCount];
+  return parts.filter((part) => part !== null).join(', ');
+}
+
+/** Describes the result of an attempt. */
+export function describeAttempt({ result, status, error }: AttemptResponse): string {
+  switch (result) {
+    case 'open':
+      return 'is running';
+    case 'succeeded':
+      return `succeeded${status === null ? '' : ` with ${status}`}`;
+    case 'failed':
+      return status === null
+        ? `failed: ${describeAttemptError(error ?? 'no answer')}`
+        : `answered ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
+    case 'lost':
+      return 'lost because its node failed; the outcome of the request is unknown';
+    case 'withheld':
+      return 'not sent, because the task was changed before';
+  }
+}
+
+/**
+ * Creates the formatter for the "Next attempt" time. If that time has passed and the last failure counts against the
+ * circuit breaker, the run is shown as waiting for its target.
+ */
+export const nextAttemptFormatter =
+  (last: AttemptResponse): typeof formatRelativeTime =>
+  (atMs, nowMs) =>
+    atMs < nowMs && failedAtTarget(last) ? 'as soon as its target answers' : formatRelativeTime(atMs, nowMs);
+
+const failedAtTarget = ({ status, error }: Pick<LastRunResponse, 'status' | 'error'>): boolean =>
+  isTargetFailure(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
+
+/**
+ * Returns the title of a response excerpt. Without a status, the text does not come from the target. After a success,
+ * it is a response body or a job report.
+ */
+export const excerptTitle = ({ status, error }: Pick<AttemptResponse, 'status' | 'error'>): string =>
+  error === 'job_failed'
+    ? 'What the target reported'
+    : status === null
+      ? 'Details'
+      : status < 300
+        ? 'What the target said'
+        : 'What the target answered';
+
+/**
+ * Returns the time from the start of the request to the end of the response, or null if the attempt is in flight or was
+ * never sent.
+ */
+export function attemptDurationMs({ started_at, ended_at }: AttemptResponse): number | null {
+  return started_at === null || ended_at === null ? null : Date.parse(ended_at) - Date.parse(started_at);
+}
+
+/** Returns the time from the due time to the first request, or null if that request has not been sent. */
+export function startDelayMs(scheduledAt: string, attempts: readonly AttemptResponse[]): number | null {
+  const first = attempts.find(({ number }) => number === 1);
+  return first?.started_at == null ? null : Date.parse(first.started_at) - Date.parse(scheduledAt);
+}
+
+export function formatElapsed(ms: number): string {
+  if (ms < 1_000) return `${Math.round(ms)} ms`;
+  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
+  return `${Math.floor(ms / 60_000)} min ${Math.round((ms % 60_000) / 1_000)} s`;
+}

@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { pino } from 'pino';
+import { findFreePort } from '../../../ops/scripts/free-port.ts';
+import { composeNode, joinCommand } from '../../../src/cli/serve/compose-node.ts';
+import { loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
+import { tryToListen } from '../../../src/cli/serve/listen-address.ts';
+import type { SettingName, SettingValues } from '../../../src/cli/serve/settings.ts';
+import { readPackageManifest } from '../../../src/cli/version.ts';
+import { createTemporaryDirectory, occupyPort } from '../cli-harness.ts';
+
+/** Starts a node that tries to discover its cluster through unreachable NATS servers. */
+function startTestNode(dataDir: string, httpPort: number, change = (same: SettingValues): SettingValues => same) {
+  const given: Partial<Record<SettingName, string>> = {
+    dataDir,
+    httpPort: String(httpPort),
+    natsUrl: 'nats://127.0.0.1:1',
+    natsEvents: 'true',
+  };
+  const loaded = loadConfiguration({ flags: given, environment: {}, readText: () => null });
+  assert.ok(loaded.ok);
+  const peering = loadPeeringSettings(loaded.values, () => null);
+  assert.ok(peering.ok);
+  return composeNode({
+    values: change(loaded.values),
+    peering: peering.value,
+    certificate: null,
+    log: pino({ level: 'silent' }),
+    manifest: readPackageManifest(),
+    environment: {},
+    onInvariantViolation: (error) => assert.fail(error),
+    restartHooks: {
+      onDiskFull: () => assert.fail('the disk is full'),
+      onFenced: () => assert.fail('another process runs as this node'),
+    },
+  });
+}
+
+/** Each setting is read at a different stage of startup, after the named resource has been opened. */
+const FAILURE_POINTS: readonly (readonly [setting: SettingName, open: string])[] = [
+  ['apiToken', 'the data directory'],
+  ['natsUser', 'the port'],
+  ['natsEvents', 'the operations over NATS'],
+];
+
+test('composeNode closes everything that it opened if startup fails at any stage', async (t) => {
+  const dataDir = join(createTemporaryDirectory(t), 'data');
+  const port = await findFreePort();
+  for (const [setting, open] of FAILURE_POINTS) {
+    const unreadable = (values: SettingValues): SettingValues =>
+      new Proxy(values, {
+        get(all, name) {
+          if (name === setting) throw new Error(`cannot read ${setting}`);
+          return Reflect.get(all, name);
+        },
+      });
+    await assert.rejects(startTestNode(dataDir, port, unreadable), new RegExp(`cannot read ${setting}`));
+    assert.equal(await tryToListen('127.0.0.1', port), null, `with ${open} open`);
+  }
+  const portInUse = await startTestNode(dataDir, await occupyPort(t));
+  assert.equal(portInUse.ok ? null : portInUse.error.code, 'EADDRINUSE');
+  // Only one node can lock a directory, so this start proves that the failed ones released the lock.
+  const last = await startTestNode(dataDir, port);
+  assert.ok(last.ok);
+  await last.value.stop();
+  assert.equal(await tryToListen('127.0.0.1', port), null);
+});
+
+test('the join command contains the cluster name and the NATS URLs without credentials', () => {
+  const natsUrl = ['nats://user:secret@10.0.0.1:4222', '10.0.0.2:4222', 'tls://nats.example.com'];
+  assert.equal(
+    joinCommand({ natsUrl, cluster: 'demo' }),
+    'xcron serve --join --node-id NAME --cluster demo --nats-url nats://10.0.0.1:4222,nats://10.0.0.2:4222,tls://nats.example.com',
+  );
+  assert.equal(joinCommand({ natsUrl: [], cluster: 'demo' }), null);
+});

@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { createTestServer, jsonBodyOf } from '../../http/test-server.ts';
+import { problemResponse, runCliInProcess, startFakeNode } from '../cli-harness.ts';
+
+/**
+ * Sets up the CLI against the real API. A path that matches `rejectedPaths` gets an error response from its second
+ * request on.
+ */
+async function setUpCli(t: TestContext, rejectedPaths = /^$/) {
+  const api = createTestServer();
+  const requestedUrls: string[] = [];
+  const node = await startFakeNode(t, async ({ method, url, body }) => {
+    if (rejectedPaths.test(url) && requestedUrls.includes(url))
+      return problemResponse(409, 'task_busy', 'too much is under way');
+    requestedUrls.push(url);
+    const response = await api.inject(method as 'GET', url, body === '' ? {} : { text: body });
+    return { status: response.status, body: response.text, headers: response.headers as Record<string, string> };
+  });
+  const json = { schedule: '@hourly', key: 'report', callback: { url: 'https://example.com/' } };
+  assert.equal((await api.inject('POST', '/v1/tasks', { json })).status, 201);
+  const run = (...args: readonly string[]) => runCliInProcess(['task', ...args, '--server', node.url]);
+  return { api, run };
+}
+
+test('task skip skips the next run, and with --at never skips any other run', async (t) => {
+  const { run } = await setUpCli(t);
+  const at = '2027-01-01T01:00:00.000Z';
+  const skipped = `the run of ${at} is skipped; next at 2027-01-01T02:00:00.000Z`;
+  assert.equal((await run('skip', 'key:report')).out, skipped);
+  assert.equal((await run('skip', 'key:report', '--at', at)).out, skipped);
+  const other = await run('skip', 'key:report', '--at', '2027-01-01T05:00:00Z');
+  assert.deepEqual([other.code, /only the next run/.test(other.err)], [1, true], other.err);
+});
+
+test('task run --body sends a different body for a manual run', async (t) => {
+  const { api, run } = await setUpCli(t);
+  assert.equal((await run('run', 'key:report', '--body', '{"day": 1.0}')).code, 0);
+  const execution = await api.inject('GET', '/v1/tasks/key:report/executions/1');
+  assert.ok(execution.text.endsWith('"body":{"day": 1.0}}'), execution.text);
+  assert.equal((await run('run', '--all', '--body', 'x')).err, 'xcron: --body needs the ids of tasks');
+});
+
+test('task backfill covers a long range in several requests, and supports --dry-run and --stop', async (t) => {
+  const { api, run } = await setUpCli(t);
+  const range = ['--from', '2026-11-01T00:00:00Z', '--to', '2027-01-01T00:00:00Z'];
+  const backfill = (...more: readonly string[]) => run('backfill', 'key:report', ...more);
+  assert.equal((await backfill(...range, '--dry-run')).out, '1464 runs would be requested');
+  assert.equal((await backfill(...range)).out, '1464 runs requested');
+  const again = '0 runs requested; 1464 had run already (--again runs them, too)';
+  assert.equal((await backfill(...range)).out, again);
+  assert.equal((jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills as unknown[]).length, 2);
+  assert.equal((await backfill('--stop')).out, 'stopped; runs that have begun go on');
+  assert.deepEqual(jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills, []);
+  assert.equal((await backfill()).err, 'xcron: give either --from or --stop');
+});
+
+test('an interrupted task backfill prints the --from value with which to resume', async (t) => {
+  const { run } = await setUpCli(t, /backfill/);
+  const result = await run('backfill', 'key:report', '--from', '2026-11-01T00:00:00Z');
+  assert.equal(result.code, 1);
+  assert.match(result.err, /1000 runs requested before that\. To continue, give --from 2026-12-12T16:00:00\.000Z/);
+});
+
+test('task preview accepts a schedule with timing options, or an existing task', async (t) => {
+  const { run } = await setUpCli(t);
+  const { out } = await run(
+    'preview',
+    '0 9 * * *',
+    '--except',
+    '2027-01-01',
+    '--except',
+    '2027-01-03',
+    '--max-runs',
+    '2',
+  );
+  assert.match(
+    out,
+    /2027-01-02T09:00:00\+00:00 {2}except: not on 2027-01-01\n.*2027-01-04.*max_runs: this is the last one$/,
+  );
+  const own = await run('preview', 'key:report', '--count', '1');
+  assert.match(own.out, /2027-01-01T01:00:00\.000Z/);
+  assert.equal((await run('preview', 'key:report', '--jitter', '5m')).code, 2);
+  const hashed = await run('preview', 'H 9 * * *');
+  assert.match(hashed.err, /an example/);
+});

@@ -1,0 +1,99 @@
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { connect, XcronError } from '../../src/client/client.ts';
+import { problemResponse, startFakeNode } from '../cli/cli-harness.ts';
+
+/** Starts a server that accepts requests but never responds, like a suspended process. */
+async function startFrozenNode(t: TestContext) {
+  const requests: string[] = [];
+  const waiters = new Set<() => void>();
+  const server = createServer(({ method, url }) => {
+    requests.push(`${method} ${url}`);
+    for (const wake of waiters) wake();
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo;
+  const waitForRequests = async (times: number): Promise<void> => {
+    while (requests.length < times) await new Promise<void>((resolve) => waiters.add(resolve));
+  };
+  return { url: `http://127.0.0.1:${port}`, requests, waitForRequests };
+}
+
+const taskResponse = () => ({ status: 200, body: '{"id":"1"}' });
+
+/** Makes timers of 1 to 5 s ten times faster, to shorten the client's hedge and retry delays. */
+function speedUpTimers(t: TestContext): void {
+  const { setTimeout: real } = globalThis;
+  const fastSetTimeout = (run: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) =>
+    real(run, ms >= 1_000 && ms < 5_000 ? ms / 10 : ms, ...args);
+  t.mock.method(globalThis, 'setTimeout', fastSetTimeout as typeof setTimeout);
+}
+
+test('a frozen node delays only the first call, and later calls skip it', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const healthy = await startFakeNode(t, taskResponse);
+  const xcron = connect({ url: [frozen.url, healthy.url] });
+  speedUpTimers(t);
+  assert.equal((await xcron.get('1'))?.id, '1');
+  assert.equal((await xcron.put('a', { schedule: '@daily', callback: { url: frozen.url } })).task.id, '1');
+  await Promise.all(Array.from({ length: 10 }, () => xcron.pause('1')));
+  assert.deepEqual(frozen.requests, ['GET /v1/tasks/1']);
+});
+
+test('a non-idempotent call probes /livez first and goes to a responsive node', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const healthy = await startFakeNode(t, taskResponse);
+  speedUpTimers(t);
+  await connect({ url: [frozen.url, healthy.url] }).skip('1');
+  assert.deepEqual(frozen.requests, ['GET /livez']);
+  assert.deepEqual(
+    healthy.requests.map(({ url }) => url),
+    ['/livez', '/v1/tasks/1/skip'],
+  );
+});
+
+test('a slow node’s response is still used after the request was hedged to the next node', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const slow = await startFakeNode(t, async () => {
+    await frozen.waitForRequests(1);
+    return taskResponse();
+  });
+  speedUpTimers(t);
+  assert.equal((await connect({ url: [slow.url, frozen.url] }).get('1'))?.id, '1');
+  assert.equal(slow.requests.length, 1);
+});
+
+test('the client retries a node without a leader while a request to a frozen node is pending', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const voting = await startFakeNode(t, () =>
+    voting.requests.length < 3 ? problemResponse(503, 'no_leader', 'nobody leads') : taskResponse(),
+  );
+  speedUpTimers(t);
+  assert.equal((await connect({ url: [frozen.url, voting.url] }).get('1'))?.id, '1');
+  assert.deepEqual([voting.requests.length, frozen.requests.length], [3, 1]);
+});
+
+test('an abort signal or timeout ends a call, and the closing signal stops all retries', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const [one, closing] = [new AbortController(), new AbortController()];
+  const read = connect({ url: frozen.url }).get('1', { signal: one.signal });
+  await frozen.waitForRequests(1);
+  one.abort(new Error('no longer needed'));
+  await assert.rejects(read, /no longer needed/);
+  const stopping = await startFakeNode(t, () => problemResponse(503, 'stopping', 'it stops'));
+  const xcron = connect({ url: stopping.url, closing: closing.signal });
+  const waiting = xcron.get('1');
+  while (stopping.requests.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  closing.abort(new Error('the program ends'));
+  await assert.rejects(waiting, /the program ends/);
+  await assert.rejects(xcron.get('1'), /the program ends/);
+  assert.equal(stopping.requests.length, 1);
+  const late = connect({ url: frozen.url }).get('1', { timeoutMs: 20 });
+  await assert.rejects(late, (error: unknown) => error instanceof XcronError && error.code === 'not_reached');
+});

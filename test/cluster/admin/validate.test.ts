@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type OperationContext, validateOperation } from '../../../src/cluster/admin/validate.ts';
+import type { Member } from '../../../src/raft/types.ts';
+import { EMPTY_META } from '../../../src/tasks/entities.ts';
+import { LIMITS_MAX } from '../../../src/tasks/named-limits.ts';
+
+function createContext(drained: readonly string[], unresponsive: readonly string[] = []): OperationContext {
+  const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }) as unknown as Member);
+  return { self: 'n1', members, meta: { ...EMPTY_META, drained }, isAlive: (nodeId) => !unresponsive.includes(nodeId) };
+}
+
+const validateRemoval = (nodeId: string, context: OperationContext, acceptLostMajority = false): string => {
+  const verdict = validateOperation({ type: 'remove-member', nodeId, acceptLostMajority }, context);
+  return verdict.kind === 'refused' ? verdict.code : verdict.kind;
+};
+
+test('removing the last node that can send callbacks is refused', () => {
+  assert.equal(validateRemoval('n3', createContext(['n1', 'n2'])), 'would_leave_no_sender');
+  assert.equal(validateRemoval('n3', createContext(['n1'])), 'go');
+  assert.equal(validateRemoval('n2', createContext(['n1'], ['n3'])), 'would_lose_majority');
+});
+
+test('removing a member is allowed if it sends nothing, or if the loss of the majority is accepted', () => {
+  assert.equal(validateRemoval('n2', createContext(['n1', 'n2', 'n3'])), 'go');
+  assert.equal(validateRemoval('n3', createContext(['n1', 'n2'], ['n3'])), 'go');
+  assert.equal(validateRemoval('n3', createContext(['n1', 'n2']), true), 'go');
+  const singleNode = createContext([]);
+  assert.equal(
+    validateRemoval('n1', { ...singleNode, members: singleNode.members.slice(0, 1) }),
+    'go',
+    'Raft itself refuses to remove the last voter',
+  );
+});
+
+test('set-target sets and clears a concurrency, for a limited number of targets', () => {
+  const context = createContext([]);
+  const set = (
+    target: string,
+    concurrency: number | null,
+    targets: Readonly<Record<string, { concurrency: number }>>,
+  ) =>
+    validateOperation({ type: 'set-target', target, concurrency }, { ...context, meta: { ...context.meta, targets } })
+      .kind;
+  const known = { 'http://a': { concurrency: 2 } };
+  assert.deepEqual(
+    [set('http://a', 2, known), set('http://a', 3, known), set('http://a', null, known)],
+    ['already', 'go', 'go'],
+  );
+  assert.equal(set('http://b', null, known), 'already');
+  const many = Object.fromEntries(Array.from({ length: LIMITS_MAX }, (_, at) => [`http://${at}`, { concurrency: 2 }]));
+  assert.deepEqual([set('http://a', 2, many), set('http://1', 3, many)], ['refused', 'go']);
+});
+
+test('set-limit keeps the current value of an omitted setting', () => {
+  const rate = { count: 10, perMs: 1_000 };
+  const context = createContext([]);
+  const known = { ...context, meta: { ...context.meta, limits: { mail: { rate } } } };
+  const set = (concurrency: number) =>
+    validateOperation({ type: 'set-limit', name: 'mail', limit: { concurrency } }, known);
+  const events = [{ type: 'LimitSet', name: 'mail', limit: { concurrency: 2, rate } }];
+  assert.deepEqual(set(2), { kind: 'go', events });
+});

@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { startNatsServer } from '../../ops/scripts/nats-server.ts';
+import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import type { PeeringOptions } from '../../src/node/startup/start-node.ts';
+import type { NodeId } from '../../src/raft/types.ts';
+import { until } from '../e2e/node-process.ts';
+import { createShiftableClock, createTaskOn, startReadyNode } from '../support/running-node.ts';
+
+const HOUR_MS = 3_600_000;
+/** The maximum skew of a signed callback's timestamp, according to Standard Webhooks. */
+const TOLERANCE_MS = 5 * 60_000;
+/** Enough tasks for each node to send at least one. */
+const TASKS = 12;
+
+test('a node with a skewed clock uses cluster time for the webhook timestamp', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'xcron-clock-'));
+  const nats = await startNatsServer();
+  const failures: Error[] = [];
+  const timestamps = new Map<string, number>();
+  const target = createServer((request, response) => {
+    timestamps.set(String(request.headers['user-agent']), Number(request.headers['webhook-timestamp']) * 1_000);
+    request.resume();
+    response.end();
+  });
+  await new Promise<void>((resolve) => target.listen(0, '127.0.0.1', resolve));
+  const names = ['n1', 'n2', 'n3'] as NodeId[];
+  const peering: PeeringOptions = {
+    cluster: 'demo',
+    access: { servers: [nats.url], credential: { kind: 'none' }, tls: null },
+    secret: null,
+    peers: names,
+    wants: 'found',
+    events: {
+      connected: () => {},
+      disconnected: () => {},
+      refused: () => {},
+      permitted: () => {},
+      dropped: () => {},
+      failed: (error) => failures.push(error),
+    },
+  };
+  const skewedClock = createShiftableClock();
+  skewedClock.shift(HOUR_MS);
+  const nodes = await Promise.all(
+    names.map((nodeId) =>
+      startReadyNode(join(directory, nodeId), failures, nodeId === 'n2' ? skewedClock : undefined, {
+        nodeId,
+        userAgent: nodeId,
+        peering,
+      }),
+    ),
+  );
+  try {
+    const { port } = target.address() as AddressInfo;
+    const callback = { url: `http://127.0.0.1:${port}/`, method: 'POST', headers: {}, body: null } as const;
+    const [node] = nodes;
+    assert.ok(node !== undefined);
+    const schedule = String(Math.floor(Date.now() / 1_000) + 2);
+    const taskIds = await Promise.all(Array.from({ length: TASKS }, () => createTaskOn(node, { schedule, callback })));
+    // The runs must also have ended in the log. A stopping node waits for that, and it requires two nodes.
+    await until(
+      async () => {
+        const tasks = await Promise.all(taskIds.map((taskId) => node.readTask(taskId)));
+        return tasks.every((task) => task.ok && task.value?.state === 'completed');
+      },
+      () => `callbacks came from ${[...timestamps.keys()].join(', ')}`,
+    );
+    assert.deepEqual([...timestamps.keys()].sort(), names);
+    for (const [name, timestampMs] of timestamps)
+      assert.ok(Math.abs(timestampMs - Date.now()) < TOLERANCE_MS, `${name}: ${timestampMs}`);
+    assert.deepEqual(failures, []);
+  } finally {
+    await Promise.all(nodes.map((each) => each.stop()));
+    target.close();
+    await nats.kill('SIGKILL');
+    removeOwn(directory);
+  }
+});

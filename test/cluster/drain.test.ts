@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { until } from '../e2e/node-process.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  waitUntilClusterReady,
+  withCluster,
+} from '../support/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
+
+/** Runs `work` while this node is stopping and waits for its callbacks. */
+async function whileStopping(cluster: MemoryCluster, one: ClusterNode, work: () => Promise<void>): Promise<void> {
+  const finishCallbacks = cluster.holdCallbacksOpen();
+  let stopped = false;
+  const stopping = one.node.stop().then(() => {
+    stopped = true;
+  });
+  try {
+    await work();
+    assert.ok(!stopped, 'the node stopped before its callbacks ended');
+  } finally {
+    finishCallbacks();
+    await stopping;
+  }
+}
+
+const findOtherLeader = (cluster: MemoryCluster, excluded: ClusterNode): ClusterNode | undefined =>
+  cluster.nodes().find((one) => one !== excluded && one.node.status().role === 'leader');
+
+test('a stopping leader transfers leadership before it waits for its callbacks, and writes continue', () =>
+  withCluster(async (cluster) => {
+    const leader = leaderOf(cluster);
+    const follower = followerOf(cluster);
+    const { term } = leader.node.status();
+    await whileStopping(cluster, leader, async () => {
+      committedTaskIdOf(await submitCreateTask(follower, '0 0 1 1 *'));
+      assert.ok(findOtherLeader(cluster, leader) !== undefined);
+      assert.equal(follower.node.status().term, term + 1, 'one election, by transfer');
+      assert.equal(leader.node.status().role, 'follower');
+    });
+  }));
+
+test('a stopping node gets no new claims, so no callback is late', () =>
+  withCluster(async (cluster) => {
+    for (const one of [followerOf(cluster), leaderOf(cluster)]) {
+      const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '* * * * * *'));
+      await whileStopping(cluster, one, async () => {
+        const before = cluster.sent.length;
+        await until(
+          () => cluster.sent.length >= before + 4,
+          () => `${cluster.sent.length - before} of 4 callbacks`,
+        );
+      });
+      const sent = cluster.sent.filter(({ request }) => request.taskId === taskId);
+      assert.deepEqual(
+        sent.filter(({ request }) => request.attempt > 1),
+        [],
+      );
+      cluster.restart(one.nodeId);
+      await waitUntilClusterReady(cluster);
+    }
+    // Look-ahead is off: a stopping node releases its preclaims, which are then sent on time as second attempts
+    // (look-ahead.test.ts).
+  }, 0));
+
+test('a leader whose followers are down stops without waiting for them', () =>
+  withCluster(async (cluster) => {
+    const leader = leaderOf(cluster);
+    for (const one of cluster.nodes()) if (one !== leader) one.kill();
+    await leader.node.stop();
+  }));
+
+test('a drained leader transfers leadership, stays a member, and can lead again once undrained', () =>
+  withCluster(async (cluster) => {
+    const drained = leaderOf(cluster);
+    const { nodeId } = drained;
+    const done = { outcome: 'done', changed: true };
+    assert.deepEqual(await drained.node.operate({ type: 'drain-node', nodeId, acceptNoSender: false }, by, null), done);
+    await until(
+      () => findOtherLeader(cluster, drained) !== undefined && drained.node.health().ready,
+      () => 'no new leader',
+    );
+    committedTaskIdOf(await submitCreateTask(drained, '0 0 1 1 *'));
+    const undrain = { type: 'undrain-node', nodeId } as const;
+    assert.deepEqual(await drained.node.operate(undrain, by, null), done);
+    const { node } = leaderOf(cluster);
+    assert.deepEqual(await node.operate({ type: 'transfer-leadership', to: nodeId }, by, null), done);
+    await until(
+      () => drained.node.status().role === 'leader' && drained.node.health().ready,
+      () => 'the undrained node is not the leader',
+    );
+  }));
+
+test('a follower that stops under write load writes nothing while it closes its log', () =>
+  withCluster(async (cluster) => {
+    for (let round = 0; round < 6; round += 1) {
+      const one = followerOf(cluster);
+      let stopped = false;
+      // Enough writes to keep the node busy until its last moment.
+      const writing = Array.from({ length: 8 }, async () => {
+        while (!stopped) await submitCreateTask(leaderOf(cluster), '0 0 1 1 *');
+      });
+      await one.node.stop();
+      stopped = true;
+      await Promise.all(writing);
+      cluster.restart(one.nodeId);
+      await waitUntilClusterReady(cluster);
+    }
+  }));

@@ -1,0 +1,141 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock } from '../../src/clock.ts';
+import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
+import {
+  ENTRY_VERSION,
+  FIRST_RELEASED_ENTRY_VERSION,
+  HEALTH_CHECKS_LEVEL,
+  RUNS_LEVEL,
+} from '../../src/tasks/entry-version.ts';
+import type { ClusterOperation } from '../../src/tasks/operation.ts';
+import { until } from '../e2e/node-process.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  waitUntilClusterReady,
+} from '../support/cluster-actions.ts';
+import { type MemoryCluster, startMemoryCluster } from '../support/memory-cluster.ts';
+import { draft } from '../tasks/scenario.ts';
+
+async function withClusterOfLevel(level: number, work: (cluster: MemoryCluster) => Promise<void>): Promise<void> {
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, level);
+  try {
+    await waitUntilClusterReady(cluster);
+    await work(cluster);
+    assert.deepEqual(cluster.failures, []);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+/** Event types that members older than version 8 cannot read. */
+const NEWER_EVENT_TYPES = ['TasksLookedThrough', 'LeaderElected', 'ClockJumped'];
+
+test('a cluster with an older member writes no entries that the member cannot read', () =>
+  withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
+    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    await until(
+      () => cluster.sent.length > 2,
+      () => 'it does not fire',
+    );
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
+    const drain = { type: 'drain-node', nodeId: 'n1', acceptNoSender: false } as const;
+    assert.equal((await followerOf(cluster).node.operate(drain, by, null)).outcome, 'done');
+    const token = { type: 'create-token', name: 'ci', hash: 'h', role: 'viewer' } as const;
+    assert.equal((await followerOf(cluster).node.operate(token, by, null)).outcome, 'refused');
+    const restricted = { type: 'CancelTask', taskId, version: null, within: ['mail'] } as const;
+    assert.equal((await followerOf(cluster).node.submit(restricted, by)).outcome, 'refused');
+    const entries = leaderOf(cluster).entries();
+    assert.ok(entries.length > 3);
+    for (const text of entries) {
+      const { v, pairs } = JSON.parse(text) as EntryContent;
+      assert.equal(v, FIRST_RELEASED_ENTRY_VERSION);
+      for (const event of pairs.flatMap(({ events = [] }: Partial<LogDecision>) => events))
+        assert.ok(!NEWER_EVENT_TYPES.includes(event.type), event.type);
+    }
+  }));
+
+test('a follower rejects operations above the feature level without contacting the leader', () =>
+  withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
+    const follower = followerOf(cluster);
+    // An older leader would not respond to such requests. This leader does not even receive them.
+    cluster.network.cut(follower.self, leaderOf(cluster).self);
+    const later: readonly ClusterOperation[] = [
+      { type: 'set-limit', name: 'mail', limit: { concurrency: 1 } },
+      { type: 'remove-limit', name: 'mail' },
+      { type: 'set-target', target: 'http://a', concurrency: 400 },
+      { type: 'create-token', name: 'ci', hash: 'h', role: 'viewer' },
+      { type: 'revoke-token', name: 'ci' },
+    ];
+    const outcomes = await Promise.all(later.map((operation) => follower.node.operate(operation, by, null)));
+    for (const outcome of outcomes)
+      assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
+    const put = {
+      type: 'PutTask',
+      draft: { ...draft({ schedule: '0 0 1 1 *' }), key: 'report' },
+      version: null,
+    } as const;
+    assert.equal((await follower.node.submit(put, by)).outcome, 'refused');
+    // No run waits for a target yet.
+    assert.deepEqual(await follower.node.targets(), { ok: true, value: { targets: [], isCut: false } });
+    cluster.network.heal();
+  }));
+
+test('setting a target concurrency is rejected while a member runs version 8', () =>
+  withClusterOfLevel(RUNS_LEVEL, async (cluster) => {
+    const operation = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
+    const outcome = await leaderOf(cluster).node.operate(operation, by, null);
+    assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
+  }));
+
+const SET_HEALTH_CHECK = {
+  type: 'set-target',
+  target: 'http://a',
+  healthCheck: { prefix: 'http://a/b', url: 'http://a/up' },
+} as const;
+
+test('at feature level 9, health checks are rejected and the features of version 9 work', () =>
+  withClusterOfLevel(HEALTH_CHECKS_LEVEL - 1, async (cluster) => {
+    for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
+      const outcome = await node.operate(SET_HEALTH_CHECK, by, null);
+      assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
+    }
+    const { node } = followerOf(cluster);
+    const concurrency = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
+    assert.equal((await node.operate(concurrency, by, null)).outcome, 'done');
+    const namespaced = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report', namespace: 'shop' };
+    committedTaskIdOf(await node.submit({ type: 'PutTask', draft: namespaced, version: null }, by));
+  }));
+
+test('a follower of a new cluster accepts a health check as soon as the feature level is known', async () => {
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, ENTRY_VERSION, 1);
+  try {
+    await until(
+      () => cluster.leader() !== undefined,
+      () => 'there is no leader',
+    );
+    assert.equal((await followerOf(cluster).node.operate(SET_HEALTH_CHECK, by, null)).outcome, 'done');
+    assert.deepEqual(leaderOf(cluster).node.healthChecks(), { 'http://a/b': 'http://a/up' });
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test('a new cluster accepts task keys before its leader knows the feature level of the other members', async () => {
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, ENTRY_VERSION, 1);
+  try {
+    await until(
+      () => cluster.leader() !== undefined,
+      () => 'there is no leader',
+    );
+    const named = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report' };
+    committedTaskIdOf(await leaderOf(cluster).node.submit({ type: 'PutTask', draft: named, version: null }, by));
+  } finally {
+    await cluster.stop();
+  }
+});

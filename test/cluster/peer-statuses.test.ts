@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PeerStatuses } from '../../src/cluster/status.ts';
+import type { RaftCore } from '../../src/raft/core.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import type { Leadership } from '../../src/replication/leadership.ts';
+import { parseRpcMessage } from '../../src/rpc/messages.ts';
+import { NODE_LOST_TIMEOUT_MS } from '../../src/scheduler/limits.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
+
+const status = { member: 'n1/a', httpUrl: 'http://10.0.0.1:8000/x', matchIndex: 4, lagMs: 20, alive: true };
+
+test('the RPC parser accepts valid member status messages and rejects malformed ones', () => {
+  for (const message of [
+    { kind: 'here', httpUrl: 'https://n1.example:8000' },
+    { kind: 'seen', members: [] },
+    { kind: 'seen', members: [status, { ...status, httpUrl: null, matchIndex: null, lagMs: null, alive: false }] },
+  ])
+    assert.deepEqual(parseRpcMessage(message), message);
+  for (const message of [
+    { kind: 'here' },
+    { kind: 'here', httpUrl: 'javascript:alert(1)' },
+    { kind: 'here', httpUrl: `http://${'x'.repeat(512)}` },
+    { kind: 'here', httpUrl: 7 },
+    { kind: 'seen' },
+    { kind: 'seen', members: 'n1' },
+    { kind: 'seen', members: [null] },
+    { kind: 'seen', members: [{ ...status, member: 1 }] },
+    { kind: 'seen', members: [{ ...status, httpUrl: 'file:///etc/passwd' }] },
+    { kind: 'seen', members: [{ ...status, alive: 'yes' }] },
+    { kind: 'seen', members: [{ ...status, lagMs: '1' }] },
+  ])
+    assert.equal(parseRpcMessage(message), null, JSON.stringify(message));
+});
+
+test('a follower reports a silent leader as not alive, even if its Raft core has not been ticked', () => {
+  const clock = createSteppedClock(0);
+  const leader = 'n1/a' as MemberId;
+  const core = {
+    self: 'n2/b',
+    monotonicMs: 0,
+    leading: null,
+    leaderContact: { leader, atMs: 0 },
+  } as unknown as RaftCore;
+  const leadership = { remoteLeader: leader } as Leadership;
+  const peerStatuses = new PeerStatuses({ core, clock, leadership, httpUrl: () => null, send() {} });
+  assert.equal(peerStatuses.get(leader).alive, true);
+  clock.pass(NODE_LOST_TIMEOUT_MS);
+  assert.equal(peerStatuses.get(leader).lagMs, NODE_LOST_TIMEOUT_MS);
+  assert.equal(peerStatuses.get(leader).alive, false);
+});
+
+test('a leader without a URL still broadcasts member statuses, and wildcard URLs are ignored', () => {
+  const clock = createSteppedClock(0);
+  const members = ['n1/a', 'n2/b'] as MemberId[];
+  const configuration = { members: members.map((id) => ({ nodeId: id.slice(0, 2), instance: id.slice(3) })) };
+  const peers = new Map([['n2/b', { lastContactAtMs: 0, matchIndex: 4 }]]);
+  const core = { self: 'n1/a', monotonicMs: 0, durableIndex: 4, leading: { peers }, configuration };
+  const sent: unknown[] = [];
+  const peerStatuses = new PeerStatuses({
+    core: core as unknown as RaftCore,
+    clock,
+    leadership: { remoteLeader: null } as Leadership,
+    httpUrl: () => null,
+    send: (to) => sent.push(to),
+  });
+  peerStatuses.afterTurn();
+  assert.deepEqual(sent, ['n2/b']);
+  const [, other = assert.fail()] = members;
+  for (const wildcard of ['http://0.0.0.0:8000', 'http://[::]:8000/x']) peerStatuses.recordUrl(other, wildcard);
+  assert.equal(peerStatuses.get(other).httpUrl, null, 'a wildcard URL from an older version is ignored');
+  peerStatuses.recordUrl(other, 'http://n2:8000');
+  assert.equal(peerStatuses.get(other).httpUrl, 'http://n2:8000');
+});

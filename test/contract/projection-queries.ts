@@ -1,0 +1,172 @@
+import type {
+  DeadLetter,
+  DuePosition,
+  MissedCursor,
+  MissedDueTimes,
+  Projection,
+  RunFailure,
+  RunRef,
+  TaskFilter,
+} from '../../src/store/state/projection.ts';
+import type { Task, TaskId } from '../../src/tasks/task.ts';
+import { createMemoryQueries } from '../sim/memory/memory-projection-queries.ts';
+import type { InMemoryEntities } from '../tasks/in-memory-entities.ts';
+import { START_MS } from '../tasks/scenario.ts';
+
+export const FAR_FUTURE_MS = START_MS + 10 * 365 * 86_400_000;
+
+/** The read methods of a projection that `queryEverything` calls. */
+export type ProjectionReadMethods = Pick<
+  Projection,
+  | 'listTasks'
+  | 'listExecutions'
+  | 'dueAfter'
+  | 'openClaims'
+  | 'listPrunable'
+  | 'newestDeadLetters'
+  | 'newestFailures'
+  | 'newestMissed'
+  | 'deadLettersBefore'
+  | 'finishedTasksBefore'
+  | 'keysExpiredBefore'
+  | 'readTask'
+  | 'readExecution'
+  | 'readKey'
+>;
+
+/** Creates the reference implementation of the reads, computed from plain maps. */
+export function createReadOracle(state: InMemoryEntities): ProjectionReadMethods {
+  const reads = createMemoryQueries({
+    tasks: state.tasks,
+    executions: state.executions,
+    keys: state.keys,
+  });
+  const toAsync =
+    <Q extends unknown[], A>(read: (...args: Q) => A) =>
+    async (...args: Q): Promise<A> =>
+      read(...args);
+  return {
+    listTasks: toAsync(reads.listTasks),
+    listExecutions: toAsync(reads.listExecutions),
+    dueAfter: toAsync(reads.dueAfter),
+    openClaims: toAsync(reads.openClaims),
+    listPrunable: toAsync(reads.prunable),
+    newestDeadLetters: toAsync(reads.newestDeadLetters),
+    newestFailures: toAsync(reads.newestFailures),
+    newestMissed: toAsync(reads.newestMissed),
+    deadLettersBefore: toAsync(reads.deadLettersBefore),
+    finishedTasksBefore: toAsync(reads.finishedTasksBefore),
+    keysExpiredBefore: toAsync(reads.keysExpiredBefore),
+    readTask: async (taskId) => state.task(taskId),
+    readExecution: async (taskId, run) => state.execution(taskId, run),
+    readKey: async (key) => state.key(key),
+  };
+}
+
+export const TASK_FILTERS: readonly TaskFilter[] = [
+  {},
+  { state: 'scheduled' },
+  { state: 'paused' },
+  { state: 'completed' },
+  { state: 'cancelled' },
+  { tag: 'ops' },
+  { tag: '100%' },
+  { tag: 'ops', state: 'paused' },
+  { tag: 'ops', without: 'db' },
+  { within: ['ops', '100%'], without: 'db', state: 'scheduled' },
+  { name: 'NIGHTLY' },
+  { name: '%' },
+  { name: 'a_b' },
+  { name: 'ärger' },
+  { name: 'i', tag: 'db', state: 'scheduled' },
+  { key: { key: 'nightly' } },
+  { key: { key: 'nightly' }, state: 'cancelled' },
+  { key: { key: 'nightly' }, tag: 'ops', name: 'n' },
+  { newestFirst: true, key: { key: 'nightly' } },
+  { key: { namespace: 'mail', key: 'nightly' } },
+  { namespace: 'mail' },
+  { namespace: 'mail', tag: 'ops', state: 'scheduled' },
+  { namespace: 'mail', name: 'n' },
+  { search: 'EXAMPLE.com/' },
+  { search: 'NIGHT' },
+  { search: 'ärger' },
+  { search: '"a_b' },
+  { search: '100%' },
+  { search: 'a_b', state: 'scheduled' },
+  { search: 'example', tag: 'ops', name: 'n' },
+  { newestFirst: true, search: '://' },
+  { newestFirst: true },
+  { newestFirst: true, state: 'paused' },
+  { newestFirst: true, tag: 'ops' },
+  { newestFirst: true, name: 'n' },
+];
+
+/** Reads all pages of a list. */
+export async function readAllPages<T, P>(
+  read: (after: P | null) => Promise<readonly T[]>,
+  cursorOf: (item: T) => P,
+): Promise<T[]> {
+  const all: T[] = [];
+  for (let after: P | null = null; ; ) {
+    const page: readonly T[] = await read(after);
+    all.push(...page);
+    const last = page.at(-1);
+    if (last === undefined) return all;
+    after = cursorOf(last);
+  }
+}
+
+/** Runs every projection query with small and large pages, and returns the results in a comparable form. */
+export async function queryEverything(
+  reads: ProjectionReadMethods,
+  known: InMemoryEntities,
+): Promise<Record<string, unknown>> {
+  const results: Record<string, unknown> = {};
+  const taskIds = [...known.tasks.keys(), '1' as TaskId];
+  for (const limit of [2, 100]) {
+    for (const filter of TASK_FILTERS)
+      results[`tasks ${JSON.stringify(filter)} by ${limit}`] = await readAllPages<Task, TaskId>(
+        (after) => reads.listTasks(filter, after, limit),
+        ({ taskId }) => taskId,
+      );
+    for (const untilMs of [START_MS + 60_000, FAR_FUTURE_MS])
+      results[`due until ${untilMs} by ${limit}`] = await readAllPages<DuePosition, DuePosition>(
+        (after) => reads.dueAfter(after, untilMs, limit),
+        (position) => position,
+      );
+    results[`claims by ${limit}`] = await readAllPages<RunRef, RunRef>(
+      (after) => reads.openClaims(after, limit),
+      (claim) => claim,
+    );
+    results[`newest letters by ${limit}`] = await readAllPages<DeadLetter, DeadLetter>(
+      (below) => reads.newestDeadLetters(below, limit),
+      (letter) => letter,
+    );
+    results[`newest failures by ${limit}`] = await readAllPages<RunFailure, DeadLetter>(
+      (below) => reads.newestFailures(below, limit),
+      (failure) => failure,
+    );
+    results[`missed by ${limit}`] = await readAllPages<MissedDueTimes, MissedCursor>(
+      (below) => reads.newestMissed(below, limit),
+      (missed) => missed,
+    );
+    for (const retained of [0, 2, 60])
+      results[`prunable ${retained}, ${limit}`] = await reads.listPrunable(retained, 1, limit);
+    for (const beforeMs of [START_MS + 120_000, FAR_FUTURE_MS]) {
+      results[`letters ${beforeMs}, ${limit}`] = await reads.deadLettersBefore(beforeMs, limit);
+      results[`finished ${beforeMs}, ${limit}`] = await reads.finishedTasksBefore(beforeMs, limit);
+      results[`keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit);
+      results[`later keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit, START_MS + 60_000);
+    }
+    for (const taskId of taskIds)
+      results[`executions of ${taskId} by ${limit}`] = await readAllPages(
+        (before: number | null) => reads.listExecutions(taskId, before, limit),
+        ({ run }) => run,
+      );
+  }
+  for (const taskId of taskIds) results[`task ${taskId}`] = await reads.readTask(taskId);
+  for (const { taskId, run } of known.executions.values())
+    results[`run ${taskId}/${run}`] = await reads.readExecution(taskId, run);
+  for (const key of [...known.keys.keys(), 'no such key']) results[`key ${key}`] = await reads.readKey(key);
+  return results;
+}

@@ -1,0 +1,233 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock } from '../../src/clock.ts';
+import { RESULT_BATCH_WINDOW_MS } from '../../src/delivery/limits.ts';
+import type { ClaimHolder } from '../../src/tasks/event.ts';
+import { until } from '../e2e/node-process.ts';
+import { createDispatcherHarness, OK_RESPONSE } from '../support/dispatcher-harness.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
+import { Scenario, START_MS } from '../tasks/scenario.ts';
+
+const createClaimedScenario = (): Scenario => {
+  const scenario = new Scenario().create();
+  scenario.at(scenario.task.nextAtMs ?? 0);
+  assert.ok(scenario.claim() !== null);
+  return scenario;
+};
+
+test('the dispatcher sends a claim that it finds in a snapshot exactly once (I7)', async () => {
+  const { sending, sends } = createDispatcherHarness(createClaimedScenario());
+  sending.onSnapshotInstalled();
+  await until(
+    () => sends.length > 0,
+    () => 'the claim is never sent',
+  );
+  sending.onSnapshotInstalled();
+  await new Promise(setImmediate);
+  assert.deepEqual(
+    sends.map(({ request }) => request.attempt),
+    [1],
+  );
+});
+
+test('the dispatcher marks at_most_once requests for the sender', async () => {
+  for (const delivery of ['at_most_once', 'at_least_once'] as const) {
+    const scenario = new Scenario().create({ delivery });
+    scenario.at(scenario.task.nextAtMs ?? 0);
+    assert.ok(scenario.claim() !== null);
+    const { sending, sends } = createDispatcherHarness(scenario);
+    sending.onSnapshotInstalled();
+    await until(
+      () => sends.length > 0,
+      () => 'the claim is never sent',
+    );
+    assert.equal(sends[0]?.request.atMostOnce, delivery === 'at_most_once');
+  }
+});
+
+test('installing a snapshot withholds unsent attempts, whose tasks may have been cancelled (I6)', async () => {
+  const scenario = createClaimedScenario();
+  const { sending, sends, reports } = createDispatcherHarness(scenario);
+  const [entry] = scenario.entries.slice(-1);
+  assert.ok(entry !== undefined);
+  sending.onApplied(entry, [{ applied: true }]);
+  sending.afterTurn();
+  const [one] = sends;
+  assert.equal(one?.mayStillSend(), true);
+  sending.onSnapshotInstalled();
+  assert.equal(one.mayStillSend(), false);
+  one.settled({ kind: 'withheld', reason: 'may_not_send' });
+  await until(
+    () => sending.inFlightCount === 0,
+    () => 'the attempt stays in flight',
+  );
+  assert.deepEqual(
+    reports.map(({ outcome }) => outcome),
+    [{ kind: 'withheld', changed: true }],
+  );
+});
+
+test('a queued attempt is withheld immediately when it is paused, cancelled or reclaimed (I10)', async () => {
+  const ends = [
+    (scenario: Scenario) => scenario.when({ type: 'PauseTask', version: null }),
+    (scenario: Scenario) => scenario.when({ type: 'CancelTask', version: null }),
+    // Another leader has declared this node lost.
+    (scenario: Scenario) => scenario.outcome(1, { kind: 'lost' }),
+  ];
+  for (const end of ends) {
+    const scenario = createClaimedScenario();
+    const { sending, sends, withheld } = createDispatcherHarness(scenario);
+    sending.onSnapshotInstalled();
+    await until(
+      () => sends.length > 0,
+      () => 'the claim is never sent',
+    );
+    assert.deepEqual(withheld, []);
+    const before = scenario.entries.length;
+    end(scenario);
+    for (const entry of scenario.entries.slice(before)) {
+      sending.onApplied(
+        entry,
+        entry.pairs.map(() => ({ applied: true })),
+      );
+    }
+    assert.deepEqual(withheld, [sends[0]?.request.key]);
+  }
+});
+
+test('the dispatcher frees a target’s slot when the request ends, before the result is committed', async () => {
+  const { sending, sends, ended } = createDispatcherHarness(createClaimedScenario());
+  sending.onSnapshotInstalled();
+  await until(
+    () => sends.length > 0,
+    () => 'the claim is never sent',
+  );
+  assert.deepEqual(ended, []);
+  sends[0]?.settled(OK_RESPONSE);
+  assert.deepEqual(ended, [1]);
+  assert.equal(sending.inFlightCount, 1);
+  await sending.idle();
+  assert.deepEqual(ended, [1], 'freed only once: the slot may belong to another attempt by now');
+  assert.equal(sending.inFlightCount, 0);
+});
+
+test('the dispatcher retries a report without delay while there is no leader (I7)', async () => {
+  const fixture = createDispatcherHarness(createClaimedScenario(), createSteppedClock(START_MS));
+  fixture.failingReports = 2;
+  fixture.sending.onSnapshotInstalled();
+  await until(
+    () => fixture.sends.length > 0,
+    () => 'the claim is never sent',
+  );
+  fixture.sends[0]?.settled({ kind: 'withheld', reason: 'may_not_send' });
+  await until(
+    () => fixture.reports.length === 3,
+    () => `${fixture.reports.length} reports, and no time passes`,
+  );
+});
+
+/** Counts how often a node sends a claim that it finds in a new entry, and in a snapshot. */
+async function countSends(holder: ClaimHolder): Promise<{ fromEntry: number; fromSnapshot: number }> {
+  const scenario = new Scenario().create();
+  scenario.sender = holder;
+  scenario.at(scenario.task.nextAtMs ?? 0);
+  const before = scenario.entries.length;
+  const fromEntry = createDispatcherHarness(scenario);
+  assert.ok(scenario.claim() !== null);
+  for (const entry of scenario.entries.slice(before)) fromEntry.sending.onApplied(entry, [{ applied: true }]);
+  fromEntry.sending.afterTurn();
+  const fromSnapshot = createDispatcherHarness(scenario);
+  fromSnapshot.sending.onSnapshotInstalled();
+  await new Promise(setImmediate);
+  await new Promise(setImmediate);
+  return { fromEntry: fromEntry.sends.length, fromSnapshot: fromSnapshot.sends.length };
+}
+
+test('the dispatcher does not send a claim for another instance or incarnation of its node (I6)', async () => {
+  assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 1, instance: 'i1' }), {
+    fromEntry: 1,
+    fromSnapshot: 1,
+  });
+  assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 1, instance: 'i0' }), {
+    fromEntry: 0,
+    fromSnapshot: 0,
+  });
+  assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 2, instance: 'i1' }), {
+    fromEntry: 0,
+    fromSnapshot: 0,
+  });
+});
+
+test('a claim without an instance (before entry version 3) is sent only by the instance recorded at that time', async () => {
+  assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 1 }), { fromEntry: 1, fromSnapshot: 1 });
+  const scenario = createClaimedScenario();
+  const { sending, sends } = createDispatcherHarness(scenario);
+  const { state } = scenario;
+  const recordStart = (instance: string, startedAtMs: number): void =>
+    state.putMeta({ ...state.meta(), nodes: { n1: { instance, incarnation: 1, startedAtMs } } });
+  const [entry] = scenario.entries.slice(-1);
+  assert.ok(entry !== undefined);
+  // At that time, the name belonged to another instance.
+  recordStart('i0', START_MS);
+  sending.onApplied(entry, [{ applied: true }]);
+  sending.afterTurn();
+  // The claim is still in the state, and this instance has started since.
+  recordStart('i1', scenario.nowMs + 1);
+  sending.onSnapshotInstalled();
+  await new Promise(setImmediate);
+  await new Promise(setImmediate);
+  assert.deepEqual(sends, []);
+});
+
+test('a graceful shutdown returns the claims that wait for a lease as unsent (I7)', async () => {
+  for (const stopsFirst of [false, true]) {
+    const scenario = new Scenario().create({ delivery: 'at_most_once' });
+    scenario.at(scenario.task.nextAtMs ?? 0);
+    const before = scenario.entries.length;
+    // There is no leader that could grant the lease.
+    const lease = Promise.withResolvers<boolean>();
+    const { sending, sends, reports } = createDispatcherHarness(scenario, systemClock, {
+      isHeld: false,
+      renewIfNeeded: () => false,
+      acquire: () => lease.promise,
+    });
+    assert.ok(scenario.claim() !== null);
+    if (stopsFirst) sending.returnUnsentClaims(false);
+    for (const entry of scenario.entries.slice(before)) sending.onApplied(entry, [{ applied: true }]);
+    sending.afterTurn();
+    if (!stopsFirst) sending.returnUnsentClaims(false);
+    await until(
+      () => reports.length > 0,
+      () => 'the returned claim is never reported',
+    );
+    sending.stop();
+    await sending.idle();
+    assert.deepEqual(reports[0]?.outcome, { kind: 'withheld', changed: true });
+    lease.resolve(true);
+    await new Promise(setImmediate);
+    assert.deepEqual(sends, [], 'the claim no longer belongs to this node');
+  }
+});
+
+test('the dispatcher reports urgent results immediately, and batches the rest', async () => {
+  const cases = [{}, { overlap: 'queue' }, { limit: 'slow' }, { delivery: 'at_most_once' }] as const;
+  for (const policy of cases) {
+    const scenario = new Scenario().create({ schedule: '* * * * * *' });
+    const { task, state } = scenario;
+    state.putTask({ ...task, definition: { ...task.definition, ...policy } });
+    const clock = createSteppedClock(scenario.nowMs);
+    const { sending, sends, reports } = createDispatcherHarness(scenario, clock);
+    for (const run of [0, 1]) {
+      scenario.at(scenario.task.nextAtMs ?? 0);
+      assert.ok(scenario.claim() !== null);
+      const [entry] = scenario.entries.slice(-1);
+      assert.ok(entry !== undefined);
+      sending.onApplied(entry, [{ applied: true }]);
+      sending.afterTurn();
+      sends[run]?.settled(OK_RESPONSE);
+    }
+    assert.equal(reports.length, Object.keys(policy).length === 0 ? 1 : 2, JSON.stringify(policy));
+    clock.pass(RESULT_BATCH_WINDOW_MS);
+    assert.equal(reports.length, 2);
+  }
+});

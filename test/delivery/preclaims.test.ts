@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Preclaims } from '../../src/delivery/in-flight-attempts.ts';
+import { PRECLAIM_POLL_INTERVAL_MS } from '../../src/delivery/limits.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
+
+const unexpectedBarrier = (): Promise<boolean> => assert.fail('unexpected read barrier');
+
+test('each preclaim is released once, at its due time, using a single timer', () => {
+  const clock = createSteppedClock(0);
+  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const due: string[] = [];
+  preclaims.hold(300, () => due.push('third'));
+  preclaims.hold(100, () => due.push('first'));
+  preclaims.hold(200, () => due.push('second'));
+  assert.equal(clock.timers, 1);
+  clock.pass(99);
+  assert.deepEqual(due, []);
+  clock.pass(1);
+  assert.deepEqual(due, ['first']);
+  clock.pass(1_000);
+  assert.deepEqual(due, ['first', 'second', 'third']);
+  assert.equal(preclaims.size, 0);
+  assert.equal(clock.timers, 0);
+});
+
+test('a poll before the due time releases no preclaim early', () => {
+  const clock = createSteppedClock(0);
+  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const due: number[] = [];
+  preclaims.hold(PRECLAIM_POLL_INTERVAL_MS + 1, () => due.push(clock.nowMs()));
+  clock.pass(PRECLAIM_POLL_INTERVAL_MS);
+  assert.deepEqual(due, []);
+  clock.pass(1);
+  assert.deepEqual(due, [PRECLAIM_POLL_INTERVAL_MS + 1]);
+});
+
+test('a cancelled preclaim is never released, and can be cancelled only once', () => {
+  const clock = createSteppedClock(0);
+  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const due: number[] = [];
+  const cancel = preclaims.hold(100, () => due.push(100));
+  const cancelTooLate = preclaims.hold(100, () => due.push(101));
+  assert.equal(cancel(), true);
+  assert.equal(cancel(), false);
+  assert.equal(preclaims.size, 1);
+  clock.pass(100);
+  assert.deepEqual(due, [101]);
+  assert.equal(cancelTooLate(), false);
+});
+
+test('preclaims are released promptly after a forward clock step, and wait after a backward step', () => {
+  const clock = createSteppedClock(0);
+  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const due: number[] = [];
+  preclaims.hold(2_000, () => due.push(2_000));
+  preclaims.hold(2_500, () => due.push(2_500));
+  clock.jump(2_500);
+  clock.pass(PRECLAIM_POLL_INTERVAL_MS);
+  assert.deepEqual(due, [2_000, 2_500]);
+  clock.jump(-3_600_000);
+  preclaims.hold(3_000, () => due.push(3_000));
+  clock.pass(3_000);
+  assert.deepEqual(due, [2_000, 2_500]);
+  clock.pass(3_600_000);
+  assert.deepEqual(due, [2_000, 2_500, 3_000]);
+});
+
+test('after a stall, preclaims wait for one read barrier, during which they can still be cancelled', async () => {
+  const clock = createSteppedClock(0);
+  const due: string[] = [];
+  const barriers: (() => void)[] = [];
+  const preclaims = new Preclaims(clock, () => new Promise((resolve) => barriers.push(() => resolve(true))));
+  const cancel = preclaims.hold(1_000, () => due.push('lost'));
+  preclaims.hold(1_000, () => due.push('first'));
+  preclaims.hold(1_250, () => due.push('second'));
+  clock.pass(600);
+  // The node resumes just after the due time, having received no message for half a second.
+  clock.stall(500);
+  clock.pass(100);
+  assert.deepEqual(due, []);
+  assert.equal(barriers.length, 1);
+  preclaims.hold(1_210, () => due.push('new'));
+  clock.pass(20);
+  assert.equal(cancel(), true);
+  barriers[0]?.();
+  await Promise.resolve();
+  await Promise.resolve();
+  assert.deepEqual(due, ['first', 'new']);
+  clock.pass(1_000);
+  assert.deepEqual(due, ['first', 'new', 'second']);
+  assert.equal(barriers.length, 1);
+});
+
+test('holding more preclaims than a leader may assign violates an invariant (I10)', () => {
+  for (const [maxInFlight, preclaimsMax] of [
+    [undefined, 1_024],
+    [4, 1_024],
+    [4_096, 8_192],
+  ] as const) {
+    const preclaims = new Preclaims(createSteppedClock(0), unexpectedBarrier, maxInFlight);
+    for (let count = 0; count < preclaimsMax; count += 1) preclaims.hold(1_000, () => {});
+    assert.throws(() => preclaims.hold(1_000, () => {}), /I10/);
+  }
+});
+
+test('no preclaim is released after stop()', () => {
+  const clock = createSteppedClock(0);
+  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  preclaims.hold(100, () => assert.fail('released after stop()'));
+  preclaims.stop();
+  clock.pass(1_000);
+});

@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { SEND_LEASE_MS, SEND_LEASE_RENEW_MS } from '../../src/delivery/limits.ts';
+import { SendLease } from '../../src/delivery/send-lease.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
+
+const START_MS = Date.parse('2027-01-01T00:00:00Z');
+
+/** Creates a send lease that is confirmed immediately as long as there is a quorum. */
+function createLease(clock = createSteppedClock(START_MS)) {
+  const fixture = { clock, isNeeded: false, hasQuorum: true, confirmations: 0 };
+  const lease = new SendLease({
+    clock,
+    isSingleNode: () => false,
+    isNeeded: () => fixture.isNeeded,
+    confirm() {
+      fixture.confirmations += 1;
+      return Promise.resolve(fixture.hasQuorum);
+    },
+  });
+  return { fixture, lease };
+}
+
+const flushResponses = () => new Promise<void>((resolve) => setImmediate(resolve));
+
+describe('the send lease', () => {
+  test('the send lease is renewed on use, even if the node is idle whenever its timer fires', async () => {
+    const { fixture, lease } = createLease();
+    await lease.acquire();
+    for (let second = 1; second < 10; second += 1) {
+      fixture.clock.pass(1_000);
+      assert.equal(lease.renewIfNeeded(), true, `in second ${second}`);
+      await flushResponses();
+    }
+    // A queued callback may wait this long.
+    fixture.clock.pass(SEND_LEASE_MS - SEND_LEASE_RENEW_MS);
+    assert.equal(lease.isHeld, true);
+  });
+
+  test('concurrent uses of the send lease share one renewal, and none follows within a second', async () => {
+    const { fixture, lease } = createLease();
+    for (let at = 0; at < 100; at += 1) lease.renewIfNeeded();
+    assert.equal(fixture.confirmations, 1);
+    await flushResponses();
+    fixture.clock.pass(SEND_LEASE_RENEW_MS - 1);
+    for (let at = 0; at < 100; at += 1) assert.equal(lease.renewIfNeeded(), true);
+    assert.equal(fixture.confirmations, 1);
+  });
+
+  test('the send lease runs from its request, and expires when no quorum confirms it', async () => {
+    const { fixture, lease } = createLease();
+    assert.equal(lease.renewIfNeeded(), false);
+    await flushResponses();
+    fixture.hasQuorum = false;
+    fixture.clock.pass(SEND_LEASE_MS - 1);
+    assert.equal(lease.renewIfNeeded(), true);
+    await flushResponses();
+    fixture.clock.pass(1);
+    assert.equal(lease.isHeld, false);
+    assert.equal(await lease.acquire(), false);
+  });
+
+  test('a slow confirmation does not extend the send lease (I6)', async () => {
+    const { fixture, lease } = createLease();
+    lease.renewIfNeeded();
+    fixture.clock.pass(SEND_LEASE_MS - 1);
+    await flushResponses();
+    assert.equal(lease.isHeld, true);
+    fixture.clock.pass(1);
+    assert.equal(lease.isHeld, false);
+  });
+});

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict';
+import type { OutgoingHttpHeaders } from 'node:http';
+import { test } from 'node:test';
+import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
+
+const TASK = { schedule: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
+const PATH = '/v1/tasks/key:a';
+
+const put = (server: TestServer, name: string, headers: OutgoingHttpHeaders = {}): Promise<TestResponse> =>
+  server.inject('PUT', PATH, { json: { ...TASK, name }, headers });
+const idOf = (response: TestResponse): string => String(jsonBodyOf(response).id);
+const etagOf = ({ headers }: TestResponse): string => String(headers.etag);
+
+const CHANGES = [
+  ['PATCH', ''],
+  ['PUT', ''],
+  ['POST', '/pause'],
+  ['POST', '/run'],
+  ['DELETE', ''],
+] as const;
+
+/** Applies each change to a fresh task, and returns the statuses or error codes. */
+async function applyEachChange(
+  headersFor: (response: TestResponse) => OutgoingHttpHeaders,
+): Promise<readonly unknown[]> {
+  const results: unknown[] = [];
+  for (const [method, action] of CHANGES) {
+    const server = createTestServer();
+    const headers = headersFor(await put(server, 'first'));
+    const json = method === 'PUT' ? { ...TASK, name: 'second' } : {};
+    const response = await server.inject(method, `${PATH}${action}`, { json, headers });
+    results.push(jsonBodyOf(response).code ?? response.status);
+    if (response.status >= 400) assert.equal(jsonBodyOf(await server.inject('GET', PATH)).name, 'first');
+  }
+  return results;
+}
+
+const DONE = [200, 200, 200, 202, 200];
+const all = (code: string) => CHANGES.map(() => code);
+
+test('every task mutation honors If-Match and If-None-Match, with one or several ETags', async () => {
+  const conditions: readonly (readonly [(etag: string, id: string) => OutgoingHttpHeaders, readonly unknown[]])[] = [
+    [(etag) => ({ 'if-match': etag }), DONE],
+    [(_, id) => ({ 'if-match': `"${id}-1"` }), DONE],
+    [() => ({ 'if-match': '"1"' }), DONE],
+    [() => ({ 'if-match': '*' }), DONE],
+    [(etag) => ({ 'if-match': `"other, one" , "7",${etag}` }), DONE],
+    [(_, id) => ({ 'if-match': `"${id}-2"` }), all('version_mismatch')],
+    [() => ({ 'if-match': '"2", "3"' }), all('version_mismatch')],
+    [() => ({ 'if-match': '"other"' }), all('version_mismatch')],
+    // A proxy weakens an ETag when it compresses the response. If-Match requires a strong ETag (RFC 9110, section
+    // 13.1.1).
+    [(etag) => ({ 'if-match': `W/${etag}` }), all('version_mismatch')],
+    [() => ({ 'if-match': '1' }), all('if_match_refused')],
+    [() => ({ 'if-none-match': '"1' }), all('if_match_refused')],
+    [() => ({ 'if-none-match': '*' }), all('version_mismatch')],
+    [(etag) => ({ 'if-none-match': `"7", W/${etag}` }), all('version_mismatch')],
+    [() => ({ 'if-none-match': '"2"' }), DONE],
+    [(etag) => ({ 'if-match': etag, 'if-none-match': '*' }), all('version_mismatch')],
+  ];
+  for (const [headersOf, expected] of conditions) {
+    const headersFor = (response: TestResponse) => headersOf(etagOf(response), idOf(response));
+    assert.deepEqual(await applyEachChange(headersFor), expected, JSON.stringify(headersOf('ETAG', 'ID')));
+  }
+});
+
+test('PUT with If-None-Match: * fails for a key in use and succeeds for the key of a cancelled task', async () => {
+  const server = createTestServer();
+  const createOnly = { 'if-none-match': '*' };
+  const first = await put(server, 'first', createOnly);
+  assert.equal(first.status, 201);
+  assertProblem(await put(server, 'second', createOnly), 'version_mismatch');
+  assert.equal(jsonBodyOf(await server.inject('GET', PATH)).name, 'first');
+  await server.inject('DELETE', PATH);
+  const second = await put(server, 'second', createOnly);
+  assert.equal(second.status, 201);
+  assert.notEqual(idOf(second), idOf(first));
+});
+
+test('the ETag of a deleted task does not match a new task with the same key', async () => {
+  for (const [method, action] of CHANGES) {
+    const server = createTestServer();
+    const headers = { 'if-match': etagOf(await put(server, 'mine')) };
+    await server.inject('DELETE', PATH);
+    const theirs = await put(server, 'theirs');
+    const json = method === 'PUT' ? { ...TASK, name: 'mine' } : {};
+    assertProblem(await server.inject(method, `${PATH}${action}`, { json, headers }), 'version_mismatch');
+    assert.equal((await server.inject('GET', PATH)).text, theirs.text);
+  }
+});
+
+test('GET with a matching If-None-Match returns 304 until the task changes or runs', async () => {
+  const server = createTestServer();
+  const created = await put(server, 'a');
+  const read = (etag: string, method: 'GET' | 'HEAD' = 'GET') =>
+    server.inject(method, PATH, { headers: { 'if-none-match': etag } });
+  for (const ifNoneMatch of [etagOf(created), `"x", W/${etagOf(created)}`, '*']) {
+    const response = await read(ifNoneMatch);
+    assert.deepEqual([response.status, response.text, etagOf(response)], [304, '', etagOf(created)], ifNoneMatch);
+    assert.deepEqual([response.headers['content-type'], response.headers['content-length']], [undefined, undefined]);
+    assert.equal((await read(ifNoneMatch, 'HEAD')).status, 304);
+  }
+  await server.inject('POST', `${PATH}/run`);
+  const ran = await read(etagOf(created));
+  assert.deepEqual([ran.status, jsonBodyOf(ran).run_count, jsonBodyOf(ran).version], [200, 1, 1]);
+  assert.equal((await read(etagOf(ran))).status, 304);
+  assert.equal((await read('nonsense')).status, 200);
+});

@@ -1,0 +1,9 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runSummary } from '../../../src/http/responses/task-json.ts';
+
+test('a preclaimed run is reported in the public state attempting', () => {
+  const held = { executionId: '1', state: 'held', scheduledAtMs: 1_000, endedAtMs: null, attempts: [] };
+  assert.equal(runSummary(held).state, 'attempting');
+  assert.equal(runSummary({ ...held, state: 'waiting' }).state, 'waiting');
+});

@@ -1,0 +1,115 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock } from '../../src/clock.ts';
+import { Leader, type LeaderOptions } from '../../src/leader/leader.ts';
+import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
+import type { Replica } from '../../src/replication/replica.ts';
+import type { Scheduler } from '../../src/scheduler/scheduler.ts';
+import type { LogDecision } from '../../src/tasks/entry.ts';
+import type { Execution } from '../../src/tasks/execution.ts';
+import { decideOutcome } from '../../src/tasks/outcome.ts';
+import type { Task } from '../../src/tasks/task.ts';
+import { applyToProjection } from '../contract/projection.ts';
+import { until } from '../e2e/node-process.ts';
+import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { Scenario } from '../tasks/scenario.ts';
+
+/** Creates a leader that has no claims of its own. `overrides` supplies the remaining dependencies. */
+function createLeader(overrides: Pick<LeaderOptions, 'projection' | 'replica' | 'scheduler' | 'onStarted'>): Leader {
+  return new Leader({
+    successMonitor: { runInitialPoll: async () => {} },
+    identity: { nodeId: 'n1', instance: 'i1', incarnation: 1 } as unknown as LeaderOptions['identity'],
+    planner: { tzdata: 'of this node' },
+    clock: systemClock,
+    decideResult: (task, execution, outcome) =>
+      decideOutcome(task, execution, outcome, { nowMs: systemClock.nowMs(), random: 0.5 }),
+    services: [],
+    onReclaimed() {},
+    onAttemptLost() {},
+    failed: (error) => assert.fail(error),
+    ...overrides,
+  });
+}
+
+test('the leader reclaims a lost node’s claims later if a failed leadership transfer rejected the first try (I7)', async () => {
+  const scenario = new Scenario();
+  scenario.sender = { nodeId: 'n9', incarnation: 1, instance: 'i9' };
+  scenario.create();
+  scenario.at(scenario.task.nextAtMs ?? 0);
+  scenario.claim();
+  const projection = openMemoryProjection();
+  for (const [at, entry] of scenario.entries.entries()) await applyToProjection(projection, at + 1, entry);
+  const adopted: string[] = [];
+  const proposed: string[] = [];
+  let isTransferring = true;
+  const core = { monotonicMs: 0, configuration: { members: [] } };
+  let isStarted = false;
+  const leader = createLeader({
+    projection,
+    replica: {
+      core,
+      propose: ({ events }: LogDecision, settle: (outcome: ProposeOutcome) => void) => {
+        const isRefused = isTransferring && events[0]?.type === 'AttemptLost';
+        proposed.push(`${events[0]?.type} ${isRefused ? 'refused' : 'taken'}`);
+        settle(isRefused ? { kind: 'refused', why: 'no_leader' } : { kind: 'applied', index: 1 });
+      },
+    } as unknown as Replica,
+    scheduler: {
+      startCounting() {},
+      start() {},
+      stop() {},
+      adopt: (_: Task, { attempts }: Execution) => adopted.push(attempts.at(-1)?.nodeId ?? ''),
+      get holders() {
+        return adopted.map((nodeId) => ({ nodeId, incarnation: 1, instance: 'i9' }));
+      },
+      senders: { isDeadIncarnation: () => true, isLost: () => true },
+    } as unknown as Scheduler,
+    onStarted: () => {
+      isStarted = true;
+    },
+  });
+  leader.start();
+  await until(
+    () => isStarted,
+    () => 'the leader never starts',
+  );
+  assert.deepEqual([adopted, proposed], [['n9'], ['NodeStarted taken', 'AttemptLost refused']]);
+  isTransferring = false;
+  core.monotonicMs = 1_000;
+  leader.afterTurn();
+  await until(
+    () => proposed.length === 3,
+    () => proposed.join(),
+  );
+  assert.equal(proposed[2], 'AttemptLost taken');
+  leader.stop();
+});
+
+test('the leader retries its startup if a failed leadership transfer rejected it', async () => {
+  const outcomes: ProposeOutcome[] = [
+    { kind: 'refused', why: 'no_leader' },
+    { kind: 'applied', index: 2 },
+  ];
+  const started: string[] = [];
+  const leader = createLeader({
+    projection: openMemoryProjection(),
+    replica: {
+      core: { monotonicMs: 0, configuration: { members: [] } },
+      propose: (_: unknown, settle: (outcome: ProposeOutcome) => void) => settle(outcomes.shift() as ProposeOutcome),
+    } as unknown as Replica,
+    scheduler: {
+      startCounting: () => started.push('count'),
+      start: () => started.push('firing'),
+      stop() {},
+      holders: [],
+    } as unknown as Scheduler,
+    onStarted: () => started.push('node'),
+  });
+  leader.start();
+  await until(
+    () => started.includes('node'),
+    () => 'the leader never starts',
+  );
+  leader.stop();
+  assert.deepEqual(started, ['count', 'firing', 'node']);
+});

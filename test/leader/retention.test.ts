@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { DeadLetterPruner, enforceRetention } from '../../src/leader/retention.ts';
+import type { Replica } from '../../src/replication/replica.ts';
+import type { LogDecision } from '../../src/tasks/entry.ts';
+import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
+import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
+import { applyToProjection } from '../contract/projection.ts';
+import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { Scenario } from '../tasks/scenario.ts';
+
+test('retention removes a task key with its last task, and keeps it if a newer task has it', async () => {
+  const given = new Scenario();
+  for (const key of ['gone', 'kept']) {
+    given.create({ key });
+    given.when({ type: 'CancelTask', version: null });
+  }
+  const kept = given.after(1_000).create({ key: 'kept' }).taskId;
+  given.after(FINISHED_TASK_RETENTION_MS).apply();
+
+  const projection = openMemoryProjection();
+  const propose = async (pair: LogDecision) => {
+    given.apply(pair);
+    await applyToProjection(projection, given.entries.length, given.entries.at(-1) ?? assert.fail());
+  };
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
+  let last = Promise.resolve();
+  const replica = {
+    core: { configuration: { members: [] } },
+    propose(pair: LogDecision, settle: (outcome: { readonly kind: 'applied'; readonly index: number }) => void) {
+      last = last.then(() => propose(pair)).then(() => settle({ kind: 'applied', index: given.entries.length }));
+    },
+  };
+  await enforceRetention(projection, replica as unknown as Replica, new DeadLetterPruner());
+  assert.equal(given.state.tasks.size, 1);
+  assert.equal(await projection.readKey(rowOfTaskKey('gone')), undefined);
+  assert.equal((await projection.readKey(rowOfTaskKey('kept')))?.taskId, kept);
+});

@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Schedule } from '../../src/schedule/types.ts';
+import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
+import { replanAfterTzdataChange } from '../../src/tasks/replan.ts';
+import { until } from '../e2e/node-process.ts';
+import { by, committedTaskIdOf, leaderOf, waitUntilClusterReady } from '../support/cluster-actions.ts';
+import { startMemoryCluster } from '../support/memory-cluster.ts';
+import { draft, Scenario } from '../tasks/scenario.ts';
+
+const HOUR_MS = 3_600_000;
+const TIME_ZONE = 'Europe/Berlin';
+
+/** Creates a planner with different rules for the time zone, under which local time is `slowerMs` behind. */
+function createShiftedPlanner(slowerMs: number): SchedulePlanner {
+  const shiftOf = (schedule: Schedule): number =>
+    schedule.kind === 'cron' && schedule.timezone === TIME_ZONE ? slowerMs : 0;
+  return {
+    ...schedulePlanner,
+    tzdata: `slower by ${slowerMs}`,
+    nextFireMs(schedule, afterMs) {
+      const nextMs = schedulePlanner.nextFireMs(schedule, afterMs - shiftOf(schedule));
+      return nextMs === null ? null : nextMs + shiftOf(schedule);
+    },
+    latestFireMs: (schedule, knownMs, throughMs) =>
+      schedulePlanner.latestFireMs(schedule, knownMs - shiftOf(schedule), throughMs - shiftOf(schedule)) +
+      shiftOf(schedule),
+  };
+}
+
+/** Returns a cron expression that fires every day at the local time of this instant. */
+function dailyAt(ms: number): string {
+  const clock = new Intl.DateTimeFormat('en-GB', { timeZone: TIME_ZONE, timeStyle: 'medium' });
+  const [hour, minute, second] = clock.format(ms).split(':').map(Number);
+  return `${second} ${minute} ${hour} * * *`;
+}
+
+test('a leader with newer time zone rules fires at the new local time from the first run', async () => {
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
+  try {
+    await waitUntilClusterReady(cluster);
+    const soonMs = Date.now() + 3_000;
+    const taskIds = await Promise.all(
+      [dailyAt(soonMs + HOUR_MS), '* * * * * *'].map(async (schedule) => {
+        const command = {
+          type: 'CreateTask',
+          draft: draft({ schedule, timezone: TIME_ZONE }),
+          idempotency: null,
+        } as const;
+        return committedTaskIdOf(await leaderOf(cluster).node.submit(command, by));
+      }),
+    );
+    const leader = leaderOf(cluster);
+    cluster.usePlanner(createShiftedPlanner(-HOUR_MS));
+    for (const { nodeId, kill } of cluster.nodes().filter((one) => one !== leader)) {
+      kill();
+      cluster.restart(nodeId);
+      await waitUntilClusterReady(cluster);
+    }
+    leader.kill();
+    const sentFor = (taskId?: string): readonly number[] =>
+      cluster.sent.filter(({ request }) => request.taskId === taskId).map(({ request }) => request.scheduledAtMs);
+    await until(
+      () => sentFor(taskIds[0]).length > 0,
+      () => 'it is not called',
+    );
+    assert.deepEqual(sentFor(taskIds[0]), [Math.floor(soonMs / 1_000) * 1_000]);
+    assert.equal(new Set(sentFor(taskIds[1])).size, sentFor(taskIds[1]).length, 'and nothing is called twice');
+    assert.deepEqual(cluster.failures, []);
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test('a run that fired under the old time zone rules is not repeated on the same day under the new ones', () => {
+  const day = 24 * HOUR_MS;
+  for (const slowerMs of [HOUR_MS, -HOUR_MS]) {
+    const planner = createShiftedPlanner(slowerMs);
+    const scenario = new Scenario();
+    scenario.create({ schedule: '0 9 * * *', timezone: TIME_ZONE });
+    const newMs = scenario.task.nextAtMs ?? 0;
+    const fired = {
+      ...scenario.task,
+      runCount: 1,
+      lastScheduledAtMs: newMs + slowerMs,
+      nextAtMs: newMs + slowerMs + day,
+    };
+    const pair = replanAfterTzdataChange(fired, schedulePlanner);
+    const event = pair?.events[0];
+    assert.equal(event?.type === 'TaskReplanned' && event.nextAtMs, newMs + day, String(slowerMs));
+    assert.equal(planner.nextFireMs(fired.definition.schedule, newMs + slowerMs), newMs + slowerMs + day);
+  }
+});
+
+test('an overdue run is not replanned for new time zone rules, even after a task update', () => {
+  const scenario = new Scenario();
+  scenario.create({ schedule: '0 9 * * *', timezone: TIME_ZONE });
+  scenario.at((scenario.task.nextAtMs ?? 0) + 60_000);
+  assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { name: 'another' } }), null);
+  assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
+});
+
+test('replanning for unchanged time zone rules does not revive a due time from before task creation', () => {
+  for (const minute of [2, 5, 10, 20, 30]) {
+    // Today's due time had already passed when the task was created. With jitter, the run would be later and would
+    // still count.
+    const scenario = new Scenario().after(minute * 60_000);
+    scenario.create({ schedule: '0 1 * * *', timezone: TIME_ZONE, jitterMs: HOUR_MS });
+    assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
+  }
+});

@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { EVENT_KINDS } from '../../src/observability/events/feed-event.ts';
+import { listProjectFiles, ROOT, readProjectFile } from './project-files.ts';
+
+/** The documentation pages. Every file that they mention or link to must exist. */
+const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w-]+|ops\/[\w-]+)\.md$/.test(path));
+/** The changelog is excluded, because old entries keep the names that were correct at the time. */
+const currentPages = pages.filter((path) => path !== 'CHANGELOG.md');
+
+/** Computes anchors from headings as GitHub does: lowercase, dashes for spaces, and no other punctuation. */
+const anchorsOf = (markdown: string): ReadonlySet<string> =>
+  new Set(
+    [...markdown.matchAll(/^#{1,6} (.+)$/gm)].map(([, title = '']) =>
+      title
+        .toLowerCase()
+        .replace(/[^\p{L}\p{N} _-]/gu, '')
+        .replaceAll(' ', '-'),
+    ),
+  );
+
+test('every file path mentioned in the docs exists', () => {
+  const named = currentPages.flatMap((page) =>
+    [...readProjectFile(page).matchAll(/`((?:src|machines|ops|docs|test)\/[\w./-]+?)`/g)].map(
+      ([, path = '']) => [page, path] as const,
+    ),
+  );
+  assert.ok(named.length > 100);
+  const absent = named.filter(([, path]) => !existsSync(join(ROOT, path)));
+  assert.deepEqual(absent, []);
+});
+
+test('every link in the docs points to an existing file and heading', () => {
+  const broken: string[] = [];
+  let links = 0;
+  for (const page of pages) {
+    for (const [, target = ''] of readProjectFile(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)) {
+      links += 1;
+      const [path = '', anchor] = target.split('#');
+      const file = path === '' ? page : join(dirname(page), path);
+      if (!existsSync(join(ROOT, file))) broken.push(`${page}: ${target} is not there`);
+      else if (anchor !== undefined && !anchorsOf(readProjectFile(file)).has(anchor))
+        broken.push(`${page}: ${target} has no such heading`);
+    }
+  }
+  assert.ok(links > 50);
+  assert.deepEqual(broken, []);
+});
+
+test('the docs only use npx with --no, so it cannot download an unrelated xcron package', () => {
+  const commands = currentPages.flatMap((page) => readProjectFile(page).match(/\bnpx\s[^`\n]*?\bxcron\b/g) ?? []);
+  assert.ok(commands.length > 5);
+  assert.deepEqual([...new Set(commands)], ['npx --no -- xcron']);
+});
+
+test('docs/events.md lists every event kind', () => {
+  const page = readProjectFile('docs/events.md');
+  assert.deepEqual(
+    EVENT_KINDS.filter((kind) => !page.includes(`\`${kind}\``)),
+    [],
+  );
+});
+
+test('the HTTP reference describes every field', () => {
+  const rows = readProjectFile('docs/http-api.md').match(/^\| `[\w.[\]]+` \|.*$/gm) ?? [];
+  assert.ok(rows.length > 300);
+  assert.deepEqual(
+    rows.filter((row) => /\| *(?:Required\. )?\|$/.test(row)),
+    [],
+  );
+});
+
+test('every docs page is reachable from the README within two links', () => {
+  const readme = readProjectFile('README.md');
+  const reached = new Set([...readme.matchAll(/\]\((docs\/[\w-]+\.md)/g)].map(([, path]) => path));
+  const deeper = [...reached].flatMap((page = '') =>
+    [...readProjectFile(page).matchAll(/\]\(([\w-]+\.md)/g)].map(([, path]) => `docs/${path}`),
+  );
+  const unreachable = pages.filter((path) => path.startsWith('docs/') && !reached.has(path) && !deeper.includes(path));
+  assert.deepEqual(unreachable, [], 'these pages are unreachable from the README');
+});

@@ -1,0 +1,161 @@
+import { isBuiltin } from 'node:module';
+import { posix } from 'node:path';
+import {
+  CLOCK_FILE,
+  IMPORT_EXCEPTIONS,
+  LAYER_RULES,
+  layerOf,
+  NODE_INTERFACE_FILES,
+  PURE_LAYERS,
+  SHARED_FILES,
+  SUBMODULE_RULES,
+  SUBSYSTEMS,
+  submoduleOf,
+} from './layers.ts';
+import { maskSource, parseImports } from './source-code.ts';
+
+/** Source texts, keyed by their path from the project root. */
+export type SourcesByPath = ReadonlyMap<string, string>;
+
+/** Returns one message for each import that the layering table in layers.ts forbids. */
+export function findForbiddenImports(sources: SourcesByPath, used: Set<string> = new Set()): string[] {
+  const problems: string[] = [];
+  for (const [path, source] of sources) {
+    for (const { specifier, typeOnly, line } of parseImports(source)) {
+      const target = specifier.startsWith('.') ? posix.join(posix.dirname(path), specifier) : specifier;
+      const exception = [path, `${posix.dirname(path)}/*`]
+        .map((from) => `${from} → ${target}`)
+        .find((key) => key in IMPORT_EXCEPTIONS);
+      const reason = specifier.startsWith('.')
+        ? checkFileImport(path, target, typeOnly)
+        : checkPackageImport(path, specifier);
+      if (reason === undefined) continue;
+      if (exception !== undefined) used.add(exception);
+      else problems.push(`${path}:${line} imports ${typeOnly ? 'types of ' : ''}${target}: ${reason}`);
+    }
+  }
+  return problems;
+}
+
+function checkFileImport(path: string, target: string, typeOnly: boolean): string | undefined {
+  const layer = layerOf(path);
+  const targetLayer = layerOf(target);
+  if (SHARED_FILES.includes(target)) {
+    const seesClock = target === CLOCK_FILE && !typeOnly && layer !== undefined && PURE_LAYERS.includes(layer);
+    return seesClock ? 'pure layers see no clock: import its type' : undefined;
+  }
+  if (SHARED_FILES.includes(path)) return 'shared files stand on nothing';
+  if (layer === undefined) return 'only the shared files may be outside the layers';
+  const rule = LAYER_RULES[layer];
+  if (rule === undefined) return `"${layer}" is not a known layer`;
+  if (targetLayer === undefined) return 'production code imports production code only';
+  if (targetLayer === layer) return checkSubmoduleImport(layer, submoduleOf(path), submoduleOf(target), typeOnly);
+  if (rule.values.includes(targetLayer)) return undefined;
+  if (typeOnly && SUBSYSTEMS.includes(layer) && NODE_INTERFACE_FILES.includes(target)) return undefined;
+  if (!rule.types.includes(targetLayer)) return `${layer} may not know ${targetLayer}`;
+  return typeOnly ? undefined : `${layer} may import types of ${targetLayer} only`;
+}
+
+function checkSubmoduleImport(
+  layer: string,
+  submodule: string | undefined,
+  target: string | undefined,
+  typeOnly: boolean,
+): string | undefined {
+  if (submodule === undefined || target === undefined || submodule === target || typeOnly) return undefined;
+  const allowed = SUBMODULE_RULES[layer]?.[submodule] ?? [];
+  return allowed.includes(target) ? undefined : `${layer}/${submodule} may import types of ${layer}/${target} only`;
+}
+
+function checkPackageImport(path: string, specifier: string): string | undefined {
+  const layer = layerOf(path);
+  const rule = layer === undefined ? undefined : LAYER_RULES[layer];
+  const packages = rule?.packages ?? [];
+  if (packages === 'any') return undefined;
+  if (isBuiltin(specifier) && !packages.includes(specifier)) return `${layer ?? 'a shared file'} does no I/O`;
+  if (isBuiltin(specifier)) return undefined;
+  const name = specifier
+    .split('/')
+    .slice(0, specifier.startsWith('@') ? 2 : 1)
+    .join('/');
+  return packages.includes(name)
+    ? undefined
+    : `of packages, ${layer ?? 'a shared file'} may import ${packages.join(', ') || 'none'}`;
+}
+
+/**
+ * Calls that a pure layer must not make, and the impurity that each introduces. `new Date(x)` is allowed, because with
+ * an argument it is deterministic.
+ */
+const IMPURE_PATTERNS: readonly (readonly [RegExp, string])[] = [
+  [/\bDate\s*\.\s*now\b/g, 'a clock'],
+  [/\bnew\s+Date\s*(?:\(\s*\)|(?!\s*\())/g, 'a clock'],
+  [/(?<!\bnew\s+)(?<![\w$.])Date\s*\(/g, 'a clock'],
+  [/(?<![\w$.])performance\s*\./g, 'a clock'],
+  [/(?<![\w$.])Temporal\s*\./g, 'a clock'],
+  [/\b(?:setTimeout|setInterval|setImmediate|queueMicrotask)\b/g, 'a timer'],
+  [/\bMath\s*\.\s*random\b/g, 'randomness'],
+  [/(?<![\w$.])crypto\s*\./g, 'randomness'],
+  [/(?<![\w$.])process\s*\./g, 'the process'],
+  [/(?<![\w$.])(?:fetch|console|globalThis|navigator)\b(?!\s*[:?])/g, 'the world'],
+  [/\bimport\s*\.\s*meta\b/g, 'the world'],
+  [/(?<![\w$.])Intl\s*\./g, 'a locale or tz data'],
+  [/\.\s*(?:toLocale\w*|localeCompare)\b/g, 'a locale or tz data'],
+  [/\.\s*(?:get|set)(?:FullYear|Month|Date|Day|Hours|Minutes|Seconds|Milliseconds)\s*\(/g, 'the zone of this machine'],
+  [/\.\s*getTimezoneOffset\s*\(/g, 'the zone of this machine'],
+];
+
+/** The schedule layer needs time zones. They are only used once per due time, on the leader (I3). */
+const ALLOWED_IMPURITY: Readonly<Record<string, string>> = { schedule: 'a locale or tz data' };
+
+export function findImpureCalls(sources: SourcesByPath): string[] {
+  const problems: string[] = [];
+  for (const [path, source] of sources) {
+    const layer = layerOf(path);
+    if (layer === undefined || !PURE_LAYERS.includes(layer)) continue;
+    const code = maskSource(source, 'comments-and-strings');
+    for (const [pattern, impurity] of IMPURE_PATTERNS) {
+      if (ALLOWED_IMPURITY[layer] === impurity) continue;
+      for (const match of code.matchAll(pattern)) {
+        const line = code.slice(0, match.index).split('\n').length;
+        problems.push(`${path}:${line} uses ${match[0].trim()}: ${layer} is pure, and this lets in ${impurity} (I9)`);
+      }
+    }
+  }
+  return problems;
+}
+
+/**
+ * Reports each import cycle once. Type imports count too, because files that need each other's types belong together.
+ */
+export function findImportCycles(sources: SourcesByPath): string[] {
+  const edges = new Map<string, string[]>();
+  for (const [path, source] of sources) {
+    const targets = parseImports(source)
+      .filter(({ specifier }) => specifier.startsWith('.'))
+      .map(({ specifier }) => posix.join(posix.dirname(path), specifier));
+    edges.set(path, targets);
+  }
+  const cycles: string[] = [];
+  const done = new Set<string>();
+  const visit = (path: string, trail: readonly string[]) => {
+    const start = trail.indexOf(path);
+    if (start >= 0) cycles.push([...trail.slice(start), path].join(' → '));
+    if (start >= 0 || done.has(path)) return;
+    for (const target of edges.get(path) ?? []) visit(target, [...trail, path]);
+    done.add(path);
+  };
+  for (const path of edges.keys()) visit(path, []);
+  return cycles;
+}
+
+export function findFilesOutsideLayers(paths: Iterable<string>): string[] {
+  return [...paths].filter((path) => {
+    const layer = layerOf(path);
+    if (layer === undefined) return !SHARED_FILES.includes(path);
+    const submodule = submoduleOf(path);
+    return (
+      LAYER_RULES[layer] === undefined || (submodule !== undefined && SUBMODULE_RULES[layer]?.[submodule] === undefined)
+    );
+  });
+}

@@ -1,0 +1,153 @@
+/**
+ * The imports that one layer (a top-level source directory) may use. `layering.test.ts` checks the sources against
+ * these rules.
+ */
+
+export interface LayerRule {
+  /** The layers that this layer may import without restrictions. A layer may always import from itself. */
+  readonly values: readonly string[];
+  /** The layers from which this layer may only import types. */
+  readonly types: readonly string[];
+  /** The packages that this layer may import. `any` allows all packages and Node's built-in modules. */
+  readonly packages: readonly string[] | 'any';
+}
+
+const PURE = ['raft', 'tasks', 'schedule', 'machines', 'trace'];
+
+/**
+ * The subsystems of a node, in dependency order. Each may import the ones before it, and nothing from a later one, not
+ * even a type. `node` composes them.
+ */
+export const SUBSYSTEMS = [
+  'replication',
+  'rpc',
+  'delivery',
+  'scheduler',
+  'leader',
+  'recovery',
+  'observability',
+  'service',
+  'cluster',
+  'node',
+];
+
+/** The interfaces that a node offers and needs. Every subsystem may import types from these files. */
+export const NODE_INTERFACE_FILES = ['src/node/api.ts', 'src/node/context.ts', 'src/node/dependencies.ts'];
+
+/** The rule for every directory of production code. */
+export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
+  machines: { values: [], types: [], packages: ['xstate'] },
+  raft: { values: ['machines'], types: ['schedule'], packages: ['xstate'] },
+  tasks: { values: ['machines'], types: ['schedule'], packages: ['immer'] },
+  schedule: { values: ['machines'], types: ['raft', 'tasks'], packages: ['cron-parser'] },
+  trace: { values: ['machines', 'raft', 'tasks'], types: ['schedule'], packages: ['xstate'] },
+  store: { values: [], types: PURE, packages: 'any' },
+  transport: { values: [], types: PURE, packages: 'any' },
+  ...Object.fromEntries(
+    SUBSYSTEMS.map((name, position) => [
+      name,
+      {
+        values: [...PURE, 'store', 'transport', ...SUBSYSTEMS.slice(0, position)],
+        types: [],
+        packages: 'any',
+      } as const,
+    ]),
+  ),
+  admin: { values: [...PURE, ...SUBSYSTEMS], types: [], packages: 'any' },
+  http: { values: [...PURE, ...SUBSYSTEMS, 'admin'], types: [], packages: 'any' },
+  // Reads the original xcron's data files, once. Only the CLI imports this layer.
+  legacy: { values: ['tasks', 'store'], types: ['node'], packages: 'any' },
+  // Composes the node and the servers that accept clients.
+  cli: { values: [...PURE, ...SUBSYSTEMS, 'http', 'admin', 'legacy', 'client'], types: [], packages: 'any' },
+  // Runs a node inside another program, and composes it in the same way as the CLI.
+  embedded: { values: [...SUBSYSTEMS, 'cli', 'client', 'http'], types: [], packages: 'any' },
+  // Other programs import these layers, which must not load any other xcron code. Only a program that receives
+  // callbacks loads Node's built-in modules.
+  client: { values: [], types: [], packages: ['node:http', 'node:https', 'node:stream'] },
+  webhook: { values: [], types: [], packages: 'any' },
+  // Runs in the browser, and only talks to the node over HTTP.
+  ui: {
+    values: [...PURE, 'sim'],
+    types: [],
+    packages: ['preact', 'xstate', 'virtual:statecharts', 'virtual:version'],
+  },
+  // Simulated hosts, network, disks and clocks around the real Raft code. It also runs in the sandbox page.
+  sim: { values: PURE, types: [], packages: [] },
+};
+
+/**
+ * Large layers are divided into single-purpose submodules. For each submodule, this table lists the sibling submodules
+ * that it may import values from. Types may come from any sibling. Files directly in a layer either compose its
+ * submodules or are shared by them.
+ */
+export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+  scheduler: { breaker: ['queues'], limits: ['queues'], queues: [] },
+  store: {
+    log: [],
+    repair: ['log', 'snapshots', 'state'],
+    snapshots: ['log', 'state'],
+    state: ['log', 'snapshots'],
+  },
+  http: {
+    auth: ['responses'],
+    calendar: ['requests'],
+    connections: ['auth', 'responses'],
+    requests: ['responses'],
+    responses: ['requests', 'routes'],
+    routes: ['auth', 'calendar', 'connections', 'requests', 'responses'],
+  },
+  cli: {
+    apply: ['client', 'serve'],
+    client: ['serve'],
+    cluster: ['client'],
+    import: ['client'],
+    // Plain JavaScript, because it runs before anything is installed, on any version of Node.
+    launch: [],
+    serve: [],
+    store: ['serve'],
+    tasks: ['client', 'import', 'serve'],
+  },
+};
+
+/** Layers without a clock, randomness or I/O (I9). */
+export const PURE_LAYERS: readonly string[] = [...PURE, 'sim'];
+
+/** Shared files that every layer may import. */
+export const SHARED_FILES = [
+  'src/brand.ts',
+  'src/result.ts',
+  'src/invariant.ts',
+  'src/clock.ts',
+  'src/server-sent-events.ts',
+  'src/shell-quote.ts',
+  'src/text-encoding.ts',
+  'src/try-parse-json.ts',
+  'src/duration.ts',
+  'src/young-map.ts',
+  'src/histogram.ts',
+  'src/heap-and-queue.ts',
+];
+/** Every layer may import the clock's type. Only impure layers may import the real clock. */
+export const CLOCK_FILE = 'src/clock.ts';
+
+/**
+ * Allowed exceptions to the layering rules, as `importer → imported` with a reason. `folder/*` matches all files in a
+ * folder.
+ */
+export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
+  'src/store/state/* → src/tasks/fields/stored-fields.ts': 'a row stores the task fields in the order of their table',
+  'src/store/state/* → src/tasks/due-times.ts': 'the due index orders tasks by their next due time',
+  'src/store/state/* → src/tasks/entry-codec.ts': 'the projection worker decodes entries into rows off the main thread',
+};
+
+export function layerOf(path: string): string | undefined {
+  const [first, second, third] = path.split('/');
+  if (first === 'machines') return 'machines';
+  return first === 'src' && third !== undefined ? second : undefined;
+}
+
+/** Returns the submodule of a file, if its layer has submodule rules. */
+export function submoduleOf(path: string): string | undefined {
+  const [, layer = '', submodule, file] = path.split('/');
+  return file !== undefined && layer in SUBMODULE_RULES ? submodule : undefined;
+}

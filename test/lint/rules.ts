@@ -1,0 +1,152 @@
+import { posix } from 'node:path';
+import { maskSource } from './source-code.ts';
+
+export const FILE_LINES_MAX = 800;
+
+/** Files that may exceed the line limit, each with the reason. */
+export const LONG_FILES: Readonly<Record<string, string>> = {};
+
+// The markers are split, so that the rule does not match its own source.
+const UNFINISHED = new RegExp(`\\b(?:${['TO', 'FIX', 'X'].join('|')})(?:DO|ME|XX)\\b`);
+const MACHINE_SPECIFIC_PATH = new RegExp(
+  `(?:^|[\\s"'\`(=])/(?:${['work', 'farm', 'tmp', 'home', 'Users'].join('|')})/[\\w.-]`,
+);
+const REGISTRY = new RegExp(`registry\\.(?:${['npmjs', 'yarnpkg', 'npmmirror'].join('|')})|deb\\.${'debian'}\\.org`);
+
+/** Patterns that no line of any file may contain. */
+const FORBIDDEN_IN_ANY_FILE: readonly (readonly [RegExp, string])[] = [
+  [UNFINISHED, 'unfinished work is finished or filed, never left in the code'],
+  [MACHINE_SPECIFIC_PATH, 'a path of one machine'],
+  [REGISTRY, 'a registry host: npm and apt know theirs'],
+];
+
+/** Patterns that code may not contain. Comments and strings are ignored. */
+const FORBIDDEN_IN_CODE: readonly (readonly [RegExp, string])[] = [
+  [/\bas\s+any\b|[:<,|&=]\s*any\b\s*[>,;)|&[=\]}]/, '`any` switches the compiler off'],
+  [/(?<![.\w$])(?:const\s+|declare\s+)*enum\s+[A-Z]/, 'an enum is no erasable syntax: `as const` and a union'],
+  [/(?<![.\w$])(?:namespace|module)\s+[\w.]+\s*\{/, 'a namespace is no erasable syntax: a module'],
+];
+
+/** Comments must not disable the compiler or the linter. */
+const FORBIDDEN_IN_SOURCE: readonly (readonly [RegExp, string])[] = [
+  [new RegExp(`@ts-(?:${['ignore', 'nocheck', 'expect-error'].join('|')})`), 'the compiler is not to be silenced'],
+  [new RegExp(`biome-ignore${'-all'}`), 'silence one line, with its reason'],
+];
+
+const FORBIDDEN_IN_TESTS: readonly (readonly [RegExp, string])[] = [
+  [/\b(?:test|it|describe|suite|t)\s*\.\s*(?:skip|only|todo)\b/, 'a test is neither skipped nor alone'],
+  [/\b(?:skip|only|todo)\s*:\s*(?:true|!|[a-z])/, 'a test is neither skipped nor alone'],
+];
+
+export function findForbiddenPatterns(path: string, source: string): string[] {
+  const problems: string[] = [];
+  const check = (text: string, rules: readonly (readonly [RegExp, string])[]) => {
+    text.split('\n').forEach((line, row) => {
+      for (const [pattern, reason] of rules) {
+        const found = pattern.exec(line);
+        if (found) problems.push(`${path}:${row + 1} says ${found[0].trim()}: ${reason}`);
+      }
+    });
+  };
+  check(source, FORBIDDEN_IN_ANY_FILE);
+  if (!isSource(path)) return problems;
+  const code = maskSource(source, 'comments-and-strings');
+  check(code, FORBIDDEN_IN_CODE);
+  check(source, FORBIDDEN_IN_SOURCE);
+  if (path.startsWith('test/')) check(code, FORBIDDEN_IN_TESTS);
+  return problems;
+}
+
+/** The only files that may remove directories. Each first checks that xcron owns the directory. */
+export const DIRECTORY_REMOVERS: readonly string[] = ['ops/scripts/remove-own.mjs', 'src/store/temp-dir.ts'];
+const REMOVAL = /(?<![.\w$])(?:\w+\.)*rm(?:dir)?(?:Sync)?\s*\(/g;
+const REMOVED_BY_SHELL = /\brm['",\s[]+-(?:-recursive|\w*[rR])/;
+
+/**
+ * Finds recursive removals outside DIRECTORY_REMOVERS. The code may run as root, where one wrong path can destroy the
+ * machine.
+ */
+export function findRecursiveRemovals(path: string, source: string): string[] {
+  if (DIRECTORY_REMOVERS.includes(path) || path.endsWith('.md')) return [];
+  const problems: string[] = [];
+  const report = (at: number): void => {
+    const line = source.slice(0, at).split('\n').length;
+    problems.push(
+      `${path}:${line} removes a folder: removeOwn in ops/scripts/remove-own.mjs does, or withTempDir in src/store`,
+    );
+  };
+  const shell = REMOVED_BY_SHELL.exec(isSource(path) ? maskSource(source, 'comments') : source);
+  if (shell !== null) report(shell.index);
+  if (!isSource(path)) return problems;
+  const code = maskSource(source, 'comments-and-strings');
+  for (const { index, 0: call } of code.matchAll(REMOVAL))
+    if (/\brecursive\b/.test(argumentsTextOf(code, index + call.length))) report(index);
+  return problems;
+}
+
+/** Returns the text up to the matching closing parenthesis. */
+function argumentsTextOf(code: string, from: number): string {
+  let open = 1;
+  let at = from;
+  for (; open > 0 && at < code.length; at += 1) open += code[at] === '(' ? 1 : code[at] === ')' ? -1 : 0;
+  return code.slice(from, at);
+}
+
+export function checkFileLength(path: string, source: string): string[] {
+  const lines = source.split('\n').length - (source.endsWith('\n') ? 1 : 0);
+  if (!isSource(path) || lines <= FILE_LINES_MAX || LONG_FILES[path] !== undefined) return [];
+  return [`${path} has ${lines} lines: one job a file, at most ${FILE_LINES_MAX} lines, or a reason in LONG_FILES`];
+}
+
+/** File names that other tools require, which are exempt from kebab-case. */
+const CONVENTIONAL_NAME = /^(?:[A-Z]+(?:\.md)?|Dockerfile|\.[a-z-]+|test_[a-z]+\.py|[a-z]+_test\.go)$/;
+const KEBAB = /^[a-z0-9]+(?:[-.][a-z0-9]+)*$/;
+const GENERIC_NAME = /^(?:utils?|helpers?|misc|common|lib)(?:\.|$)/;
+
+export function checkFileName(path: string): string[] {
+  const problems: string[] = [];
+  for (const name of path.split('/')) {
+    if (!KEBAB.test(name) && !CONVENTIONAL_NAME.test(name)) problems.push(`${path}: "${name}" is not kebab-case`);
+    if (GENERIC_NAME.test(name)) problems.push(`${path}: "${name}" names nothing: say what is in it`);
+  }
+  return problems;
+}
+
+export interface LockedPackage {
+  readonly version?: string;
+  readonly integrity?: string;
+  readonly resolved?: string;
+  readonly hasInstallScript?: boolean;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
+  readonly link?: boolean;
+}
+
+export function checkLockfile(packages: Readonly<Record<string, LockedPackage>>): string[] {
+  const problems: string[] = [];
+  for (const [path, locked] of Object.entries(packages)) {
+    if (path === '' || locked.link === true) continue;
+    // The dependencies of a workspace directory are locked, but the directory itself is not.
+    const isPackage = path.includes('node_modules/');
+    if (locked.resolved !== undefined) problems.push(`${path}: "resolved" names a host (.npmrc keeps it out)`);
+    if (isPackage && locked.integrity === undefined) problems.push(`${path}: is not locked by integrity`);
+    if (locked.hasInstallScript === true) problems.push(`${path}: needs an install script, and none are run`);
+    for (const name of Object.keys(locked.optionalDependencies ?? {})) {
+      const isLocked = `${path}/node_modules/${name}` in packages || `node_modules/${name}` in packages;
+      // npm ci rejects such a lockfile (EUSAGE), on this platform or on another.
+      if (!isLocked) problems.push(`${path}: ${name} is missing; take a version whose platform packages all exist`);
+    }
+  }
+  return problems;
+}
+
+/** Returns the project files that an npm script runs. */
+export function filesOfScript(script: string): string[] {
+  return script
+    .split(/\s+/)
+    .filter((word) => /^[\w.][\w./-]*\.(?:ts|mjs|cjs|js|sh)$/.test(word))
+    .map(posix.normalize);
+}
+
+function isSource(path: string): boolean {
+  return /\.(?:ts|tsx|mjs|cjs|js)$/.test(path);
+}

@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { SubmitOutcome } from '../../src/node/api.ts';
+import type { InstanceId, NodeId } from '../../src/raft/types.ts';
+import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
+import { by, followerOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
+import type { ClusterNode } from '../support/memory-cluster.ts';
+import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { draft } from '../tasks/scenario.ts';
+
+/**
+ * A ready node must be usable: a leader responds to it, and it has applied everything that was acknowledged before it
+ * restarted.
+ */
+
+async function withSteppedCluster(
+  work: (fixture: ReturnType<typeof startSteppedCluster>) => Promise<void>,
+): Promise<void> {
+  const fixture = startSteppedCluster();
+  try {
+    await fixture.waitUntilAllReady();
+    await work(fixture);
+    assert.deepEqual(fixture.cluster.failures, []);
+  } finally {
+    await fixture.stop();
+  }
+}
+
+const reasonOf = ({ node }: ClusterNode): string => String(node.health().reason);
+
+test('a lagging node becomes ready once it has applied everything committed before its restart', () =>
+  withSteppedCluster(async ({ cluster, passUntil }) => {
+    const { nodeId, kill } = followerOf(cluster);
+    kill();
+    const leader = leaderOf(cluster);
+    let created = 0;
+    const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(100_000)) };
+    for (let nth = 0; nth < 100; nth += 1) {
+      const command = { type: 'CreateTask', draft: draft({ schedule: '0 0 1 1 *', callback }), idempotency: null };
+      void leader.node.submit(command as Parameters<typeof leader.node.submit>[0], by).then(({ outcome }) => {
+        if (outcome === 'committed') created += 1;
+      });
+    }
+    await passUntil(
+      () => created === 100,
+      () => `${created} tasks were created`,
+    );
+    const { commitIndex } = leader.node.status();
+    const restarted = cluster.restart(nodeId);
+    const reasons = new Set<string>();
+    await passUntil(
+      () => {
+        reasons.add(reasonOf(restarted));
+        return restarted.node.health().ready;
+      },
+      () => reasonOf(restarted),
+    );
+    assert.ok(restarted.state.appliedIndex >= commitIndex, `${restarted.state.appliedIndex} of ${commitIndex}`);
+    const pattern = new RegExp(
+      `^catching up with the leader ${leader.nodeId}: \\d+ of ${commitIndex} entries applied$`,
+    );
+    assert.ok(
+      [...reasons].some((reason) => pattern.test(reason)),
+      [...reasons].join('\n'),
+    );
+  }));
+
+test('a node that cannot reach the leader becomes not ready, reports why, and rejects writes at once', () =>
+  withSteppedCluster(async ({ cluster, pass, passUntil }) => {
+    const isolated = followerOf(cluster);
+    const leader = leaderOf(cluster);
+    for (const other of cluster.nodes()) cluster.network.cut(isolated.self, other.self);
+    await pass(LEADER_CONTACT_TIMEOUT_MS / 2);
+    assert.ok(isolated.node.health().ready, 'a few seconds are tolerated');
+    await pass(LEADER_CONTACT_TIMEOUT_MS);
+    assert.match(
+      reasonOf(isolated),
+      new RegExp(
+        `^no leader has answered this node for \\d s, though it hears ${leader.nodeId}: check .* publish to NATS`,
+      ),
+    );
+    let outcome: SubmitOutcome | null = null;
+    void submitCreateTask(isolated, '0 0 1 1 *').then((response) => {
+      outcome = response;
+    });
+    await pass(1);
+    assert.deepEqual(outcome, { outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 1_000 });
+    cluster.network.heal();
+    await passUntil(
+      () => isolated.node.health().ready,
+      () => reasonOf(isolated),
+    );
+  }));
+
+test('nodes stay ready during a leader election, but not without a quorum', () =>
+  withSteppedCluster(async ({ cluster, pass, passUntil }) => {
+    const before = leaderOf(cluster);
+    before.kill();
+    const areReady = (): boolean => cluster.nodes().every(({ node }) => node.health().ready);
+    await passUntil(
+      () => {
+        assert.ok(areReady(), cluster.nodes().map(reasonOf).join('\n'));
+        return cluster.leader() !== undefined;
+      },
+      () => 'there is no leader',
+    );
+    await pass(LEADER_CONTACT_TIMEOUT_MS);
+    assert.ok(areReady());
+    followerOf(cluster).kill();
+    const [survivor = assert.fail()] = cluster.nodes();
+    await pass(LEADER_CONTACT_TIMEOUT_MS + 1_000);
+    assert.match(reasonOf(survivor), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed/);
+  }));
+
+test('a worker is ready while the leader responds, and becomes not ready soon after that stops', () =>
+  withSteppedCluster(async ({ cluster, pass, passUntil }) => {
+    const member = { nodeId: 'n4' as NodeId, instance: 'i4' as InstanceId, kind: 'worker' } as const;
+    void leaderOf(cluster).node.changeMembers({ type: 'add', member });
+    const worker = cluster.startEmpty('n4', 'i4');
+    await passUntil(
+      () => worker.node.health().ready,
+      () => reasonOf(worker),
+    );
+    for (const other of cluster.nodes()) {
+      cluster.network.cut(worker.self, other.self);
+      cluster.network.cut(other.self, worker.self);
+    }
+    await pass(LEADER_CONTACT_TIMEOUT_MS + 1_000);
+    assert.match(
+      reasonOf(worker),
+      /^waiting for a leader: 2 of the voters n1, n2, n3 are needed, and none of the others/,
+    );
+    cluster.network.heal();
+    await passUntil(
+      () => worker.node.health().ready,
+      () => reasonOf(worker),
+    );
+  }));

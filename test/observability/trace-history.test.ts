@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TraceHistory } from '../../src/observability/trace-history.ts';
+import type { TransitionLine } from '../../src/trace/format.ts';
+
+const transition = (atMs: number, to: string): TransitionLine => ({
+  ...{ what: 'move', line: 0, atMs, node: 'n1', machine: 'node', of: 'n1', event: '', from: '', to },
+});
+
+test('the trace history corrects startup timestamps once cluster time is known, and ignores later jumps', () => {
+  const history = new TraceHistory();
+  history.add(transition(1_000, 'booting'), true, 50);
+  history.add(transition(1_200, 'recovering'), true, 250);
+  // A peer reports a time one minute after the end of the log.
+  history.add(transition(61_300, 'serving'), true, 350);
+  history.add(transition(99_000, 'draining'), true, 400);
+  const times = history.between(0, Number.MAX_SAFE_INTEGER, 10_000).lines.map(({ atMs }) => atMs);
+  assert.deepEqual(times, [61_000, 61_200, 61_300, 99_000]);
+});

@@ -1,0 +1,16 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock } from '../../src/clock.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { Leadership } from '../../src/replication/leadership.ts';
+
+test('a waiter for a leadership change is removed when it times out or the leader changes (I10)', async () => {
+  const leadership = new Leadership(systemClock, 'n1.i' as MemberId);
+  await Promise.all(Array.from({ length: 100 }, () => leadership.waitForChange(1)));
+  assert.equal(leadership.waiterCount, 0);
+  const waiting = leadership.waitForChange(60_000);
+  assert.equal(leadership.waiterCount, 1);
+  leadership.setLeader('n2.i' as MemberId);
+  await waiting;
+  assert.equal(leadership.waiterCount, 0);
+});

@@ -1,0 +1,166 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { describe, test } from 'node:test';
+import { Cron } from 'croner';
+import { nextFireMs } from '../../src/schedule/next-fire.ts';
+import { parseSchedule } from '../../src/schedule/parse.ts';
+import type { CronSchedule } from '../../src/schedule/types.ts';
+import { type NaiveOffsetPeriod, naiveFires, parseNaiveCron, sampleOffsetPeriods } from './naive-cron.ts';
+import { createScheduleContext, formatIsoSeconds, NEW_YEAR_2027 } from './schedule-fixtures.ts';
+
+/**
+ * Differential test: compares fire times in ten zones with unusual clock changes against a naive reference
+ * implementation and against croner. To check other expressions, put them in a file, one per line, and set
+ * `XCRON_CRON_LINES=FILE`.
+ */
+const ZONES = [
+  'Africa/Cairo', // Changes on a Thursday at 24:00.
+  'America/Havana', // Midnight is skipped or repeated.
+  'America/Nuuk', // Changes on a Saturday evening.
+  'America/Santiago', // DST begins in September.
+  'America/St_Johns',
+  'Antarctica/Troll', // Shifts by two hours.
+  'Asia/Beirut',
+  'Australia/Lord_Howe', // Shifts by half an hour.
+  'Europe/Dublin', // Legally, winter time is the exception here (negative DST).
+  'Pacific/Chatham', // Changes at 02:45.
+];
+
+const BUILT_IN_TEXT = `
+* * * * *
+*/7 * * * *
+5/20 * * * *
+*/20 0-3 * * *
+30 0 * * *
+0,30 0,1,2,3 * * *
+15 2 * * *
+45 1-3 * * 0
+0 */5 * * *
+0 23-2 * * *
+0 17-2/3 * * FRI-MON
+30 2 28-3/2 * *
+0 0 1 */2 *
+59 23 L * *
+0 3 L-2 3,10 *
+30 2 1W * *
+0 1 LW * *
+0 0 * * 6L
+30 0 * * SUN#1,SUN#5
+0 2 13 * FRI
+0 0 */3 * 0
+0 0 29 2 *
+*/30 30 1,2,3 * * *
+0 0 2 ? * SAT *
+cron(30 1 ? * 1 *)
+`;
+const BUILT_IN_EXPRESSIONS = BUILT_IN_TEXT.split('\n').filter(Boolean);
+const FILE = process.env.XCRON_CRON_LINES;
+const LINES = FILE === undefined ? BUILT_IN_EXPRESSIONS : readFileSync(FILE, 'utf8').split('\n').filter(Boolean);
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const FROM_MS = Date.parse(NEW_YEAR_2027);
+const YEARS = FILE === undefined ? 2 : 5;
+const THROUGH_MS = Date.UTC(2027 + YEARS, 0, 1);
+/** Expressions that fire more often are only compared around clock changes and on the first day. */
+const FIRES_A_DAY_MAX = 4;
+
+/** Returns the fields for the reference implementation, without the tokens that only identify the dialect. */
+function fieldsOf(line: string): readonly [readonly string[], 0 | 1] {
+  const words = line
+    .replace(/^(?:CRON_)?TZ=\S+ /, '')
+    .replace(/^cron\((.*)\)$/, '$1')
+    .split(/\s+/);
+  const isMinuteFirst = line.startsWith('cron(') || (words.length === 6 && [words[2], words[4]].includes('?'));
+  if (isMinuteFirst) return [words.slice(0, 5), 1];
+  return [words.slice(0, 6), words.length === 7 ? 1 : 0];
+}
+
+/** Returns the time ranges to compare. For frequent expressions, these are the first day and the clock changes. */
+function spansOf(perDay: number, periods: readonly NaiveOffsetPeriod[]): readonly (readonly [number, number])[] {
+  if (perDay <= FIRES_A_DAY_MAX) return [[FROM_MS, THROUGH_MS]];
+  const hours = perDay > 2_000 ? 1 : 12;
+  const changes = periods.slice(0, -1).map(({ endMs }) => endMs);
+  return [FROM_MS, ...changes.slice(0, perDay > 2_000 ? 2 : 10)].map((atMs) => [
+    atMs - hours * HOUR_MS,
+    atMs + 2 * hours * HOUR_MS,
+  ]);
+}
+
+function firesIn(fromMs: number, throughMs: number, next: (afterMs: number) => number | null): readonly number[] {
+  const fires: number[] = [];
+  for (let atMs = next(fromMs); atMs !== null && atMs <= throughMs; atMs = next(atMs)) fires.push(atMs);
+  return fires;
+}
+
+/** Fails at the first fire that differs. */
+function assertSameFires(line: string, found: readonly number[], expected: readonly number[], oracle: string): void {
+  if (found.join() === expected.join()) return;
+  const at = [...found, 0].findIndex((atMs, index) => atMs !== expected[index]);
+  const [ours, theirs] = [found[at], expected[at]].map((atMs) =>
+    atMs === undefined ? 'none' : formatIsoSeconds(atMs),
+  );
+  assert.fail(`${line}: ${ours}, and by ${oracle} ${theirs}`);
+}
+
+const parseCronInZone = (line: string, timezone: string): CronSchedule | null => {
+  const parsed = parseSchedule(line, createScheduleContext(timezone));
+  // An expression with its own zone is only compared in that zone.
+  if (!parsed.ok || parsed.value.kind !== 'cron') return null;
+  return parsed.value.timezone === timezone ? parsed.value : null;
+};
+
+/**
+ * croner does not know `L-2`. It also treats a star with a step as a restriction of the days, which crontab(5) does
+ * not.
+ */
+function differsInCroner({ fields }: CronSchedule): boolean {
+  const [, , , dates = '', , weekdays = ''] = fields.split(' ');
+  const isStep = [dates, weekdays].some((field) => field.startsWith('*/'));
+  return dates.includes('L-') || (isStep && dates !== '*' && weekdays !== '*');
+}
+
+describe(`${LINES.length} cron expressions over ${YEARS} years`, () => {
+  for (const timezone of ZONES) {
+    const periods = sampleOffsetPeriods(timezone, FROM_MS - 5 * DAY_MS, THROUGH_MS + 5 * DAY_MS);
+    const schedules = LINES.map((line) => [line, parseCronInZone(line, timezone)] as const);
+
+    test(`${timezone}: fire times match the naive reference implementation`, () => {
+      let compared = 0;
+      for (const [line, schedule] of schedules) {
+        if (schedule === null) continue;
+        const [fields, sundayIs] = /[H~]/.test(line) ? [schedule.fields.split(' '), 0 as const] : fieldsOf(line);
+        const reference = parseNaiveCron(fields, sundayIs);
+        const perDay = reference.hours.length * reference.minutes.length * reference.seconds.length;
+        for (const [fromMs, throughMs] of spansOf(perDay, periods)) {
+          const found = firesIn(fromMs, throughMs, (afterMs) => nextFireMs(schedule, afterMs));
+          assertSameFires(line, found, naiveFires(reference, periods, fromMs, throughMs), 'the calculation');
+          compared += found.length;
+        }
+      }
+      assert.ok(compared > 1_000, `${compared} fires were compared`);
+    });
+
+    test(`${timezone}: fire times match croner`, () => {
+      let compared = 0;
+      for (const [line, schedule] of schedules) {
+        if (schedule === null || differsInCroner(schedule)) continue;
+        const cron = new Cron(schedule.fields, { timezone, sloppyRanges: true, paused: true });
+        // If an expression has several hours, croner drops a fixed time that DST skips, and fires twice for a repeated
+        // one. It also drops a time that is skipped right before midnight, as in Nuuk.
+        const isFixed = !schedule.fields.split(' ', 3).some((field) => /^\*|^\d+\//.test(field));
+        const hasHours = /[,-]|^23$/.test(schedule.fields.split(' ')[2] ?? '');
+        const changes = isFixed && hasHours ? [] : periods.slice(0, 4).map(({ endMs }) => endMs - 3 * HOUR_MS);
+        // croner is slow for expressions that fire several times a minute, and they add no coverage.
+        const count = /^\d+ /.test(schedule.fields) ? 10 : 0;
+        for (const fromMs of [FROM_MS, ...changes].filter((atMs) => atMs < THROUGH_MS).slice(0, count || 1)) {
+          const expected = cron.nextRuns(count || 2, new Date(fromMs)).map((date) => date.getTime());
+          const found = firesIn(fromMs, expected.at(-1) ?? fromMs, (afterMs) => nextFireMs(schedule, afterMs));
+          assertSameFires(line, found, expected, 'croner');
+          compared += found.length;
+        }
+      }
+      assert.ok(compared > 100, `${compared} fires were compared`);
+    });
+  }
+});

@@ -1,0 +1,219 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ConcurrencyLimiter } from '../../../src/scheduler/limits/concurrency-limiter.ts';
+import {
+  LOOK_AHEAD_MS,
+  RECENT_FAILURE_WINDOW_MS,
+  TARGET_CLAIMS_MAX,
+  TARGET_QUEUE_MAX,
+  TASK_SLOTS_MIN,
+} from '../../../src/scheduler/limits.ts';
+import { SHARED_QUEUE_KEY, type SlotKey } from '../../../src/scheduler/queues/queue-key.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
+
+const id = (task: number) => String(task) as TaskId;
+const key = (target: string, more: Partial<SlotKey> = {}): SlotKey => ({
+  ...SHARED_QUEUE_KEY,
+  kind: 'first_attempt',
+  target,
+  ...more,
+});
+const [a, b] = [key('http://a'), key('http://b')];
+const n1 = { nodeId: 'n1', incarnation: 1 };
+/** The claim limit of a target: its concurrency plus the senders' local queue. */
+const CLAIMS_MAX = TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX;
+
+function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
+  const freed: string[] = [];
+  const limiter = new ConcurrencyLimiter({
+    limits: () => limits,
+    workers: { of: () => 3, at: () => 3 },
+    needsFreeSlot: () => needsFreeSlot,
+    onSlotFreed: (pool) => freed.push(pool),
+  });
+  limiter.setCapacity({ nodes: 1, members: 1, slots: 512, targets: undefined, ...capacity });
+  let tasks = 1_000_000;
+  const acquire = (to: SlotKey, count: number, dueAtMs: number | null = null) => {
+    for (let left = count; left > 0; left -= 1) limiter.acquire(to, n1, id(++tasks), 1, dueAtMs ?? 0, dueAtMs !== null);
+  };
+  return { limiter, freed, acquire };
+}
+
+test('all namespaces share the concurrency of a target, and other targets are unaffected', () => {
+  const { limiter, acquire } = setUp();
+  acquire(key('http://a', { namespace: 'shop' }), CLAIMS_MAX);
+  assert.equal(limiter.blockerOf(a), 'target_concurrency');
+  assert.equal(limiter.free(b), CLAIMS_MAX);
+});
+
+test('a namespace gets 3/4 of all slots for backlogs, more for on-time runs, and never all of them', () => {
+  const { limiter, acquire } = setUp();
+  const held = (['backlog', 'on_time', 'responsive'] as const).map((priority) => {
+    while (limiter.admits('shop', priority)) acquire(key(`http://${limiter.openClaims}`, { namespace: 'shop' }), 1);
+    return limiter.openClaims;
+  });
+  assert.deepEqual(held, [384, 448, 480]);
+  assert.equal(limiter.admits('mail', 'backlog'), true);
+});
+
+test('claims queued at senders hold no slots, and their total is capped at the number of slots', () => {
+  const { limiter, acquire } = setUp();
+  for (const host of [1, 2, 3]) acquire(key(`http://${host}`), CLAIMS_MAX);
+  assert.equal(limiter.admits(null, 'backlog'), true);
+  assert.equal(limiter.free(a), TARGET_CLAIMS_MAX);
+});
+
+test('the pools of one origin hold no more slots than its concurrency', () => {
+  const { limiter, acquire } = setUp();
+  for (let limit = 1; limit <= 9; limit += 1) acquire(key('http://a', { limit: `limit-${limit}` }), 48);
+  assert.equal(limiter.admits(null, 'backlog'), true);
+});
+
+test('a task gets half of the target slots that other tasks leave free', () => {
+  const { limiter, acquire } = setUp();
+  assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2);
+  for (let run = 1; run <= 20; run += 1) limiter.acquire(a, n1, id(1), run);
+  assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2 - 20);
+  assert.equal(limiter.freeForTask(a, id(2)), (TARGET_CLAIMS_MAX - 20) / 2);
+  acquire(a, 200);
+  assert.equal(limiter.freeForTask(a, id(2)), TASK_SLOTS_MIN);
+  assert.equal(limiter.blockerOf({ ...a, taskId: id(1) }), 'task_concurrency');
+  assert.equal(limiter.freeForTask({ ...a, limit: 'mail' }, id(1)), Number.POSITIVE_INFINITY);
+});
+
+test('acquiring and releasing a claim are idempotent, and the release wakes its pool once', () => {
+  const { limiter, freed } = setUp();
+  for (const _ of [1, 2]) limiter.acquire(a, n1, id(1), 1);
+  assert.equal(limiter.openClaims, 1);
+  for (const _ of [1, 2]) limiter.release(id(1), 1);
+  assert.deepEqual([limiter.openClaims, freed], [0, ['http://a']]);
+});
+
+test('two claims that race for a run number each hold a slot, and the loser frees only its own', () => {
+  const { limiter } = setUp();
+  for (const run of [-5, 5]) limiter.acquire(a, n1, id(1), run);
+  for (const _ of [1, 2]) limiter.release(id(1), -5);
+  assert.equal(limiter.openClaims, 1);
+  limiter.release(id(1), 5);
+  limiter.acquire(a, n1, id(2), -7);
+  limiter.release(id(2), 7);
+  assert.equal(limiter.openClaims, 0);
+});
+
+test('preclaims count against further preclaims, and against due runs only once they are due', () => {
+  const { limiter, acquire } = setUp();
+  acquire(a, CLAIMS_MAX, 1_000);
+  assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, CLAIMS_MAX]);
+  limiter.advance(1_000, 1_000);
+  assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, 0]);
+});
+
+test('a target gets one extra preclaim for each request that it has recently completed', () => {
+  const { limiter, acquire } = setUp();
+  acquire(a, 1, 60_000);
+  for (let task = 1; task <= 100; task += 1) {
+    limiter.acquire(a, n1, id(task), 1);
+    limiter.release(id(task), 1, { nodeId: 'n1', didRespond: true });
+  }
+  const freeAt = (ms: number): number => {
+    limiter.advance(ms, ms);
+    return limiter.freeForPreclaims(a);
+  };
+  assert.deepEqual([freeAt(LOOK_AHEAD_MS), freeAt(2 * LOOK_AHEAD_MS)], [CLAIMS_MAX - 1 + 100, CLAIMS_MAX - 1]);
+});
+
+test('while a run needs a free slot, the senders’ local queues for its pool are not refilled', () => {
+  assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), TARGET_CLAIMS_MAX);
+  assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), TARGET_CLAIMS_MAX);
+});
+
+test('a named limit spans targets and namespaces, counts jobs, and ignores the run that is being replaced', () => {
+  const { limiter } = setUp({ limits: { mail: { concurrency: 3 } } });
+  limiter.acquire(key('http://a', { limit: 'mail', namespace: 'shop' }), n1, id(1), 1);
+  limiter.acquire(key('xcron://billing', { limit: 'mail' }), n1, id(2), 1);
+  limiter.acceptJob(id(2), 1);
+  limiter.acceptJob(id(3), 1, 'mail');
+  const limited = key('http://b', { limit: 'mail' });
+  assert.deepEqual([limiter.blockerOf(limited), limiter.blockerOf(b)], ['limit_concurrency', null]);
+  assert.deepEqual([limiter.free(limited, id(3)), limiter.openClaims], [1, 1]);
+  limiter.release(id(2), 1);
+  assert.equal(limiter.blockerOf(limited), null);
+});
+
+test('a rate limit has a next token only while its concurrency is not reached', () => {
+  const { limiter } = setUp({ limits: { mail: { concurrency: 1, rate: { count: 1, perMs: 1_000 } } } });
+  const limited = key('http://a', { limit: 'mail' });
+  limiter.takeToken(limited);
+  limiter.acquire(limited, n1, id(1), 1);
+  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs(limited)], ['limit_concurrency', null]);
+  limiter.release(id(1), 1);
+  assert.deepEqual([limiter.blockerOf(limited), limiter.nextTokenAtMs(limited)], ['rate_limit', 1_200]);
+  limiter.advance(1_200, 1_200);
+  assert.equal(limiter.blockerOf(limited), null);
+});
+
+test('the failing lane gets half of the slots of a target, and leaves the rest to other runs', () => {
+  const { limiter, acquire } = setUp();
+  const failing = { ...a, lane: 'failing' } as const;
+  assert.equal(limiter.free(failing), TARGET_CLAIMS_MAX / 2);
+  acquire(failing, TARGET_CLAIMS_MAX / 2 - 1);
+  limiter.acquire(failing, n1, id(1), 1);
+  assert.deepEqual([limiter.blockerOf(failing), limiter.freeForPreclaims(failing)], ['target_concurrency', 0]);
+  assert.ok(limiter.free({ ...a, needsFreeSlot: true }) >= TARGET_CLAIMS_MAX / 2);
+  limiter.release(id(1), 1);
+  assert.equal(limiter.free(failing), 1);
+  assert.equal(setUp({ targets: { 'http://a': { concurrency: 1 } } }).limiter.free(failing), 1);
+});
+
+test('the failing lane gets half of the concurrency of a named limit, and at least one slot', () => {
+  const { limiter, acquire } = setUp({ limits: { mail: { concurrency: 4 }, single: { concurrency: 1 } } });
+  const failing = key('http://a', { limit: 'mail', lane: 'failing' });
+  acquire(failing, 1);
+  limiter.acquire({ ...failing, target: 'http://b' }, n1, id(1), 1);
+  assert.deepEqual([limiter.blockerOf(failing), limiter.free({ ...failing, lane: null })], ['limit_concurrency', 2]);
+  limiter.release(id(1), 1);
+  assert.deepEqual([limiter.free(failing), limiter.free({ ...failing, limit: 'single' })], [1, 1]);
+});
+
+test('the failing lane gets every second token of a rate limit', () => {
+  const { limiter } = setUp({ limits: { mail: { rate: { count: 1, perMs: 1_000 } } } });
+  const healthy = key('http://a', { limit: 'mail' });
+  const failing = { ...healthy, lane: 'failing' } as const;
+  limiter.takeToken(failing);
+  assert.deepEqual([limiter.nextTokenAtMs(healthy), limiter.nextTokenAtMs(failing)], [1_200, 2_400]);
+  limiter.advance(1_200, 1_200);
+  assert.deepEqual([limiter.blockerOf(healthy), limiter.blockerOf(failing)], [null, 'rate_limit']);
+  limiter.takeToken(healthy);
+  limiter.advance(2_400, 2_400);
+  assert.equal(limiter.blockerOf(failing), null);
+});
+
+test('a node gets at most its share of a target, and is skipped briefly after a request without a response', () => {
+  const { limiter } = setUp({ nodes: 3, members: 30 });
+  const direct = { ...a, needsFreeSlot: true };
+  for (const [task, nodeId] of ['n1', 'n1', 'n2'].entries()) limiter.acquire(a, { ...n1, nodeId }, id(task + 1), 1);
+  const assignable = (to = direct) => ['n1', 'n2', 'n3'].filter((nodeId) => limiter.mayAssign(to, nodeId)).join(' ');
+  assert.equal(assignable(), 'n2 n3');
+  limiter.release(id(3), 1, { nodeId: 'n2', didRespond: false });
+  assert.equal(assignable(), 'n3');
+  limiter.advance(RECENT_FAILURE_WINDOW_MS + 1, RECENT_FAILURE_WINDOW_MS + 1);
+  assert.deepEqual([assignable(), assignable(a)], ['n2 n3', 'n1 n2 n3']);
+});
+
+test('a target’s own concurrency applies, minus the shares of unreachable nodes and other lanes', () => {
+  const targets = { 'http://a': { concurrency: 600 } };
+  const free = (capacity: object, more = {}) => setUp(capacity).limiter.free({ ...a, needsFreeSlot: true, ...more });
+  assert.equal(free({ targets }), 600);
+  assert.equal(free({ targets, nodes: 2, members: 3 }), 400);
+  assert.equal(free({ targets }, { lane: 'slow paths' }), 450);
+});
+
+test('cancelling a task frees all of its slots except those of this process’s requests', () => {
+  const { limiter } = setUp();
+  const self = { nodeId: 'n1', instance: 'i1', incarnation: 3 };
+  const others = [{ incarnation: 2 }, { instance: 'i0' }, { nodeId: 'n2' }].map((other) => ({ ...self, ...other }));
+  for (const [at, holder] of [self, { nodeId: 'n1', incarnation: 3 }, ...others].entries())
+    limiter.acquire(a, holder, id(1), at + 1);
+  limiter.releaseOthers(id(1), self);
+  assert.equal(limiter.openClaims, 2);
+});

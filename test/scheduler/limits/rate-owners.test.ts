@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RateOwners } from '../../../src/scheduler/limits/rate-limiter.ts';
+import { LIMIT_PAUSE_MAX_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
+import type { NamedLimit } from '../../../src/tasks/operation.ts';
+import { Scenario } from '../../tasks/scenario.ts';
+
+const PAUSE_MS = 600;
+const n1 = { nodeId: 'n1', incarnation: 1, instance: 'i1' };
+const n2 = { nodeId: 'n2', incarnation: 1, instance: 'i2' };
+
+/** Creates the rate owner trackers of two nodes, which read the same claims of one limit from the log. */
+function createOwners(isAlone = false) {
+  const scenario = new Scenario();
+  const { state } = scenario;
+  const setLimit = (mail: NamedLimit): void => state.putMeta({ ...state.meta(), limits: { mail } });
+  setLimit({ rate: { count: 2, perMs: 1_000 } });
+  scenario.create({ schedule: '* * * * * *' });
+  const { definition, ...task } = scenario.task;
+  state.putTask({ ...task, definition: { ...definition, limit: 'mail' } });
+  let monotonicMs = 0;
+  const clock = { monotonicMs: () => monotonicMs };
+  const [one, two] = [n1, n2].map(
+    (self) => new RateOwners({ projection: { entities: state }, clock, self, isSingleNode: () => isAlone }),
+  );
+  assert.ok(one !== undefined && two !== undefined);
+  const earliestSendAtMs = (pauseMs = PAUSE_MS) => [one, two].map((owners) => owners.earliestSendAtMs('mail', pauseMs));
+  const claimAt = (atMs: number, sender: typeof n1): (number | null)[] => {
+    monotonicMs = atMs;
+    scenario.sender = sender;
+    scenario.at(scenario.task.nextAtMs ?? 0);
+    assert.ok(scenario.claim() !== null);
+    const [entry] = scenario.entries.slice(-1);
+    assert.ok(entry !== undefined);
+    for (const owners of [one, two]) owners.onApplied(entry, [{ applied: true }]);
+    return earliestSendAtMs();
+  };
+  return { claimAt, earliestSendAtMs, setLimit, one };
+}
+
+test('the node with the newest claim owns a rate limit, and waits for the previous owner’s lease to expire', () => {
+  const { claimAt, one } = createOwners();
+  assert.equal(one.ownerOf('mail'), undefined);
+  assert.deepEqual(
+    claimAt(10_000, n1),
+    [SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS, null],
+    'other nodes may still hold a lease',
+  );
+  assert.deepEqual(claimAt(10_600, n1), [SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS, null], 'the owner does not change');
+  assert.deepEqual(claimAt(11_200, n2), [null, 11_200 + SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS]);
+  assert.equal(one.ownerOf('mail'), 'n2');
+  const restarted = { ...n2, incarnation: 2 };
+  assert.deepEqual(claimAt(20_000, restarted), [null, null], 'the old incarnation is not the owner');
+  assert.deepEqual(claimAt(20_600, n1), [20_600 + SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS, null]);
+});
+
+test('a single node waits only one rate interval after its start', () => {
+  assert.deepEqual(createOwners(true).claimAt(0, n1), [PAUSE_MS, null]);
+});
+
+test('a long rate interval counts from the previous owner’s last claim, if that is known', () => {
+  const { claimAt, earliestSendAtMs } = createOwners();
+  const hourMs = 3_600_000;
+  claimAt(10_000, n1);
+  assert.equal(earliestSendAtMs(hourMs)[0], SEND_LEASE_EXPIRY_WAIT_MS + LIMIT_PAUSE_MAX_MS);
+  claimAt(20_000, n2);
+  assert.equal(earliestSendAtMs(hourMs)[1], 10_000 + hourMs);
+});
+
+test('when a limit gains a rate, its owner waits for the leases of the other nodes to expire', () => {
+  const { claimAt, setLimit } = createOwners();
+  setLimit({ concurrency: 9 });
+  claimAt(10_000, n1);
+  setLimit({ rate: { count: 2, perMs: 1_000 } });
+  assert.deepEqual(claimAt(20_000, n1), [20_000 + SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS, null]);
+});
+
+test('installing a snapshot resets the owner of a rate limit', () => {
+  const { claimAt, earliestSendAtMs, one } = createOwners();
+  claimAt(10_000, n1);
+  one.onSnapshotInstalled();
+  assert.equal(earliestSendAtMs()[0], null);
+  assert.equal(claimAt(10_600, n1)[0], 10_000 + SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS);
+});

@@ -1,0 +1,224 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { TaskView } from '../../src/node/api.ts';
+import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
+import { LOOK_AHEAD_MAX_MS } from '../../src/scheduler/limits.ts';
+import type { Execution } from '../../src/tasks/execution.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
+import { until } from '../e2e/node-process.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  withCluster,
+} from '../support/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
+
+/** Runs `work` with three nodes that use the maximum look-ahead. */
+const withLookAhead = (work: (cluster: MemoryCluster) => Promise<void>): Promise<void> =>
+  withCluster(work, LOOK_AHEAD_MAX_MS);
+
+const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
+const YEARLY = '0 0 1 1 *';
+
+/** Reads an execution from the local state of a node, which need not be the leader. */
+const executionOf = ({ state }: ClusterNode, taskId: TaskId, run = 1): Promise<Execution | undefined> =>
+  state.readExecution(taskId, run);
+
+async function waitForPreclaim(cluster: MemoryCluster, taskId: TaskId): Promise<Execution> {
+  let execution: Execution | undefined;
+  await until(
+    async () => {
+      execution = await executionOf(followerOf(cluster), taskId);
+      return execution?.state === 'held';
+    },
+    () => 'it is not claimed ahead of its time',
+  );
+  assert.ok(execution !== undefined);
+  assert.ok((execution.attempts[0]?.claimedAtMs ?? 0) < execution.scheduledAtMs);
+  return execution;
+}
+
+const waitForState = (cluster: MemoryCluster, taskId: TaskId, state: Execution['state'], run = 1): Promise<void> =>
+  until(
+    async () => (await executionOf(leaderOf(cluster), taskId, run))?.state === state,
+    async () => JSON.stringify(await executionOf(leaderOf(cluster), taskId, run)),
+  );
+
+const sentOf = (cluster: MemoryCluster, taskId: TaskId) =>
+  cluster.sent.filter(({ request }) => request.taskId === taskId);
+
+test('a run is preclaimed for a follower before it is due, and is sent once at its due time', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), inMs(2_000)));
+    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    assert.notEqual(attempts[0]?.nodeId, leaderOf(cluster).nodeId);
+    await waitForState(cluster, taskId, 'succeeded');
+    const [sent] = sentOf(cluster, taskId);
+    assert.equal(sent?.nodeId, attempts[0]?.nodeId);
+    assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
+    assert.equal(sentOf(cluster, taskId).length, 1);
+  }));
+
+test('preclaimed runs are still sent after the leader is killed, and no due time is missed', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
+    await until(
+      () => cluster.sent.length >= 1,
+      () => 'it does not fire',
+    );
+    const term = leaderOf(cluster).node.status().term;
+    leaderOf(cluster).kill();
+    await until(
+      () => cluster.sent.some(({ request }) => request.term > term),
+      () => 'it does not fire under the next leader',
+    );
+    const seconds = [...new Set(sentOf(cluster, taskId).map(({ request }) => request.scheduledAtMs))].sort(
+      (a, b) => a - b,
+    );
+    for (const [at, second] of seconds.entries()) assert.equal(second, (seconds[0] ?? 0) + at * 1_000);
+  }));
+
+test('when the holder of a preclaim is killed, another node sends the run with the same id', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { attempts, executionId } = await waitForPreclaim(cluster, taskId);
+    cluster
+      .nodes()
+      .find(({ nodeId }) => nodeId === attempts[0]?.nodeId)
+      ?.kill();
+    await waitForState(cluster, taskId, 'succeeded');
+    assert.deepEqual([...new Set(sentOf(cluster, taskId).map(({ request }) => request.executionId))], [executionId]);
+  }));
+
+test('changing the schedule cancels a preclaimed run, which is then not sent', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    const changes = { schedule: YEARLY };
+    committedTaskIdOf(
+      await followerOf(cluster).node.submit({ type: 'UpdateTask', taskId, version: null, changes }, by),
+    );
+    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
+    await waitForState(cluster, taskId, 'cancelled');
+    const later = committedTaskIdOf(
+      await submitCreateTask(leaderOf(cluster), new Date(scheduledAtMs + 300).toISOString()),
+    );
+    await waitForState(cluster, later, 'succeeded');
+    assert.deepEqual(sentOf(cluster, taskId), []);
+  }));
+
+test('a pause releases a preclaim, and after a resume the run is sent on time as a new attempt', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
+    await waitForState(cluster, taskId, 'waiting');
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'ResumeTask', taskId, version: null }, by));
+    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
+    await waitForState(cluster, taskId, 'succeeded');
+    const [sent] = sentOf(cluster, taskId);
+    assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
+    assert.equal(sent?.request.attempt, 2);
+  }));
+
+test('pausing all scheduling also stops preclaimed runs (I6)', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    const { node } = followerOf(cluster);
+    assert.deepEqual(await node.operate({ type: 'pause-scheduling' }, by, null), { outcome: 'done', changed: true });
+    const paused = cluster.sent.length;
+    await until(
+      () => Date.now() > scheduledAtMs,
+      () => 'time stands still',
+    );
+    assert.equal(cluster.sent.length, paused);
+    await node.operate({ type: 'resume-scheduling' }, by, null);
+    await waitForState(cluster, taskId, 'succeeded');
+  }));
+
+test('a stopping node releases its preclaims immediately, and another node sends them', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    const holder = cluster.nodes().find(({ nodeId }) => nodeId === attempts[0]?.nodeId);
+    await holder?.node.stop();
+    assert.ok(Date.now() < scheduledAtMs, 'the node waited for the due time of its preclaim');
+    holder?.kill();
+    await waitForState(cluster, taskId, 'succeeded');
+    assert.deepEqual(
+      sentOf(cluster, taskId).map(({ nodeId }) => nodeId === holder?.nodeId),
+      [false],
+    );
+  }));
+
+/** Returns a client's view through a follower: the task, its runs, and the runs in progress. */
+async function readClientView(cluster: MemoryCluster, taskId: TaskId) {
+  const { node } = followerOf(cluster);
+  const task = await node.readTask(taskId);
+  assert.ok(task.ok && task.value !== undefined);
+  const [tasks, listed, one, running, soonest] = await Promise.all([
+    node.readTaskViews([task.value], 5),
+    node.listVisibleExecutions(taskId, null, 5),
+    node.readExecution(taskId, 1),
+    node.overview.running(5),
+    node.overview.soonest({}, null, 5),
+  ]);
+  assert.ok(tasks.ok && listed.ok && one.ok && running.ok && soonest.ok);
+  const [{ task: shown, runs }] = tasks.value as [TaskView];
+  return {
+    nextAtMs: shown.nextAtMs,
+    counts: [shown.runCount, shown.openRuns.length, runs.length, listed.value?.length],
+    isFound: one.value !== undefined,
+    running: running.value.runs.length,
+    next: soonest.value.rows.map((row) => row.taskId),
+  };
+}
+
+test('a preclaimed run is invisible to clients until its due time, and in flight afterwards', () =>
+  withLookAhead(async (cluster) => {
+    const received: FeedEvent[] = [];
+    const { feed } = followerOf(cluster).node;
+    const reader = {
+      wants: () => true,
+      gap() {},
+      ended() {},
+      events: (events: readonly FeedEvent[]) => received.push(...events),
+    };
+    assert.ok(feed.subscribe('now', reader).ok);
+    cluster.setTargetStatus(null);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    const before = await readClientView(cluster, taskId);
+    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
+    const counts = [0, 0, 0, 0];
+    assert.deepEqual(before, { nextAtMs: scheduledAtMs, counts, isFound: false, running: 0, next: [taskId] });
+    const kinds = (): string[] => received.filter((event) => event.taskId === taskId).map(({ kind }) => kind);
+    assert.deepEqual(kinds(), ['TaskCreated']);
+    await until(
+      () => sentOf(cluster, taskId).length === 1 && kinds().length === 2,
+      () => JSON.stringify(kinds()),
+    );
+    assert.deepEqual(kinds(), ['TaskCreated', 'ExecutionClaimed']);
+    assert.equal(JSON.parse(received.at(-1)?.text ?? '').at, new Date(scheduledAtMs).toISOString());
+    const after = await readClientView(cluster, taskId);
+    assert.deepEqual(after, { nextAtMs: null, counts: [1, 1, 1, 1], isFound: true, running: 1, next: [] });
+  }));
+
+test('a task that is cancelled while its run is preclaimed shows no run and sends nothing', () =>
+  withLookAhead(async (cluster) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'CancelTask', taskId, version: null }, by));
+    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
+    await until(
+      () => Date.now() > scheduledAtMs,
+      () => 'time stands still',
+    );
+    const { counts, isFound } = await readClientView(cluster, taskId);
+    assert.deepEqual({ counts, isFound }, { counts: [0, 0, 0, 0], isFound: false });
+    assert.deepEqual(sentOf(cluster, taskId), []);
+  }));

@@ -1,0 +1,93 @@
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { test } from 'node:test';
+import { PathSpeeds, SLOW_REQUEST_MS, TRACKED_PATHS_MAX } from '../../src/delivery/http/slots.ts';
+import { TARGET_CLAIMS_MAX, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
+import { until } from '../e2e/node-process.ts';
+import { createTaskOn, withNode } from '../support/running-node.ts';
+
+test('a path uses the slow lane until it responds quickly, then counts as fast for a while', () => {
+  const speeds = new PathSpeeds();
+  const lanesAt = (nowMs: number) =>
+    ['/report', '/report?of=2', '/'].map((path) => speeds.laneOf('http://a', `http://a${path}`, nowMs));
+  assert.deepEqual(lanesAt(0), [undefined, undefined, undefined]);
+  speeds.record('http://a', 'http://a/report?of=1', SLOW_REQUEST_MS, 0);
+  assert.deepEqual(lanesAt(0), ['slow paths', 'slow paths', undefined]);
+  speeds.record('http://a', 'http://a/report?of=3', SLOW_REQUEST_MS - 1, 1_000);
+  assert.deepEqual(lanesAt(1_000), [undefined, undefined, 'other paths']);
+  assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its slots');
+  speeds.record('http://a', 'http://a/', 0, 11_000);
+  assert.deepEqual(
+    lanesAt(13_000),
+    [undefined, undefined, undefined],
+    'next to slow paths, it counts as fast for longer',
+  );
+  speeds.record('http://a', 'http://a/', 0, 61_000);
+  assert.deepEqual(lanesAt(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
+});
+
+test('path speed tracking keeps the most recently used paths and evicts the oldest', () => {
+  for (const [tookMs, expectedLane] of [
+    [0, undefined],
+    [SLOW_REQUEST_MS, 'slow paths'],
+  ] as const) {
+    const speeds = new PathSpeeds();
+    const note = (path: string, nowMs: number): void => speeds.record('http://a', `http://a${path}`, tookMs, nowMs);
+    for (const path of ['/again', '/first']) note(path, 0);
+    for (let at = 2; at < TRACKED_PATHS_MAX; at += 1) note(`/once/${at}`, 0);
+    for (const path of ['/again', '/new']) note(path, 1_000);
+    speeds.record('http://a', 'http://a/quick', 0, 1_000);
+    assert.deepEqual(
+      ['/first', '/again', '/new'].map((path) => speeds.laneOf('http://a', `http://a${path}`, 1_000)),
+      ['other paths', expectedLane, expectedLane],
+    );
+  }
+});
+
+for (const [paths, pathOf] of [
+  ['one path that hangs', () => '/hangs'],
+  ['paths that hang', (at: number) => `/hangs/${at}`],
+] as const)
+  test(`hundreds of tasks that call ${paths} leave slots for a recently fast path on the same host`, async () => {
+    let hung = 0;
+    let fastCalls = 0;
+    let isOpen = false;
+    const server = createServer((request, response) => {
+      request.resume();
+      if (request.url === '/calm') fastCalls += 1;
+      else hung += 1;
+      if (request.url === '/calm' || isOpen) response.end();
+    });
+    await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const callback = (path: string) => ({ url: `${url}${path}`, method: 'POST', headers: {}, body: null }) as const;
+    const waitForFastCalls = (count: number): Promise<void> => {
+      const from = fastCalls;
+      return until(
+        () => fastCalls >= from + count,
+        () => `${hung} hang, and ${fastCalls - from} of ${count} have completed since`,
+      );
+    };
+    try {
+      await withNode(async (node) => {
+        await createTaskOn(node, { schedule: '* * * * * *', callback: callback('/calm') });
+        await waitForFastCalls(1);
+        const hangs = { schedule: String(Date.now()), timeoutMs: 600_000 };
+        const tasks = Array.from({ length: 2 * (TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX) }, (_, at) =>
+          createTaskOn(node, { ...hangs, callback: callback(pathOf(at)) }),
+        );
+        await Promise.all(tasks);
+        await until(
+          () => hung >= TARGET_CLAIMS_MAX / 2,
+          () => `${hung} hang`,
+        );
+        await waitForFastCalls(3);
+        isOpen = true;
+        server.closeAllConnections();
+      });
+    } finally {
+      server.closeAllConnections();
+      server.close();
+    }
+  });

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseCallbackUrl } from '../../../src/delivery/http/callback-url.ts';
+import { PathSpeeds } from '../../../src/delivery/http/slots.ts';
+import { QueueRouter, targetOf } from '../../../src/scheduler/queues/queue-key.ts';
+
+test('targetOf returns the same origin as the sender’s URL parser, for any URL notation', () => {
+  const urls = [
+    'http://a/b',
+    'HTTP://A:80/b?c=//d',
+    'https://a:443',
+    'http://a?b',
+    'http://a#b/c',
+    'http://a\\b',
+    'http:///a/b',
+    'http://\\a/b',
+    'http:a/b',
+    'http:/a//b',
+    'http:\\\\a\\b//c',
+    'http://[::1]:9000/b',
+    'http://0x7f.1/b',
+    'http://ä.example/b',
+  ];
+  for (const url of [...urls, ...urls]) {
+    const parsed = parseCallbackUrl(url);
+    assert.ok(parsed.ok, url);
+    assert.equal(targetOf({ callback: { url } }), parsed.value.origin, url);
+  }
+});
+
+test('only a simple first attempt may queue for a slot without a policy check (Q5)', () => {
+  const router = new QueueRouter(new PathSpeeds(), () => 0);
+  const simple = { callback: { url: 'http://a/' }, overlap: 'allow', delivery: 'at_least_once' } as const;
+  const kindOf = (changes: object, run = 0) => router.initialKey({ ...simple, ...changes }, run).kind;
+  assert.deepEqual(
+    [kindOf({}), kindOf({ limit: 'mail' }), kindOf({}, 1)],
+    ['first_attempt', 'first_attempt', 'unchecked'],
+  );
+  const others = [{ overlap: 'replace' }, { delivery: 'at_most_once' }, { completion: 'report' }];
+  for (const changes of [...others, { callback: { url: 'xcron://billing/' } }])
+    assert.equal(kindOf(changes), 'unchecked');
+});

@@ -1,0 +1,150 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type QueueKey, SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
+import { type QueuePolicy, RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
+import { createRandom } from '../../../src/sim/random.ts';
+import { compareDue, type DuePosition } from '../../../src/store/state/projection.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
+
+const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({
+  ...SHARED_QUEUE_KEY,
+  kind: 'first_attempt',
+  target,
+  ...more,
+});
+const due = (task: number, dueAtMs = 0): DuePosition => ({ dueAtMs, taskId: String(task) as TaskId, run: 0 });
+
+function createQueues(gates: Partial<QueuePolicy> = {}, queuesMax = 100) {
+  const open: QueuePolicy = {
+    blockerOf: () => null,
+    priorityOf: () => 'backlog',
+    admits: () => true,
+    reservedPerSecond: () => 1,
+    hasPreclaimSlot: () => true,
+    isLoaded: () => true,
+    load: () => assert.fail('all rows are loaded'),
+  };
+  return new RunQueues({ ...open, ...gates }, queuesMax);
+}
+
+/** Runs one turn, and returns the tasks in the order in which they are served. */
+function drain(queues: RunQueues, nowMs = 0, onTaken = () => {}): readonly number[] {
+  queues.advance(nowMs);
+  const taken: number[] = [];
+  for (let run = queues.take(); run !== null; run = queues.take()) {
+    taken.push(Number(run.position.taskId));
+    onTaken();
+  }
+  return taken;
+}
+
+test('after any puts, moves and removals, a queue behaves like a sorted list (Q2)', () => {
+  const random = createRandom(1, 'queues');
+  const queues = createQueues();
+  const model = new Map<string, DuePosition>();
+  // Both halves of a 63-bit id matter, and so does the top bit of the low one.
+  const taskIds = Array.from({ length: 3_000 }, (_, at) =>
+    String((BigInt(at % 50) << 56n) + BigInt(at) * 0x7654321n + 1n),
+  );
+  for (let step = 0; step < 40_000; step += 1) {
+    const position = { dueAtMs: random.below(100), taskId: random.pick(taskIds) as TaskId, run: random.below(2) };
+    const id = `${position.taskId}/${position.run}`;
+    assert.deepEqual(queues.find(position.taskId, position.run)?.position, model.get(id));
+    if (random.chance(0.7)) {
+      queues.put(key('http://a'), position);
+      model.set(id, position);
+    } else {
+      queues.remove(position.taskId, position.run);
+      model.delete(id);
+    }
+  }
+  const sorted = [...model.values()].sort(compareDue);
+  assert.equal([...queues.list(49)][0]?.depth, sorted.filter(({ dueAtMs }) => dueAtMs <= 49).length);
+  queues.advance(100);
+  assert.deepEqual(
+    sorted.map(() => queues.take()?.position),
+    sorted,
+  );
+  assert.deepEqual([queues.size, queues.queueCount], [0, 0]);
+});
+
+test('a queued run is not served before it is due, even after a backward clock step', () => {
+  const queues = createQueues();
+  queues.put(key('http://a'), due(1, 500));
+  queues.advance(600);
+  assert.deepEqual([drain(queues, 499), queues.nextDueAtMs, drain(queues, 500)], [[], 500, [1]]);
+});
+
+test('namespaces are served round robin, and so are the queues within a namespace', () => {
+  const queues = createQueues();
+  for (const task of [11, 12]) queues.put(key('http://a'), due(task));
+  for (const task of [21, 22]) queues.put(key('http://b'), due(task));
+  for (const task of [31, 32]) queues.put(key('http://c', { namespace: 'shop' }), due(task));
+  assert.deepEqual(drain(queues), [11, 31, 21, 32, 12, 22]);
+});
+
+for (const [blocker, keyOf] of [
+  ['target_concurrency', (namespace: string) => key('http://a', { namespace })],
+  ['rate_limit', (namespace: string, task: number) => key(`http://${task}`, { namespace, limit: 'mail' })],
+] as const)
+  test(`namespaces get single free slots round robin when blocked by ${blocker} (Q4)`, () => {
+    let free = 0;
+    const queues = createQueues({ blockerOf: () => (free > 0 ? null : blocker) });
+    for (let task = 100; task < 150; task += 1) queues.put(keyOf('large', task), due(task));
+    for (const task of [1, 2, 3]) queues.put(keyOf('small', task), due(task));
+    assert.deepEqual([drain(queues), queues.hasReady], [[], false]);
+    const served = Array.from({ length: 6 }, () => {
+      free = 1;
+      queues.wake('http://a');
+      assert.equal(queues.hasReady, true);
+      return drain(queues, 0, () => (free -= 1));
+    });
+    assert.deepEqual(
+      served
+        .flat()
+        .filter((task) => task < 100)
+        .sort(),
+      [1, 2, 3],
+    );
+  });
+
+test('a run stays queued until its rows are loaded, and is loaded alone after a second cache miss (Q3)', () => {
+  const loads: { positions: readonly DuePosition[]; done: () => void }[] = [];
+  let isLoaded = false;
+  const queues = createQueues({ isLoaded: () => isLoaded, load: (positions, done) => loads.push({ positions, done }) });
+  for (const task of [3, 1, 2]) queues.put(key('http://a'), due(task));
+  for (const expected of [[3, 2, 1], [1]]) {
+    assert.deepEqual(drain(queues), []);
+    queues.loadMissingRows();
+    const load = loads.pop();
+    assert.deepEqual(
+      load?.positions,
+      expected.map((task) => due(task)),
+    );
+    load?.done();
+  }
+  isLoaded = true;
+  assert.deepEqual(drain(queues), [1, 2, 3]);
+});
+
+test('the number of queues is bounded, and a scanned backlog leaves queues to other runs (Q7)', () => {
+  const queues = createQueues({}, 10);
+  for (let task = 1; task <= 100; task += 1) queues.put(key(`http://${task}`), due(task), 'bulk');
+  assert.equal(queues.put(key('http://healthy'), due(101)).target, 'http://healthy');
+  for (let task = 200; task < 300; task += 1)
+    queues.put(key('http://a', { namespace: `n${task}` }), due(task), 'blocked');
+  assert.equal(queues.queueCount, 21);
+  assert.equal(new Set(drain(queues)).size, 201);
+});
+
+test('preclaiming skips a full target until it frees a slot', () => {
+  let isFull = true;
+  const queues = createQueues({ hasPreclaimSlot: ({ target }) => target !== 'http://a' || !isFull });
+  queues.put(key('http://a'), due(1, 100));
+  queues.put(key('http://b'), due(2, 200));
+  assert.deepEqual([queues.takeForPreclaim(300)?.position.taskId, queues.takeForPreclaim(300)], ['2', null]);
+  isFull = false;
+  queues.wake('http://a');
+  queues.advance(0);
+  assert.equal(queues.takeForPreclaim(300)?.position.taskId, '1');
+});

@@ -1,0 +1,226 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { RaftCore } from '../../src/raft/core.ts';
+import { createProgress, type Progress } from '../../src/raft/progress.ts';
+import { type InstanceId, type MemberId, memberId, type NodeId } from '../../src/raft/types.ts';
+import {
+  CLAIM_LAG_MS_MAX,
+  FAILOVER_GRACE_MS,
+  LAG_SAMPLE_MS,
+  NODE_LOST_TIMEOUT_MS,
+} from '../../src/scheduler/limits.ts';
+import { SenderPool } from '../../src/scheduler/sender-pool.ts';
+import { isFromEarlierIncarnation } from '../../src/tasks/claim.ts';
+import type { StateMeta } from '../../src/tasks/entities.ts';
+import type { Attempt } from '../../src/tasks/execution.ts';
+
+const members = ['n1', 'n2'].map((name) => ({
+  nodeId: name as NodeId,
+  instance: 'i' as InstanceId,
+  kind: 'voter' as const,
+}));
+
+/** Creates the sender pool of leader n1, whose peer n2 always responds. */
+function createPool(limits?: Readonly<Record<string, number>>) {
+  const progress: Progress = createProgress(1, 1_000);
+  progress.state = 'replicate';
+  progress.hasResponded = true;
+  const core = {
+    self: memberId('n1' as NodeId, 'i' as InstanceId),
+    configuration: { members, featureLevel: 3 },
+    monotonicMs: 1_000,
+    responsiveSinceMs: 0,
+    appliedIndex: 100,
+    leading: { peers: new Map<MemberId, Progress>([[memberId('n2' as NodeId, 'i' as InstanceId), progress]]) },
+  };
+  const nodes = Object.fromEntries(
+    members.map(({ nodeId }) => [nodeId, { instance: 'i', incarnation: 1, startedAtMs: 0 }]),
+  );
+  const reported: { start: number | undefined } = { start: 1 };
+  const open: Record<string, number> = {};
+  const senders = new SenderPool({
+    core: core as unknown as RaftCore,
+    meta: () => ({ nodes }) as unknown as StateMeta,
+    openClaimsOf: (nodeId) => open[nodeId] ?? 0,
+    ...(limits === undefined ? {} : { maxInFlightOf: (member: MemberId) => limits[member] ?? 0 }),
+    isDraining: () => false,
+    reportedIncarnationOf: () => reported.start,
+  });
+  /**
+   * Advances the time, with the leader applying `entries` entries per sample, and returns the nodes that get claims.
+   */
+  function eligibleAfter(passedMs = 0, entries = 0): string {
+    for (let passed = 0; passed < passedMs; passed += LAG_SAMPLE_MS) {
+      core.monotonicMs += LAG_SAMPLE_MS;
+      core.appliedIndex += entries;
+      progress.lastContactAtMs = core.monotonicMs;
+      senders.refresh();
+    }
+    senders.refresh();
+    return [...new Set([senders.next()?.nodeId, senders.next()?.nodeId])].sort().join(' ');
+  }
+  /** Assigns claims until `choose` finds no node, and returns the chosen nodes in order. */
+  function fill(choose: () => { readonly nodeId: string } | null): string[] {
+    const chosen: string[] = [];
+    for (let holder = choose(); holder !== null; holder = choose()) {
+      open[holder.nodeId] = (open[holder.nodeId] ?? 0) + 1;
+      chosen.push(holder.nodeId);
+    }
+    return chosen;
+  }
+  return { core, progress, eligibleAfter, senders, reported, open, fill };
+}
+
+test('the sender pool assigns claims round robin, and skips nodes that the caller excludes', () => {
+  const { senders } = createPool();
+  senders.refresh();
+  const next = (isAllowed?: (nodeId: string) => boolean) => senders.next(isAllowed)?.nodeId;
+  assert.deepEqual([next(), next()].sort(), ['n1', 'n2']);
+  const isFollower = (nodeId: string): boolean => nodeId === 'n2';
+  assert.deepEqual([next(isFollower), next(isFollower)], ['n2', 'n2']);
+  assert.equal(
+    next(() => false),
+    undefined,
+  );
+  assert.deepEqual([senders.eligibleCount, senders.memberCount], [2, 2]);
+});
+
+test('a restarted node gets no claims until its new incarnation is recorded', () => {
+  const { eligibleAfter, reported } = createPool();
+  assert.equal(eligibleAfter(), 'n1 n2');
+  reported.start = 2;
+  assert.equal(eligibleAfter(), 'n1');
+  reported.start = undefined;
+  assert.equal(eligibleAfter(), 'n1 n2', 'a transport may not report incarnations');
+});
+
+test('a node with too much replication lag gets no claims until it has caught up', () => {
+  const { core, progress, eligibleAfter } = createPool();
+  progress.appliedIndex = 100;
+  assert.equal(eligibleAfter(), 'n1 n2');
+  // The cluster is idle. A node that has applied every entry has no lag, however long ago that was.
+  assert.equal(eligibleAfter(10 * CLAIM_LAG_MS_MAX), 'n1 n2');
+  assert.equal(eligibleAfter(CLAIM_LAG_MS_MAX / 2, 7), 'n1 n2', 'a short lag is tolerated');
+  assert.equal(eligibleAfter(CLAIM_LAG_MS_MAX, 7), 'n1');
+  assert.equal(eligibleAfter(20 * CLAIM_LAG_MS_MAX, 7), 'n1');
+  progress.appliedIndex = core.appliedIndex - 7;
+  assert.equal(eligibleAfter(), 'n1 n2');
+  // The node applies entries, but keeps lagging.
+  progress.appliedIndex = core.appliedIndex;
+  eligibleAfter(2 * CLAIM_LAG_MS_MAX, 1);
+  progress.appliedIndex += 5;
+  assert.equal(eligibleAfter(), 'n1');
+});
+
+test('a node that has not responded to this leader yet gets no claims, but is not declared lost', () => {
+  const { progress, eligibleAfter, senders } = createPool();
+  const holder = { nodeId: 'n2', incarnation: 1, instance: 'i' };
+  progress.hasResponded = false;
+  assert.equal(eligibleAfter(), 'n1');
+  assert.equal(senders.isLost(holder), false);
+  progress.hasResponded = true;
+  assert.equal(eligibleAfter(), 'n1 n2');
+});
+
+test('a node that was unresponsive before the election is lost, but its incarnation is still current', () => {
+  const { core, progress, eligibleAfter, senders } = createPool();
+  const holder = { nodeId: 'n2', incarnation: 1, instance: 'i' };
+  progress.hasResponded = false;
+  progress.lastContactAtMs = core.monotonicMs - NODE_LOST_TIMEOUT_MS;
+  assert.deepEqual([senders.isLost(holder), senders.isDeadIncarnation(holder)], [true, false]);
+  assert.deepEqual(
+    [senders.isLost({ ...holder, incarnation: 0 }), senders.isDeadIncarnation({ ...holder, incarnation: 0 })],
+    [true, true],
+  );
+  assert.equal(eligibleAfter(), 'n1');
+});
+
+test('after its own stall, a leader declares no node lost until it has had time to read pending messages', () => {
+  const { core, progress, senders } = createPool();
+  const holder = { nodeId: 'n2', incarnation: 1, instance: 'i' };
+  const stall = (ms: number): void => {
+    core.monotonicMs += ms;
+    core.responsiveSinceMs = core.monotonicMs;
+  };
+  stall(2 * NODE_LOST_TIMEOUT_MS);
+  assert.equal(senders.isLost(holder), false);
+  assert.equal(senders.isLost({ ...holder, incarnation: 0 }), true, 'a dead incarnation is lost immediately');
+  core.monotonicMs += FAILOVER_GRACE_MS - 1;
+  assert.equal(senders.isLost(holder), false);
+  core.monotonicMs += 1;
+  assert.equal(senders.isLost(holder), true, 'no message was pending');
+  progress.lastContactAtMs = core.monotonicMs;
+  stall(2 * NODE_LOST_TIMEOUT_MS);
+  progress.lastContactAtMs = core.monotonicMs;
+  core.monotonicMs += FAILOVER_GRACE_MS;
+  assert.equal(senders.isLost(holder), false);
+});
+
+test('a node that is receiving a snapshot gets no claims', () => {
+  const { core, progress, eligibleAfter } = createPool();
+  progress.appliedIndex = core.appliedIndex;
+  progress.state = 'snapshot';
+  assert.equal(eligibleAfter(), 'n1');
+  progress.state = 'replicate';
+  assert.equal(eligibleAfter(), 'n1 n2');
+});
+
+test('a claim of another instance with the same node id and incarnation counts as lost', () => {
+  const { senders } = createPool();
+  const holder = { nodeId: 'n2', incarnation: 1 };
+  assert.equal(senders.isLost({ ...holder, instance: 'i' }), false);
+  assert.equal(senders.isLost({ ...holder, instance: 'j' }), true);
+  assert.equal(senders.isLost({ ...holder, incarnation: 2, instance: 'i' }), true);
+  // A claim from before entry version 3, which does not name the instance.
+  assert.equal(senders.isLost(holder), false);
+});
+
+test('a claim records the instance of its node', () => {
+  const { senders } = createPool();
+  assert.deepEqual(senders.next(), { nodeId: 'n2', incarnation: 1, instance: 'i' });
+});
+
+test('a claim without an instance belongs to an earlier incarnation if it predates the current one', () => {
+  const meta = { nodes: { n2: { instance: 'i', incarnation: 1, startedAtMs: 500 } } } as unknown as StateMeta;
+  const attemptAt = (claimedAtMs: number, instance?: string): Attempt =>
+    ({ nodeId: 'n2', incarnation: 1, claimedAtMs, ...(instance === undefined ? {} : { instance }) }) as Attempt;
+  assert.equal(isFromEarlierIncarnation(attemptAt(499), meta), true);
+  assert.equal(isFromEarlierIncarnation(attemptAt(500), meta), false);
+  assert.equal(isFromEarlierIncarnation(attemptAt(499, 'i'), meta), false);
+});
+
+test('a rate limit stays with its node while that is eligible and not failing, and goes to the leader last', () => {
+  const { senders, progress } = createPool();
+  const chooseOwner = (before?: string, isFailing = false) => {
+    senders.refresh();
+    return senders.chooseForRateLimit('mail', before, isFailing)?.nodeId;
+  };
+  assert.deepEqual([chooseOwner(), chooseOwner('n2'), chooseOwner('n1')], ['n2', 'n2', 'n1']);
+  assert.deepEqual([chooseOwner('n2', true), chooseOwner('n1', true)], ['n1', 'n2']);
+  progress.hasResponded = false;
+  assert.deepEqual([chooseOwner(), chooseOwner('n2'), chooseOwner('n1', true)], ['n1', 'n1', 'n1']);
+});
+
+test('a node gets two claims per slot, and nodes with a free slot come first', () => {
+  const { senders, open, fill } = createPool({ 'n1/i': 4, 'n2/i': 20 });
+  const chosen = fill(() => senders.next());
+  assert.deepEqual(open, { n1: 8, n2: 40 });
+  assert.equal(chosen.slice(0, 24).filter((nodeId) => nodeId === 'n1').length, 4);
+  fill(() => senders.chooseForRateLimit('limit', undefined, false));
+  assert.deepEqual(open, { n1: 16, n2: 80 }, 'a rate limit stays with its node for longer');
+});
+
+test('a node gets one preclaim per slot', () => {
+  const { senders, open, fill } = createPool({ 'n1/i': 4, 'n2/i': 20 });
+  fill(() => senders.nextForPreclaim());
+  assert.deepEqual(open, { n1: 4, n2: 20 });
+});
+
+test('the sender pool’s slots are the sum of the in-flight limits of the eligible nodes', () => {
+  assert.equal(createPool().senders.slots, 1_024);
+  const { senders, reported } = createPool({ 'n1/i': 4, 'n2/i': 20 });
+  assert.equal(senders.slots, 24);
+  reported.start = 2;
+  senders.refresh();
+  assert.equal(senders.slots, 4);
+});

@@ -1,0 +1,211 @@
+import {
+  compareByCodePoint,
+  compareDeadLetters,
+  compareDue,
+  compareFailing,
+  compareMissed,
+  compareRuns,
+  compareTaskIds,
+  type DeadLetter,
+  type DuePosition,
+  type Projection,
+} from '../../../src/store/state/projection.ts';
+import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
+import {
+  createTaskPredicate,
+  failureOf,
+  selectPrunableRuns,
+  taskComparator,
+} from '../../../src/store/state/projection-reads.ts';
+import {
+  countsAsHistory,
+  executionDueAtOf,
+  failingSinceMs,
+  missedDueTimesOf,
+  openAttemptOf,
+} from '../../../src/store/state/row-columns.ts';
+import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
+import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
+import type { Execution } from '../../../src/tasks/execution.ts';
+import type { Task } from '../../../src/tasks/task.ts';
+
+type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;
+type MemoryQueries = {
+  readonly [Name in
+    | 'listTasks'
+    | 'listExecutions'
+    | 'dueAfter'
+    | 'scanDue'
+    | 'openClaims'
+    | 'listPrunable'
+    | 'newestDeadLetters'
+    | 'newestFailures'
+    | 'newestFailing'
+    | 'dueSchedules'
+    | 'dueMinutes'
+    | 'newestMissed'
+    | 'deadLettersBefore'
+    | 'finishedTasksBefore'
+    | 'keysExpiredBefore']: Synchronous<Projection[Name]>;
+};
+
+interface MemoryState {
+  readonly tasks: ReadonlyMap<string, Task>;
+  readonly executions: ReadonlyMap<string, Execution>;
+  readonly keys: ReadonlyMap<string, IdempotencyRecord>;
+}
+
+/**
+ * Naive projection queries that scan everything, sort and slice. They are the oracle for the indexed SQLite queries,
+ * which must return the same results.
+ */
+export function createMemoryQueries({ tasks, executions, keys }: MemoryState): MemoryQueries {
+  const openClaims = () =>
+    [...executions.values()].filter((execution) => openAttemptOf(execution) !== undefined).sort(compareRuns);
+  /** Groups all runs by task in one scan, so that per-task queries do not rescan them. */
+  const byTask = () => {
+    const found = Map.groupBy(executions.values(), ({ taskId }) => taskId);
+    return (taskId: Task['taskId']): readonly Execution[] => found.get(taskId) ?? [];
+  };
+  const runsOf = (found: readonly Execution[], only: (execution: Execution) => boolean): number[] =>
+    found
+      .filter(only)
+      .map(({ run }) => run)
+      .sort((a, b) => a - b);
+  const refs = (found: readonly Execution[], limit: number) =>
+    found.slice(0, limit).map(({ taskId, run }) => ({ taskId, run }));
+
+  const dueTasks = (untilMs: number) =>
+    [...tasks.values()].flatMap((task) => {
+      const nextAtMs = task.state === 'scheduled' ? nextPollAtMs(task) : null;
+      return nextAtMs === null || nextAtMs > untilMs ? [] : [{ ...task, nextAtMs }];
+    });
+
+  return {
+    listTasks: (filter, after, limit) =>
+      [...tasks.values()]
+        .filter(createTaskPredicate(filter))
+        .filter(({ taskId }) => after === null || taskComparator(filter)(taskId, after) > 0)
+        .sort((a, b) => taskComparator(filter)(a.taskId, b.taskId))
+        .slice(0, limit),
+    listExecutions: (taskId, beforeRun, limit) =>
+      [...executions.values()]
+        .filter((execution) => execution.taskId === taskId && (beforeRun === null || execution.run < beforeRun))
+        .sort((a, b) => b.run - a.run)
+        .slice(0, limit),
+    scanDue(after, untilMs, limit, only) {
+      return this.dueAfter(after, untilMs, Number.POSITIVE_INFINITY)
+        .filter(({ run }) => only === undefined || run > 0)
+        .slice(0, limit)
+        .map((due) => ({ ...due, routing: tasks.get(due.taskId)?.definition ?? null }));
+    },
+    dueAfter(after, untilMs, limit) {
+      const due: DuePosition[] = dueTasks(untilMs).map(({ taskId, nextAtMs }) => ({
+        dueAtMs: nextAtMs,
+        taskId,
+        run: 0,
+      }));
+      for (const execution of executions.values()) {
+        const { taskId, run } = execution;
+        const dueAtMs = executionDueAtOf(execution);
+        if (dueAtMs !== null && tasks.get(taskId)?.state === 'scheduled') due.push({ dueAtMs, taskId, run });
+      }
+      return due
+        .filter((position) => position.dueAtMs <= untilMs && (after === null || compareDue(position, after) > 0))
+        .sort(compareDue)
+        .slice(0, limit);
+    },
+    openClaims: (after, limit) =>
+      refs(
+        openClaims().filter((claim) => after === null || compareRuns(claim, after) > 0),
+        limit,
+      ),
+    listPrunable(kept, excess, limit) {
+      const executionsOf = byTask();
+      return [...tasks.values()]
+        .filter(({ taskId }) => executionsOf(taskId).length >= kept + excess)
+        .sort((a, b) => compareTaskIds(a.taskId, b.taskId))
+        .map((task) => {
+          const oldestRuns = runsOf(executionsOf(task.taskId), countsAsHistory);
+          return selectPrunableRuns({ ...task, count: oldestRuns.length, oldestRuns }, kept, excess);
+        })
+        .filter((found) => found !== undefined)
+        .slice(0, limit);
+    },
+    newestDeadLetters: (below, limit) =>
+      [...executions.values()]
+        .filter(({ state }) => state === 'failed')
+        .map(({ taskId, run, endedAtMs }): DeadLetter => ({ taskId, run, endedAtMs: endedAtMs ?? 0 }))
+        .filter((letter) => below === null || compareDeadLetters(letter, below) < 0)
+        .sort((a, b) => compareDeadLetters(b, a))
+        .slice(0, limit),
+    newestFailures: (below, limit) =>
+      [...executions.values()]
+        .map(failureOf)
+        .filter((failure) => failure !== undefined)
+        .filter((failure) => below === null || compareDeadLetters(failure, below) < 0)
+        .sort((a, b) => compareDeadLetters(b, a))
+        .slice(0, limit),
+    newestFailing(below, limit) {
+      const executionsOf = byTask();
+      return [...tasks.values()]
+        .filter(({ state }) => state !== 'cancelled')
+        .flatMap(({ taskId }) => {
+          const found = executionsOf(taskId);
+          const [goodRun = 0] = runsOf(found, ({ state }) => state === 'succeeded').reverse();
+          const sinceMs = found
+            .filter(({ run }) => run > goodRun)
+            .map(failingSinceMs)
+            .filter((ms) => ms !== null);
+          return sinceMs.length === 0 ? [] : [{ taskId, sinceMs: Math.min(...sinceMs) }];
+        })
+        .filter((task) => below === null || compareFailing(task, below) < 0)
+        .sort((a, b) => compareFailing(b, a))
+        .slice(0, limit);
+    },
+    dueSchedules: (after, untilMs) => ({
+      rows: dueTasks(untilMs)
+        .filter(
+          ({ taskId, nextAtMs }) => after === null || compareDue({ taskId, dueAtMs: nextAtMs, run: 0 }, after) > 0,
+        )
+        .map(({ definition, nextAtMs }) => ({ schedule: definition.schedule, dueAtMs: nextAtMs, tasks: 1 })),
+      through: null,
+    }),
+    dueMinutes: (afterMs, untilMs) => ({
+      rows: dueTasks(untilMs)
+        .filter(({ nextAtMs }) => nextAtMs > afterMs)
+        .map(({ nextAtMs }) => ({ atMs: Math.floor(nextAtMs / 60_000) * 60_000, tasks: 1 })),
+      through: null,
+    }),
+    newestMissed: (below, limit) =>
+      [...tasks.values()]
+        .flatMap(missedDueTimesOf)
+        .filter((missed) => below === null || compareMissed(missed, below) < 0)
+        .sort((a, b) => compareMissed(b, a))
+        .slice(0, limit),
+    deadLettersBefore: (endedBeforeMs, limit) =>
+      refs(
+        [...executions.values()]
+          .filter(({ state, endedAtMs }) => state === 'failed' && endedAtMs !== null && endedAtMs < endedBeforeMs)
+          .sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0) || compareRuns(a, b)),
+        limit,
+      ),
+    finishedTasksBefore(finishedBeforeMs, limit) {
+      const executionsOf = byTask();
+      return [...tasks.values()]
+        .filter(({ finishedAtMs }) => finishedAtMs !== null && finishedAtMs < finishedBeforeMs)
+        .sort((a, b) => (a.finishedAtMs ?? 0) - (b.finishedAtMs ?? 0) || compareTaskIds(a.taskId, b.taskId))
+        .slice(0, limit)
+        .map(({ taskId }) => {
+          const runs = runsOf(executionsOf(taskId), () => true);
+          return { taskId, runs: runs.slice(0, RUNS_PER_RESPONSE_MAX), complete: runs.length <= RUNS_PER_RESPONSE_MAX };
+        });
+    },
+    keysExpiredBefore: (expiresBeforeMs, limit, fromMs = Number.NEGATIVE_INFINITY) =>
+      [...keys.values()]
+        .filter(({ expiresAtMs }) => expiresAtMs >= fromMs && expiresAtMs < expiresBeforeMs)
+        .sort((a, b) => a.expiresAtMs - b.expiresAtMs || compareByCodePoint(a.key, b.key))
+        .slice(0, limit)
+        .map(({ key }) => key),
+  };
+}

@@ -1,0 +1,125 @@
+import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { Schedule } from '../../../src/schedule/types.ts';
+import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
+import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
+import { assertRule } from '../checks/rule.ts';
+import type { CommittedTasks } from './committed-tasks.ts';
+
+/**
+ * Checks every request that reaches the target against the committed log and against the responses that clients
+ * received.
+ */
+export class DeliveryChecker {
+  count = 0;
+  readonly #committed: CommittedTasks;
+  /**
+   * For each run, the attempts that reached the target and their status codes. Null means that the target never
+   * responds.
+   */
+  readonly #attempts = new Map<string, Map<number, number | null>>();
+  /** Tasks whose pause or cancellation was acknowledged to a client, with the reason. */
+  readonly #forbidden = new Map<TaskId, string>();
+  #allForbidden: string | null = null;
+  /** The number in a task's body after its last acknowledged update. Later requests must carry at least this number. */
+  readonly #bodies = new Map<TaskId, number>();
+  /** A task's schedule after an acknowledged update. It applies to due times after `afterMs`. */
+  readonly #schedules = new Map<TaskId, { readonly schedule: Schedule; readonly afterMs: number }>();
+
+  constructor(committed: CommittedTasks) {
+    this.#committed = committed;
+  }
+
+  forbid(taskId: TaskId, reason: string): void {
+    this.#forbidden.set(taskId, reason);
+  }
+  allow(taskId: TaskId): void {
+    this.#forbidden.delete(taskId);
+  }
+  forbidAll(reason: string): void {
+    this.#allForbidden = reason;
+  }
+  allowAll(): void {
+    this.#allForbidden = null;
+  }
+  expectBody(taskId: TaskId, body: number): void {
+    this.#bodies.set(taskId, body);
+  }
+  /** Sets the schedule that later requests must match. Null allows any schedule. */
+  expectSchedule(taskId: TaskId, schedule: Schedule | null, afterMs: number): void {
+    if (schedule === null) this.#schedules.delete(taskId);
+    else this.#schedules.set(taskId, { schedule, afterMs });
+  }
+
+  checkRequest(
+    nodeId: string,
+    incarnation: number,
+    request: CallbackRequest,
+    status: number | null,
+    latestMs: number,
+  ): void {
+    this.count += 1;
+    const { executionId, attempt } = request;
+    const taskId = request.taskId as TaskId;
+    const run = Number(request.key.split('/')[1]);
+    const label = `attempt ${attempt} of ${executionId}, sent by ${nodeId} in its start ${incarnation},`;
+    const forbidden = this.#allForbidden ?? this.#forbidden.get(taskId);
+    assertRule(forbidden === undefined, 'Silence Once Acknowledged', () => `${label} leaves after it was ${forbidden}`);
+    const body = this.#bodies.get(taskId);
+    assertRule(
+      body === undefined || Number(request.body) >= body,
+      'Silence Once Acknowledged',
+      () => `${label} says ${request.body}, and was updated to ${body}`,
+    );
+    const { scheduledAtMs } = request;
+    assertRule(
+      scheduledAtMs <= latestMs,
+      'Not Before Its Time',
+      () => `${label} leaves ${scheduledAtMs - latestMs} ms before ${scheduledAtMs}`,
+    );
+    const execution = this.#committed.execution(taskId, run);
+    const current = execution?.trigger === 'schedule' ? this.#schedules.get(taskId) : undefined;
+    assertRule(
+      current === undefined ||
+        scheduledAtMs <= current.afterMs ||
+        schedulePlanner.nextFireMs(current.schedule, scheduledAtMs - 1) === scheduledAtMs,
+      'Silence Once Acknowledged',
+      () => `${label} is due at ${scheduledAtMs}, which its schedule has not any more`,
+    );
+    const claim = execution?.attempts.find(({ number }) => number === attempt);
+    assertRule(
+      execution?.executionId === executionId &&
+        execution.scheduledAtMs === request.scheduledAtMs &&
+        claim?.nodeId === nodeId &&
+        claim.incarnation === incarnation,
+      'Claimed Before Sent',
+      () => `${label} is no claim of its; claimed: ${JSON.stringify(claim)}`,
+    );
+    // Key by run, not by execution id: a due time may be withdrawn with its schedule just as it is sent, and recur
+    // under the next schedule.
+    const key = `${taskId}/${run}`;
+    const sent = this.#attempts.get(key) ?? new Map();
+    assertRule(!sent.has(attempt), 'Sent Once An Attempt', () => `${label} was sent before`);
+    const delivery = this.#committed.task(taskId)?.definition.delivery;
+    assertRule(sent.size === 0 || delivery !== 'at_most_once', 'At Most Once', () => `${label} is sent again`);
+    sent.set(attempt, status);
+    this.#attempts.set(key, sent);
+  }
+
+  /** Checks a committed outcome: the recorded status must be the one that the target returned. */
+  attach(event: TaskEvent): void {
+    if (event.type !== 'ExecutionSucceeded' && event.type !== 'ExecutionFailed' && event.type !== 'AttemptFailed')
+      return;
+    const { completion } = this.#committed.task(event.taskId)?.definition ?? {};
+    // The response only accepts the run, and the target may report before the response has been read.
+    if (completion === 'report' && event.status === null) return;
+    const { executionId = '' } = this.#committed.execution(event.taskId, event.run) ?? {};
+    const returnedStatus = this.#attempts.get(`${event.taskId}/${event.run}`)?.get(event.attempt) ?? null;
+    assertRule(
+      event.status === returnedStatus,
+      'Recorded As Answered',
+      () =>
+        `attempt ${event.attempt} of ${executionId} is recorded with status ${event.status}, and got ${returnedStatus}`,
+    );
+  }
+}

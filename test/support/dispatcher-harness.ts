@@ -1,0 +1,92 @@
+import assert from 'node:assert/strict';
+import { type Clock, systemClock } from '../../src/clock.ts';
+import { Dispatcher, type Lease } from '../../src/delivery/dispatcher.ts';
+import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
+import type { Sender } from '../../src/delivery/http/sender.ts';
+import type { Replica } from '../../src/replication/replica.ts';
+import type { AttemptReport } from '../../src/rpc/messages.ts';
+import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import type { Projection, RunRef } from '../../src/store/state/projection.ts';
+import { type Scenario, START_MS } from '../tasks/scenario.ts';
+import { createHealthyTargetDeps } from './healthy-targets.ts';
+
+export interface RecordedSend {
+  readonly request: CallbackRequest;
+  readonly mayStillSend: () => boolean;
+  readonly settled: (outcome: CallbackOutcome) => void;
+}
+
+export interface DispatcherHarness {
+  readonly sending: Dispatcher;
+  readonly sends: readonly RecordedSend[];
+  readonly reports: readonly AttemptReport[];
+  readonly withheld: readonly string[];
+  /** The runs that have released their slot at the target. */
+  readonly ended: readonly number[];
+  /** The number of upcoming reports that fail because there is no leader. */
+  failingReports: number;
+}
+
+/** The response of a target that accepts the callback. */
+export const OK_RESPONSE: Extract<CallbackOutcome, { kind: 'response' }> = {
+  kind: 'response',
+  status: 200,
+  retryAfterMs: null,
+  excerpt: null,
+  startedAtMs: START_MS,
+  endedAtMs: START_MS,
+};
+
+/** Creates a dispatcher that sends the scenario's claims as node `n1` in its first incarnation. */
+export function createDispatcherHarness(
+  scenario: Scenario,
+  clock: Clock = systemClock,
+  lease: Lease = { isHeld: true, renewIfNeeded: () => true, acquire: async () => true },
+): DispatcherHarness {
+  const sends: RecordedSend[] = [];
+  const reports: AttemptReport[] = [];
+  const withheld: string[] = [];
+  const ended: number[] = [];
+  const counters = { failingReports: 0 };
+  const { state } = scenario;
+  const self = { nodeId: 'n1', incarnation: 1, instance: 'i1' };
+  state.putMeta({ ...state.meta(), nodes: { n1: { instance: 'i1', incarnation: 1, startedAtMs: START_MS } } });
+  const projection: Partial<Projection> = {
+    entities: state,
+    findMissing: () => [],
+    openClaims: async (after): Promise<readonly RunRef[]> =>
+      after === null ? [{ taskId: scenario.taskId, run: 1 }] : [],
+    readExecution: async (taskId, run) => state.execution(taskId, run),
+  };
+  const sending = new Dispatcher({
+    projection: projection as Projection,
+    replica: {
+      core: { role: { context: { term: 1 } } },
+      wake: () => setImmediate(() => sending.afterTurn()),
+    } as unknown as Replica,
+    sender: {
+      send: (request: CallbackRequest, mayStillSend: () => boolean, settled: RecordedSend['settled']) =>
+        sends.push({ request, mayStillSend, settled }),
+      withhold: (key: string) => withheld.push(key),
+      cancel() {},
+    } as unknown as Sender,
+    clock,
+    self,
+    lease,
+    health: createHealthyTargetDeps().health,
+    planner: schedulePlanner,
+    identity: { clusterId: 'c1' } as never,
+    async report(report) {
+      reports.push(report);
+      if (counters.failingReports > 0) {
+        counters.failingReports -= 1;
+        return false;
+      }
+      scenario.outcome(report.run, report.outcome);
+      return true;
+    },
+    onRequestEnded: (_taskId, run) => void ended.push(run),
+    failed: (error) => assert.fail(error),
+  });
+  return Object.assign(counters, { sending, sends, reports, withheld, ended });
+}

@@ -1,0 +1,32 @@
+import type { NodeEvents } from '../../src/node/dependencies.ts';
+
+/** No-op event handlers, for tests that do not observe node events. */
+export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
+  healthChanged: () => {},
+  roleChanged: () => {},
+  claimsReclaimed: () => {},
+  queueBehind: () => {},
+  targetsChanged: () => {},
+  watchdogPingChanged: () => {},
+  clockJumped: () => {},
+  clockImplausible: () => {},
+  replanned: () => {},
+  compactionPostponed: () => {},
+  stateRepair: () => {},
+  fetchingState: () => {},
+  logSalvaged: () => {},
+  operationStarted: () => {},
+  operationFinished: () => {},
+  memberAdmitted: () => {},
+  membersChanged: () => {},
+  joinRejected: () => {},
+  duplicateProcessDetected: () => {},
+  fencingFailed: () => {},
+};
+
+/** Returns event handlers that record failures and ignore all other events. */
+export const collectFailures = (failures: Error[]): NodeEvents => ({
+  ...IGNORED_EVENTS,
+  messageDropped: (from, cause) => failures.push(new Error(`${from}: ${cause}`)),
+  failed: (_kind, error) => failures.push(error),
+});

@@ -1,0 +1,13 @@
+import type { QueueStats } from '../../src/scheduler/queues/queue-stats.ts';
+
+export const createQueueStats = (overrides: Partial<QueueStats> = {}): QueueStats => ({
+  namespace: null,
+  target: 'https://api.example',
+  limit: null,
+  kind: 'first_attempt',
+  isSlowPath: false,
+  depth: 1,
+  oldestDueAtMs: 0,
+  blockedBy: 'target_concurrency',
+  ...overrides,
+});

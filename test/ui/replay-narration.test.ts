@@ -1,0 +1,159 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import type { StepLine, TracedMessage, TraceLine, TransitionLine } from '../../src/trace/format.ts';
+import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
+import { timeRangeOfRun } from '../../src/ui/debug/historical-trace.ts';
+import { parseReplayLink, replayUrl } from '../../src/ui/debug/replay-link.ts';
+import { narrateReplay } from '../../src/ui/debug/replay-narration.ts';
+import { describeNodeRole } from '../../src/ui/sandbox/node-labels.ts';
+
+/** Tests the narration of a real cluster's elections from the traces that its nodes have retained. */
+
+type Role = Pick<StepLine, 'role' | 'term' | 'vote' | 'leader'>;
+
+const follows = (leader: string | null, term: number, vote: string | null = null): Role => ({
+  ...{ role: 'follower', term, vote },
+  leader: leader === null ? null : `${leader}/i1`,
+});
+const message = (kind: string, peer: string, says: TracedMessage['says'] = {}): TracedMessage => ({
+  ...{ kind, peer, term: 2, says },
+});
+const step = (atMs: number, node: string, from: Role, to: Role, more: Partial<StepLine> = {}): StepLine => ({
+  ...{ what: 'step', line: atMs, atMs, node, last: 9, commit: 9, applied: 9, ...to },
+  ...{ before: { self: `${node}/i1`, ...from }, moves: [], ...more },
+});
+const started = (atMs: number, node: string): TransitionLine => ({
+  ...{ what: 'move', line: 1, atMs, node, machine: 'node', of: node },
+  ...{ event: 'xstate.init', from: 'booting', to: 'booting' },
+});
+
+const preCandidate: Role = { role: 'preCandidate', term: 1, vote: null, leader: null };
+const candidate: Role = { role: 'candidate', term: 2, vote: 'n3/i1', leader: null };
+const leads: Role = { role: 'leader', term: 2, vote: 'n3/i1', leader: 'n3/i1' };
+
+/** The leader n1 was killed, so its own trace lines are lost. */
+const KILLED: readonly TraceLine[] = [
+  step(100, 'n3', follows('n1', 1), follows('n1', 1), { also: [{ type: 'absent', peer: 'n1/i1' }] }),
+  step(110, 'n3', follows('n1', 1), preCandidate, { sent: [message('pre-vote', 'n1'), message('pre-vote', 'n2')] }),
+  step(120, 'n2', follows('n1', 1), follows('n1', 1), {
+    got: [message('pre-vote', 'n3')],
+    sent: [message('pre-vote-answer', 'n3', { granted: true })],
+  }),
+  step(130, 'n3', preCandidate, candidate, {
+    got: [message('pre-vote-answer', 'n2', { granted: true })],
+    sent: [message('vote', 'n1'), message('vote', 'n2')],
+  }),
+  step(140, 'n2', follows('n1', 1), follows(null, 2, 'n3/i1'), {
+    got: [message('vote', 'n3')],
+    sent: [message('vote-answer', 'n3', { granted: true })],
+  }),
+  step(150, 'n3', candidate, leads, { got: [message('vote-answer', 'n2', { granted: true })] }),
+  step(160, 'n2', follows(null, 2, 'n3/i1'), follows('n3', 2, 'n3/i1')),
+  started(900, 'n1'),
+];
+
+describe('the narration of an election', () => {
+  const { moments, arrows } = narrateReplay(['n3', 'n1', 'n2'], KILLED);
+
+  test('the narration names the failed leader, the candidate, the voter and the new leader', () => {
+    const sentences = moments.map(({ sentence }) => sentence);
+    const patterns = [
+      /^At this time, n1 leads\.$/,
+      /^n3 finds that n1 is off\. It asks/,
+      /^n2 would vote for n3\./,
+      /^Most would, so n3 votes for itself/,
+      /^n2 votes for n3\.$/,
+      /^n3 has a majority of the votes with that of n2\. It leads now\./,
+      /^n2 follows n3\.$/,
+      /^n1 is started\./,
+    ];
+    assert.equal(sentences.length, patterns.length, sentences.join('\n'));
+    for (const [at, pattern] of patterns.entries()) assert.match(sentences[at] ?? '', pattern);
+  });
+
+  test('a node whose trace is lost is shown as its peers saw it', () => {
+    const first = moments.map(
+      ({ nodes }) => `${nodes[0]?.node} ${nodes[0] === undefined ? '' : describeNodeRole(nodes[0])}`,
+    );
+    assert.deepEqual(first, ['n1 leads', ...Array(6).fill('n1 is off'), 'n1 has no leader']);
+  });
+
+  test('messages to a stopped node are shown as lost, and other messages as delivered', () => {
+    const seen = arrows.map(({ from, to, isLost }) => `${from} ${to} ${isLost ? 'lost' : 'arrived'}`);
+    assert.deepEqual(seen, [
+      'n3 n1 lost',
+      'n3 n2 arrived',
+      'n2 n3 arrived',
+      'n3 n1 lost',
+      'n3 n2 arrived',
+      'n2 n3 arrived',
+    ]);
+  });
+
+  test('clock skew between nodes does not change the narration', () => {
+    const late = (node: string | undefined): number => (node === 'n2' ? 25 : 0);
+    const skewed = KILLED.map((line) => ({ ...line, atMs: line.atMs + late(line.node) }));
+    const again = narrateReplay(
+      ['n1', 'n2', 'n3'],
+      skewed.toSorted((one, other) => one.atMs - other.atMs),
+    ).moments;
+    assert.deepEqual(
+      again.map(({ sentence }) => sentence),
+      moments.map(({ sentence }) => sentence),
+    );
+    assert.ok(again.every(({ atMs }, at) => atMs >= (again[at - 1]?.atMs ?? 0)));
+  });
+
+  test('a leadership transfer is not narrated as a leader failure', () => {
+    const lines = [
+      step(1, 'n2', follows('n1', 1), candidate, { got: [message('timeout-now', 'n1')] }),
+      step(2, 'n2', candidate, candidate, { sent: [message('vote', 'n1')] }),
+    ];
+    const [, transfer, campaign] = narrateReplay(['n1', 'n2'], lines).moments;
+    assert.match(transfer?.sentence ?? '', /^n1 hands over to n2/);
+    assert.match(campaign?.sentence ?? '', /^n2 votes for itself/);
+    const won = narrateReplay(['n1', 'n3'], [step(1, 'n3', follows('n1', 1), leads)]).moments.at(-1);
+    assert.deepEqual(won?.nodes.map(describeNodeRole), ['is not known', 'leads']);
+  });
+
+  test('an empty trace has no narration', () => assert.deepEqual(narrateReplay(['n1'], []).moments, []));
+});
+
+describe('replay links', () => {
+  test('a replay link covers 10 s before and 5 s after a history item', () => {
+    const atMs = Date.parse('2026-07-01T08:00:00Z');
+    const link = parseReplayLink(new URL(replayUrl(atMs), 'http://node/').hash);
+    assert.deepEqual(link, { about: 'time', fromMs: atMs - 10_000, toMs: atMs + 5_000 });
+  });
+
+  for (const [hash, about] of [
+    ['', undefined],
+    ['#', undefined],
+    ['#task=12&run=3', 'run'],
+    ['#task=12', 'nothing'],
+    ['#task=x&run=1', 'nothing'],
+    ['#from=2026-07-01T08:00:00Z', 'nothing'],
+    ['#from=2026-07-01T08:00:00Z&to=2026-07-01T07:00:00Z', 'nothing'],
+    ['#from=yesterday&to=now', 'nothing'],
+    ['#from=2026-07-01T08:00:00Z&to=2026-07-01T08:00:05Z', 'time'],
+  ] as const)
+    test(`the replay link ${hash || 'no address'} selects: ${about ?? 'the debugger as usual'}`, () =>
+      assert.equal(parseReplayLink(hash)?.about, about));
+
+  test('a run’s replay range spans from its claim to its end, or to now', () => {
+    const run = { scheduled_at: '2026-07-01T08:00:00Z', created_at: '2026-07-01T07:59:59Z', ended_at: null };
+    const nowMs = Date.parse('2026-07-01T08:01:00Z');
+    const span = { fromMs: Date.parse('2026-07-01T07:59:57Z'), toMs: nowMs + 2_000 };
+    assert.deepEqual(timeRangeOfRun(run, nowMs), span);
+    const ended = timeRangeOfRun({ ...run, ended_at: '2026-07-01T08:00:10Z' }, nowMs);
+    assert.equal(ended.toMs, Date.parse('2026-07-01T08:00:12Z'));
+  });
+
+  test('replay is offered only for history items whose trace may still be retained', () => {
+    const item = { at: '2026-07-01T08:00:00Z', first_at: '', times: 1, what: '', why: null };
+    const nowMs = Date.parse('2026-07-02T07:00:00Z');
+    assert.ok(canReplay({ ...item, kind: 'leader_elected' }, nowMs));
+    assert.ok(!canReplay({ ...item, kind: 'leader_elected' }, nowMs + 3_600_000));
+    assert.ok(!canReplay({ ...item, kind: 'operation' }, nowMs));
+  });
+});

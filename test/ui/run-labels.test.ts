@@ -1,0 +1,192 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
+import type { AttemptResponse } from '../../src/ui/api/responses.ts';
+import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
+import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
+import { describeHistoryRecord, describeMissedRuns, isMissed } from '../../src/ui/tasks/history-labels.ts';
+import {
+  buildBackfillRequest,
+  buildRunRequest,
+  describeBackfill,
+  validateBackfillRange,
+} from '../../src/ui/tasks/manual-runs.ts';
+import {
+  attemptDurationMs,
+  describeAttempt,
+  describeAttemptError,
+  describeLatestRun,
+  excerptTitle,
+  formatElapsed,
+  nextAttemptFormatter,
+  remedyOf,
+  startDelayMs,
+} from '../../src/ui/tasks/run-labels.ts';
+
+const ATTEMPT: AttemptResponse = {
+  number: 1,
+  node_id: 'n1',
+  result: 'succeeded',
+  claimed_at: '2027-01-01T00:00:00.000Z',
+  started_at: '2027-01-01T00:00:00.010Z',
+  ended_at: '2027-01-01T00:00:00.250Z',
+  status: 200,
+  error: null,
+  excerpt: null,
+};
+
+describe('attempt result labels', () => {
+  const cases: readonly (readonly [Partial<AttemptResponse>, string])[] = [
+    [{}, 'succeeded with 200'],
+    [{ result: 'open', status: null }, 'is running'],
+    [{ result: 'failed', status: 503 }, 'answered 503'],
+    [{ result: 'failed', status: null, error: 'connect_refused' }, 'failed: the connection was refused'],
+    [{ result: 'failed', status: null, error: 'of_a_newer_node' }, 'failed: of_a_newer_node'],
+    [{ result: 'failed', status: null }, 'failed: no answer'],
+    [{ result: 'lost' }, 'lost because its node failed; the outcome of the request is unknown'],
+    [{ result: 'withheld' }, 'not sent, because the task was changed before'],
+  ];
+  for (const [changes, label] of cases)
+    test(label, () => assert.equal(describeAttempt({ ...ATTEMPT, ...changes }), label));
+
+  test('every callback error code has a description', () => {
+    for (const code of CALLBACK_ERROR_CODES) assert.notEqual(describeAttemptError(code), code);
+  });
+
+  test('a run that was given up comes with advice to retry it', () => {
+    for (const error of ['target_down', 'given_up']) {
+      assert.notEqual(describeAttemptError(error), error);
+      assert.match(remedyOf({ error }) ?? '', /retry/);
+    }
+    assert.equal(remedyOf({ error: 'connect_refused' }), null);
+  });
+
+  test('an overdue retry is shown as waiting for its target only after a target failure', () => {
+    const nextOf = (changes: Partial<AttemptResponse>, atMs: number): string =>
+      nextAttemptFormatter({ ...ATTEMPT, ...changes })(atMs, 10_000);
+    assert.equal(nextOf({ status: 502 }, 5_000), 'as soon as its target answers');
+    assert.equal(nextOf({ status: null, error: 'connect_refused' }, 5_000), 'as soon as its target answers');
+    assert.equal(nextOf({ status: 502 }, 15_000), 'in 5 s');
+    assert.equal(nextOf({ status: 500 }, 5_000), '5 s ago');
+  });
+
+  test('the title of a response excerpt depends on the status', () => {
+    assert.equal(excerptTitle({ status: 503 }), 'What the target answered');
+    assert.equal(excerptTitle({ status: null }), 'Details');
+    assert.equal(excerptTitle({ status: 200 }), 'What the target said');
+  });
+
+  test('an attempt’s duration and start delay are computed from its timestamps', () => {
+    assert.equal(attemptDurationMs(ATTEMPT), 240);
+    assert.equal(attemptDurationMs({ ...ATTEMPT, ended_at: null }), null);
+    assert.equal(startDelayMs('2027-01-01T00:00:00.000Z', [ATTEMPT]), 10);
+    // A run with many attempts does not retain the first ones.
+    assert.equal(startDelayMs('2027-01-01T00:00:00.000Z', [{ ...ATTEMPT, number: 2 }]), null);
+    assert.deepEqual([0, 999, 1_500, 61_000].map(formatElapsed), ['0 ms', '999 ms', '1.5 s', '1 min 1 s']);
+  });
+});
+
+test('task history records have labels, and missed due times are flagged', () => {
+  const record = (type: string, by = 'schedule') => ({ at: '2027-01-01T00:00:00.000Z', type, by });
+  assert.equal(describeHistoryRecord(record('TaskPaused')), 'Paused');
+  assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Left out: the reason was not recorded');
+  const doubtful = { ...record('DueTimesSkipped'), reason: 'node_lost' };
+  assert.equal(describeHistoryRecord(doubtful), 'Left out: its node was off; it may have been sent');
+  const busy = { ...record('DueTimesSkipped'), reason: 'overlap' };
+  assert.equal(describeHistoryRecord(busy), 'Left out: the run before was still going');
+  const changed = { ...record('DueTimesSkipped', 'token'), reason: 'changed' };
+  assert.equal(describeHistoryRecord(changed), 'Left out: the task was changed');
+  assert.equal(describeHistoryRecord(record('DueTimesSkipped', 'token')), 'Skipped by hand');
+  assert.equal(describeHistoryRecord(record('OfANewerVersion')), 'OfANewerVersion');
+  const change = { changed: ['max_runs', 'schedule'], before: { schedule: '0 9 * * *' } };
+  assert.equal(
+    describeHistoryRecord({ ...record('TaskUpdated'), ...change }),
+    'Changed: max runs, schedule (was 0 9 * * *)',
+  );
+  assert.deepEqual([record('TaskPaused'), record('DueTimesSkipped')].map(isMissed), [false, true]);
+});
+
+describe('manual runs and backfills', () => {
+  test('a manual run’s body is sent as typed JSON or as a string, and invalid JSON is rejected', () => {
+    assert.deepEqual(buildRunRequest(' {"a": 1.0} '), { text: '{"body":{"a": 1.0}}', problem: undefined });
+    assert.deepEqual(buildRunRequest('a=1'), { text: '{"body":"a=1"}', problem: undefined });
+    assert.equal(buildRunRequest('').text, '{}');
+    assert.match(buildRunRequest('{"a"').problem ?? '', /not valid JSON/);
+  });
+  test('a backfill range is typed in local time, validated, and sent in UTC', () => {
+    const [fromMs, toMs] = [Date.UTC(2027, 0, 1, 5, 30), Date.UTC(2027, 0, 2)];
+    assert.deepEqual(buildBackfillRequest({ from: toDateTimeInput(fromMs), to: toDateTimeInput(toMs) }), {
+      from: new Date(fromMs).toISOString(),
+      to: new Date(toMs).toISOString(),
+    });
+    assert.equal(buildBackfillRequest({ from: toDateTimeInput(toMs), to: toDateTimeInput(fromMs) }), null);
+    assert.equal(buildBackfillRequest({ from: '', to: toDateTimeInput(fromMs) }), null);
+    assert.match(validateBackfillRange({ from: '', to: '' }) ?? '', /^Choose/);
+    assert.match(
+      validateBackfillRange({ from: toDateTimeInput(toMs), to: toDateTimeInput(fromMs) }) ?? '',
+      /must be later/,
+    );
+    assert.equal(validateBackfillRange({ from: toDateTimeInput(fromMs), to: toDateTimeInput(toMs) }), null);
+  });
+  test('date and time inputs use the display time zone', (t) => {
+    const before = process.env.TZ;
+    t.after(() => {
+      if (before === undefined) delete process.env.TZ;
+      else process.env.TZ = before;
+      setDisplayZone('local');
+    });
+    process.env.TZ = 'Asia/Tokyo';
+    const atMs = Date.UTC(2027, 0, 1, 20, 30);
+    assert.deepEqual([toDateTimeInput(atMs), parseDateTimeInput('2027-01-02T05:30')], ['2027-01-02T05:30', atMs]);
+    setDisplayZone('utc');
+    assert.deepEqual([toDateTimeInput(atMs), parseDateTimeInput('2027-01-01T20:30')], ['2027-01-01T20:30', atMs]);
+  });
+  test('the backfill summary counts the matching runs and those that have already run', () => {
+    assert.equal(describeBackfill({ matched: 1, ran_already: 2, next_from: null }), '1 run; 2 have run already.');
+    assert.match(
+      describeBackfill({ matched: 1_000, ran_already: 0, next_from: 'x' }),
+      /^1000 runs\. The range is longer/,
+    );
+  });
+});
+
+describe('missed due time labels', () => {
+  const from = '2027-01-01T00:00:00.000Z';
+  test('a single missed due time is shown with its reason', () => {
+    const label = describeMissedRuns({ from, through: '2027-01-01T00:00:00.400Z', reason: 'no_sender' });
+    assert.match(label, /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+: no node could send it$/);
+    assert.match(describeMissedRuns({ from, through: from }), /: the reason was not recorded$/);
+  });
+  test('a range of missed due times is shown with its end and its length', () => {
+    assert.match(
+      describeMissedRuns({ from, through: '2027-01-01T02:05:59.000Z' }),
+      /and all due times before .*, 2 h 6 min later: the reason was not recorded$/,
+    );
+  });
+});
+
+test('the summary of a run gives its state and failure reason', () => {
+  const run = { id: '1', scheduled_at: '', ended_at: null, status: null, error: null, attempts: 1 } as const;
+  const labelOf = (more: object, blockers: object = {}): string =>
+    describeLatestRun({ ...run, state: 'failed', ...more }, '3 min ago', {
+      isPaused: false,
+      isTargetDown: false,
+      ...blockers,
+    });
+  assert.equal(labelOf({ status: 500 }), 'failed 3 min ago: 500');
+  assert.equal(labelOf({ error: 'connect_refused' }), 'failed 3 min ago: the connection was refused');
+  assert.equal(labelOf({ state: 'succeeded', status: 200 }), 'succeeded 3 min ago');
+  assert.equal(labelOf({ state: 'waiting', status: 503 }), 'retrying: 503');
+  assert.equal(labelOf({ state: 'waiting' }), 'about to run');
+  assert.equal(labelOf({ state: 'waiting' }, { isPaused: true }), 'waits while paused');
+});
+
+test('a run is shown as waiting for its down target unless the target itself returned the error', () => {
+  const run = { id: '1', scheduled_at: '', ended_at: null, status: null, error: null, attempts: 1 } as const;
+  const labelOf = (more: object): string =>
+    describeLatestRun({ ...run, state: 'waiting', ...more }, 'now', { isPaused: false, isTargetDown: true });
+  assert.equal(labelOf({ status: 502 }), 'waits for its target: 502');
+  assert.equal(labelOf({ error: 'connect_refused' }), 'waits for its target: the connection was refused');
+  assert.equal(labelOf({}), 'waits for its target');
+  assert.equal(labelOf({ status: 500 }), 'retrying: 500');
+});

@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { TargetStatusResponse } from '../../src/ui/api/responses.ts';
+import { describeOutage, formatDownTargetsTitle, targetName } from '../../src/ui/cluster/target-labels.ts';
+import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
+
+const DOWN: TargetStatusResponse = {
+  target: 'https://api.example/billing/*',
+  state: 'down',
+  since: '2027-01-01T00:48:10.000Z',
+  reason: '502',
+  waiting: 329,
+};
+const RECOVERING: TargetStatusResponse = { ...DOWN, state: 'returning' };
+
+test('a down target’s label gives the start and the reason of the outage', (t) => {
+  t.after(() => setDisplayZone('local'));
+  setDisplayZone('utc');
+  const nowMs = Date.UTC(2027, 0, 1, 1);
+  assert.equal(targetName(DOWN), 'api.example/billing/*');
+  assert.equal(describeOutage(DOWN, nowMs), 'has not answered since 00:48 (502)');
+  const refused = { ...DOWN, reason: 'connect_refused' };
+  assert.equal(describeOutage(refused, nowMs), 'has not answered since 00:48 (the connection was refused)');
+  assert.equal(describeOutage(RECOVERING, nowMs), 'answers again');
+});
+
+test('the title of the down targets card counts only the targets that are still down', () => {
+  assert.equal(formatDownTargetsTitle([DOWN, RECOVERING], false), '1 target does not answer');
+  assert.equal(formatDownTargetsTitle([DOWN, DOWN], true), 'More than 2 targets do not answer');
+  assert.equal(formatDownTargetsTitle([RECOVERING], false), '1 target answers again');
+});
