@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
@@ -43,7 +43,9 @@ describe('compatibility with released versions', { skip: missingHistoryReason() 
     });
   }
 
-  for (const { commit, entryVersion } of RELEASED_VERSIONS.filter((release) => release.entryVersion >= RUNS_LEVEL)) {
+  for (const { commit, entryVersion } of RELEASED_VERSIONS.filter(
+    (release) => release.entryVersion >= FEATURE_LEVELS.runs,
+  )) {
     test(`a mixed cluster of ${commit} and the current version has the same state on all nodes`, async () => {
       const directory = mkdtempSync(join(folder, 'shared-'));
       const released = programs.get(commit) ?? '';

@@ -3,7 +3,7 @@ import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/entry.ts';
-import { OUTAGES_LEVEL, RUNS_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { decideJob, type JobOutcome } from '../tasks/job.ts';
@@ -66,7 +66,7 @@ export function createNotificationAppender(
 ): NotificationAppender {
   return (pair, task, run) => {
     // Members on an older version cannot read notification events.
-    if (featureLevelOf(core.configuration) < RUNS_LEVEL) return pair;
+    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.runs) return pair;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: notificationFormat };
     return addNotifications(pair, task, run, { nowMs, common, nextTaskId: () => taskIdAt(nowMs) });
@@ -83,7 +83,7 @@ export function createOutcomeDecider(
     const jitter = random();
     // Until all members support outages, a failed run only uses its retries.
     const context =
-      featureLevelOf(core.configuration) < OUTAGES_LEVEL
+      featureLevelOf(core.configuration) < FEATURE_LEVELS.outages
         ? { nowMs, random: jitter }
         : { nowMs, random: jitter, target: health.viewOf(task.definition) };
     const pairs =

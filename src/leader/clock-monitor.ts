@@ -11,7 +11,7 @@ import type { Projection } from '../store/state/projection.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/entry.ts';
-import { CLOCK_JUMPS_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { deadlineRowKeyOf, deadlineWatchOf } from '../tasks/monitored-tasks.ts';
 import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
 import {
@@ -146,7 +146,7 @@ class ClockJumpDetector {
     const { leadership, replica } = this.#options;
     if (!leadership.mayDecide) this.#isReliable = false;
     if (this.#isProposing || leadership.leader === null || leadership.isStartingTerm) return;
-    if (leadership.mayDecide && featureLevelOf(replica.core.configuration) >= CLOCK_JUMPS_LEVEL) {
+    if (leadership.mayDecide && featureLevelOf(replica.core.configuration) >= FEATURE_LEVELS.clockJumps) {
       const jump = this.#detectJump(nowMs);
       if (jump !== null) {
         this.#proposeJump(jump);
@@ -210,7 +210,11 @@ class Replanner {
   /** Starts a scan if one is needed. Called in each turn. */
   poll(): void {
     const { projection, replica, planner, leadership, failed } = this.#options;
-    if (this.#isScanning || !leadership.mayDecide || featureLevelOf(replica.core.configuration) < CLOCK_JUMPS_LEVEL)
+    if (
+      this.#isScanning ||
+      !leadership.mayDecide ||
+      featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.clockJumps
+    )
       return;
     const { setBack, tzdata, calendarsChanged = {} } = projection.entities.meta();
     const open = setBack?.isOver === false ? setBack : null;

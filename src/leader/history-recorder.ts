@@ -10,7 +10,7 @@ import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { Election, RecordedMember } from '../tasks/cluster-history.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { HISTORY_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TaskEvent } from '../tasks/event.ts';
 import { diffMembers, findRequester } from '../tasks/member-changes.ts';
 import { HISTORY_POLL_INTERVAL_MS, MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from './limits.ts';
@@ -69,7 +69,7 @@ export class HistoryRecorder {
     this.#nextPollAtMs = core.monotonicMs + HISTORY_POLL_INTERVAL_MS;
     this.#lastConfiguration = configuration;
     // Members below this feature level cannot apply history events.
-    if (configuration === null || featureLevelOf(configuration) < HISTORY_LEVEL) return;
+    if (configuration === null || featureLevelOf(configuration) < FEATURE_LEVELS.clusterHistory) return;
     const events = [...this.#electionEvents(configuration), ...this.#membershipEvents(configuration)];
     if (events.length === 0) return;
     const epoch = this.#epoch;

@@ -10,7 +10,7 @@ import type { Projection, RunRef } from '../store/state/projection.ts';
 import { isFromEarlierIncarnation } from '../tasks/claim.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import { type LogDecision, refsOfRun } from '../tasks/entry.ts';
-import { CLOCK_JUMPS_LEVEL, HISTORY_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { ClaimHolder, TaskEvent } from '../tasks/event.ts';
 import { hasOpenAttempt } from '../tasks/execution.ts';
 import { LOST_CLAIMS_POLL_INTERVAL_MS, OPEN_CLAIMS_PAGE_SIZE, RECLAIM_BATCH_SIZE } from './limits.ts';
@@ -128,7 +128,7 @@ export class Leader {
 
   /** Members below this feature level cannot apply history events. */
   get #recordsHistory(): boolean {
-    return featureLevelOf(this.#options.replica.core.configuration) >= HISTORY_LEVEL;
+    return featureLevelOf(this.#options.replica.core.configuration) >= FEATURE_LEVELS.clusterHistory;
   }
 
   /**
@@ -152,7 +152,11 @@ export class Leader {
     const { projection, replica, planner } = this.#options;
     const { tzdata } = planner;
     const { lastTaskId, tzdata: known } = projection.entities.meta();
-    if (lastTaskId !== '0' || known === tzdata || featureLevelOf(replica.core.configuration) < CLOCK_JUMPS_LEVEL)
+    if (
+      lastTaskId !== '0' ||
+      known === tzdata ||
+      featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.clockJumps
+    )
       return [];
     return [{ type: 'TasksLookedThrough', tzdata, setBackToMs: null }];
   }

@@ -6,7 +6,7 @@ import { Route } from '../scheduler/breaker/route.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { RecordedOutage } from '../tasks/entities.ts';
 import type { Precondition } from '../tasks/entry.ts';
-import { OUTAGES_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TargetsChanged, TaskCreated, WaitingTold } from '../tasks/event.ts';
 import { OUTAGES_KEPT } from '../tasks/limits.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/outage.ts';
@@ -83,7 +83,7 @@ export class OutageNotifier {
     // Until `health` has restored the stored outages, they would appear to have ended.
     if (core.monotonicMs < this.#nextPollAtMs || !health.isLeading) return;
     this.#nextPollAtMs = core.monotonicMs + OUTAGE_POLL_INTERVAL_MS;
-    if (featureLevelOf(core.configuration) < OUTAGES_LEVEL) return;
+    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.outages) return;
     const nowMs = clock.nowMs();
     const { outages } = health;
     const { back, abandoned } = this.#findEndedOutages(outages, nowMs);

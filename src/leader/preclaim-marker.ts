@@ -5,7 +5,7 @@ import type { Replica } from '../replication/replica.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { decidePreclaimDue } from '../tasks/claim.ts';
-import { PRECLAIM_STATE_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { PRECLAIM_MARK_DUE_AFTER_MS } from './limits.ts';
 
 interface PreclaimMarkerOptions {
@@ -45,7 +45,7 @@ export class PreclaimMarker {
     const { projection, replica, clock, scheduler, failed } = this.#options;
     const throughMs = replica.core.monotonicMs - PRECLAIM_MARK_DUE_AFTER_MS;
     if (this.#throughMs === null || throughMs < this.#throughMs + PRECLAIM_POLL_INTERVAL_MS) return;
-    if (featureLevelOf(replica.core.configuration) < PRECLAIM_STATE_LEVEL) return;
+    if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.preclaimState) return;
     const claims = scheduler.claimsBetween(this.#throughMs, throughMs);
     if (claims === null) return;
     this.#throughMs = throughMs;

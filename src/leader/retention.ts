@@ -10,7 +10,7 @@ import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { ageCutoffMs } from '../tasks/clock-jumps.ts';
 import type { EntryContent, LogDecision } from '../tasks/entry.ts';
-import { RESCHEDULE_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import {
   DEAD_LETTER_RETENTION_MS,
   EXECUTIONS_KEPT,
@@ -262,7 +262,7 @@ export async function enforceRetention(
       const { maxRuns, schedule } = task.definition;
       // If the task is put again, it must neither start over nor be refused for having no due times.
       const hasEnd = maxRuns !== undefined || (schedule.kind !== 'once' && schedule.within?.endsAtMs !== undefined);
-      const keepsRunCount = task.state === 'completed' && hasEnd && level >= RESCHEDULE_LEVEL;
+      const keepsRunCount = task.state === 'completed' && hasEnd && level >= FEATURE_LEVELS.reschedule;
       addDecision(
         [...requires, { type: 'has-task-key', key, taskId }],
         [

@@ -16,7 +16,7 @@ import {
   rejectedIndexes,
 } from '../tasks/entry.ts';
 import { decodeEntry } from '../tasks/entry-codec.ts';
-import { CLOCK_JUMPS_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import {
   APPLY_PREFETCH_CHARS_MAX,
   APPLY_PREFETCH_ENTRIES_MAX,
@@ -90,7 +90,7 @@ export class Applier {
 
   /** Returns the timestamp for the next entry. Members on older versions halt if the time decreases between entries. */
   nextEntryTime(nowMs: number): number {
-    if (featureLevelOf(this.#options.core.configuration) >= CLOCK_JUMPS_LEVEL) return nowMs;
+    if (featureLevelOf(this.#options.core.configuration) >= FEATURE_LEVELS.clockJumps) return nowMs;
     this.#lastLogTimeMs = Math.max(this.#lastLogTimeMs, nowMs);
     return this.#lastLogTimeMs;
   }
@@ -154,7 +154,7 @@ export class Applier {
     projection.rejectedDecisions.add(index, rejectedIndexes(results));
     projection.markApplied(index, data);
     this.#lastLogTimeMs =
-      content.v >= CLOCK_JUMPS_LEVEL
+      content.v >= FEATURE_LEVELS.clockJumps
         ? projection.entities.meta().logTimeMs
         : Math.max(this.#lastLogTimeMs, content.atMs);
     return { index, content, results };

@@ -17,7 +17,7 @@ import {
 import { nextPollAtMs, restrictToCurrentSchedule } from '../tasks/due-times.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
-import { DAYS_OFF_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TaskEvent } from '../tasks/event.ts';
 import { openRun } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
@@ -314,7 +314,7 @@ export class Claimer {
         : (decideMissingReport(task, execution, context, this.#options) ??
           decideSkipMissedRun(task, execution, context));
     // Members below this feature level cannot postpone a run until the end of a calendar's days off.
-    const untilMs = (context.level ?? 0) < DAYS_OFF_LEVEL ? null : postponedUntilMs(task, execution, context);
+    const untilMs = (context.level ?? 0) < FEATURE_LEVELS.calendars ? null : postponedUntilMs(task, execution, context);
     const expired = skipped === null ? decideExpiry(task, execution, context, untilMs) : null;
     const decision =
       (expired && appendNotifications(expired.pair, task, expired.run)) ??

@@ -10,7 +10,7 @@ import type { Projection, RunRef } from '../store/state/projection.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
-import { LOOK_AHEAD_LEVEL, PRECLAIM_STATE_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../tasks/event.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { OPEN_RUNS_MAX } from '../tasks/limits.ts';
@@ -446,7 +446,7 @@ export class Scheduler {
     if (!mayLookAhead(this.#replica.core.configuration, this.#projection.entities.meta())) return 0;
     if (this.#senders.memberCount !== 1) return this.#lookAheadMs;
     // Below this feature level, the log cannot record that a preclaimed run has started.
-    const isSupported = featureLevelOf(this.#replica.core.configuration) >= PRECLAIM_STATE_LEVEL;
+    const isSupported = featureLevelOf(this.#replica.core.configuration) >= FEATURE_LEVELS.preclaimState;
     return isSupported ? Math.min(this.#lookAheadMs, SINGLE_NODE_LOOK_AHEAD_MS) : 0;
   }
 
@@ -651,4 +651,4 @@ const earlier = (one: number | null, other: number | null): number | null =>
  * preclaimed in between would appear due by the first wrong clock, and would be sent immediately.
  */
 const mayLookAhead = (configuration: Configuration, { setBack }: StateMeta): boolean =>
-  featureLevelOf(configuration) >= LOOK_AHEAD_LEVEL && setBack?.isOver !== false;
+  featureLevelOf(configuration) >= FEATURE_LEVELS.preclaims && setBack?.isOver !== false;

@@ -32,7 +32,7 @@ import {
 } from '../tasks/decide.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { LogDecision, Precondition } from '../tasks/entry.ts';
-import { RUNS_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { CommandDone } from '../tasks/event.ts';
 import { resultVersionOf } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
@@ -240,7 +240,7 @@ export class CommandHandler {
     if (!decided.ok) return refusedOutcome(decided.error);
     const version = (task?.version ?? 0) + (isManualRunCommand(command) ? 0 : 1);
     const withdraws = decided.value.events.some(({ type }) => type === 'ExecutionsWithdrawn');
-    const result = context.level < RUNS_LEVEL ? { taskId } : { taskId, version };
+    const result = context.level < FEATURE_LEVELS.runs ? { taskId } : { taskId, version };
     let sendersStopped: Promise<boolean> | null = null;
     let resultingTask: Task | undefined;
     const outcome = await this.#propose(withCommandResult(decided.value, commandId, result), (index) => {

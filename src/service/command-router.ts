@@ -9,7 +9,7 @@ import type { Projection } from '../store/state/projection.ts';
 import { type Command, type CommandId, commandResultKey, type PutTask } from '../tasks/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide.ts';
 import { decodeEntry } from '../tasks/entry-codec.ts';
-import { RUNS_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { resultVersionOf } from '../tasks/evolve.ts';
 import { applyFeatureGates } from '../tasks/feature-gates.ts';
 import type { TaskId } from '../tasks/task.ts';
@@ -188,7 +188,7 @@ export class BulkCommandRouter {
   async write(commands: readonly WriteCommand[], context: RequestContext): Promise<readonly BulkItemOutcome[]> {
     const { leaderClient, commandRouter, level } = this.#options;
     // Write individually if the leader is too old to respond to a batch, or if this node is the leader.
-    if (!leaderClient.supportsBulk || level() < RUNS_LEVEL)
+    if (!leaderClient.supportsBulk || level() < FEATURE_LEVELS.runs)
       return Promise.all(
         commands.map(async (command) => toBulkItemOutcome(await commandRouter.write(command, context))),
       );

@@ -9,7 +9,7 @@ import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { OUTAGES_LEVEL } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
 import { urlOfReceiver } from '../tasks/receiver.ts';
 import { RETRY_AFTER_MS, TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from './limits.ts';
@@ -34,7 +34,7 @@ export class TargetQueries {
   async query(retry: string | null): Promise<ReadOutcome<TargetStatusList>> {
     const { core, nextRpcId, leaderForwarder } = this.#options;
     // Until all members support outages, no run is queued for a target, and an older leader would not respond.
-    if (featureLevelOf(core.configuration) < OUTAGES_LEVEL) return ok(this.queryLocally(retry));
+    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.outages) return ok(this.queryLocally(retry));
     const result = await leaderForwarder.execute<TargetQueryOutcome>({
       rpcId: nextRpcId(),
       body: { type: 'targets', retry },

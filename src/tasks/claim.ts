@@ -3,7 +3,7 @@ import { mustBackfillRunWait, nextBackfillRun, startedOpenRuns } from './backfil
 import { firstUnexpiredDueMs, latestDueMs, nextDueMs, nextPollAtMs, type SchedulePlanner } from './due-times.ts';
 import type { StateMeta } from './entities.ts';
 import type { LogDecision, Precondition } from './entry.ts';
-import { PRECLAIM_STATE_LEVEL } from './entry-version.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import type { ClaimHolder, ExecutionClaimed, TaskEvent } from './event.ts';
 import { type Attempt, type Execution, scheduledExecutionId } from './execution.ts';
 import { MISFIRE_AFTER_MS, MISFIRE_MAX_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MAX_MS } from './limits.ts';
@@ -86,7 +86,7 @@ export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDeci
 /** Older members support neither skip reasons nor target outages. */
 function buildSkipCause(reason: SkipReason, { awaySinceMs, level = 0 }: Pick<ClaimContext, 'awaySinceMs' | 'level'>) {
   if (awaySinceMs !== undefined && reason === 'target_down') return { reason, awaySinceMs };
-  return level < PRECLAIM_STATE_LEVEL ? {} : { reason };
+  return level < FEATURE_LEVELS.preclaimState ? {} : { reason };
 }
 
 /** Returns why earlier due times are skipped when a later one supersedes them. */
@@ -184,7 +184,7 @@ function isSupersededByLaterMisfires(
   { scheduledAtMs: dueAtMs, attempts }: Execution,
   context: MisfireContext,
 ): boolean {
-  if ((context.level ?? 0) < PRECLAIM_STATE_LEVEL || !wasMissed(dueAtMs, context)) return false;
+  if ((context.level ?? 0) < FEATURE_LEVELS.preclaimState || !wasMissed(dueAtMs, context)) return false;
   if (attempts.some(({ claimedAtMs }) => claimedAtMs >= dueAtMs)) return false;
   const { misfire, misfireMax = MISFIRE_MAX_DEFAULT } = task.definition;
   let laterMs: number | null = dueAtMs;
@@ -211,7 +211,7 @@ export function decideSkipMissedRun(task: Task, execution: Execution, context: M
     !isSupersededByLaterMisfires(task, execution, context)
   )
     return null;
-  const supportsSkipReasons = (context.level ?? 0) >= PRECLAIM_STATE_LEVEL;
+  const supportsSkipReasons = (context.level ?? 0) >= FEATURE_LEVELS.preclaimState;
   const skipped = { type: 'DueTimesSkipped', taskId, fromMs: scheduledAtMs, throughMs: scheduledAtMs } as const;
   const withdrawn = { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } as const;
   return {

@@ -1,6 +1,6 @@
 import { ok, type Result, refused } from '../result.ts';
 import type { EntryContent, LogDecision } from './entry.ts';
-import { COMPACT_EXCERPTS_LEVEL, ENTRY_VERSION, RUNS_LEVEL } from './entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated } from './event.ts';
 import { scheduledExecutionId } from './execution.ts';
 import { copyStoredFields } from './fields/stored-fields.ts';
@@ -92,7 +92,7 @@ type NonDefaultFields = Pick<TaskDefinition, 'schedule'> & {
 const FIRST_IMPLICIT_RETRY: RetryPolicy = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 };
 const IMPLICIT_RETRY: RetryPolicy = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 };
 const implicitRetryFor = (version: number): RetryPolicy =>
-  version < RUNS_LEVEL ? FIRST_IMPLICIT_RETRY : IMPLICIT_RETRY;
+  version < FEATURE_LEVELS.runs ? FIRST_IMPLICIT_RETRY : IMPLICIT_RETRY;
 const NO_TAGS: readonly string[] = [];
 const NO_HEADERS: Callback['headers'] = {};
 
@@ -245,7 +245,7 @@ function compactSuccess({ requires, events, by }: LogDecision, version: number):
   const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt } = end;
   if (open.taskId !== taskId || open.run !== run || open.attempt !== attempt) return null;
   // Members with entry version 7 only read an excerpt from the full form.
-  if (error !== null || (excerpt !== null && version < COMPACT_EXCERPTS_LEVEL)) return null;
+  if (error !== null || (excerpt !== null && version < FEATURE_LEVELS.compactExcerpts)) return null;
   const succeeded: Required<CompactSuccess['succeeded']> = {
     taskId,
     run,

@@ -1,7 +1,7 @@
 import { invariant, unreachable } from '../invariant.ts';
 import type { CommandId } from './command.ts';
 import type { Entities } from './entities.ts';
-import { CLOCK_JUMPS_LEVEL } from './entry-version.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
 import { evolve, findOpenOperation } from './evolve.ts';
 import { hasOpenAttempt } from './execution.ts';
@@ -46,7 +46,7 @@ const APPLIED: ApplyResult = { applied: true };
 /** Applies an entry's decisions in order. Each decision sees the effects of the earlier ones (I5). */
 export function applyEntry(state: Entities, content: EntryContent): readonly ApplyResult[] {
   const meta = state.meta();
-  const isInOrder = content.v >= CLOCK_JUMPS_LEVEL || content.atMs >= meta.logTimeMs;
+  const isInOrder = content.v >= FEATURE_LEVELS.clockJumps || content.atMs >= meta.logTimeMs;
   invariant(isInOrder, 'I4', `log time went back from ${meta.logTimeMs} to ${content.atMs}`);
   state.putMeta({ ...meta, logTimeMs: Math.max(content.atMs, meta.logTimeMs) });
   return content.pairs.map((decision) => {

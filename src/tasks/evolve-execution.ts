@@ -1,5 +1,5 @@
 import { produce } from 'immer';
-import { OUTAGES_LEVEL, PRECLAIM_STATE_LEVEL } from './entry-version.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import type {
   AttemptFailed,
   AttemptMeasurement,
@@ -47,7 +47,7 @@ export function beginExecution(
   begin: { run: number; executionId: ExecutionId; scheduledAtMs: number; sender: ClaimHolder; atMs: number },
   version: number,
 ): Execution {
-  const isPreclaim = begin.atMs < begin.scheduledAtMs && version >= PRECLAIM_STATE_LEVEL;
+  const isPreclaim = begin.atMs < begin.scheduledAtMs && version >= FEATURE_LEVELS.preclaimState;
   return {
     executionId: begin.executionId,
     taskId: task.taskId,
@@ -127,7 +127,7 @@ export const resetForRetry = (execution: Execution, atMs: number, version: numbe
   failures: 0,
   nextAttemptAtMs: atMs,
   endedAtMs: null,
-  ...(version < OUTAGES_LEVEL ? {} : { revivedAtMs: atMs }),
+  ...(version < FEATURE_LEVELS.outages ? {} : { revivedAtMs: atMs }),
 });
 
 type TerminalTransition = 'SUCCEED' | 'FAIL';

@@ -9,7 +9,7 @@ import type { ClusterRecord } from './cluster-history.ts';
 import { type CommandId, commandResultKey } from './command.ts';
 import { pruneSentEarly } from './due-times.ts';
 import type { Entities, IdempotencyRecord, StateMeta } from './entities.ts';
-import { DAYS_OFF_LEVEL, PRECLAIM_STATE_LEVEL, RUNS_LEVEL } from './entry-version.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import type {
   DueTimesSkipped,
   ExecutionSucceeded,
@@ -91,7 +91,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       const traced = trace === undefined ? untraced : { ...untraced, trace };
       state.putTask(isReopened ? { ...traced, finishedAtMs: null } : traced);
       // The next failure triggers a new notification, because the user wants to know whether the change helped.
-      clearFailureNotified(state, taskId, version >= DAYS_OFF_LEVEL);
+      clearFailureNotified(state, taskId, version >= FEATURE_LEVELS.calendars);
       return;
     }
     case 'TaskPaused':
@@ -169,7 +169,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       const task = requireTask(state, event.taskId);
       assertNextRun(task, event.run);
       state.putExecution(beginExecution(task, { ...event, sender: event, atMs }, version), true);
-      state.putTask(openRun(task, event.run, event, version < PRECLAIM_STATE_LEVEL ? undefined : atMs));
+      state.putTask(openRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs));
       return;
     }
     case 'ExecutionFellDue':
@@ -187,7 +187,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
     case 'ExecutionSucceeded':
       endRun(state, endAttempt(requireRun(state, event.taskId, event.run), event, 'SUCCEED', atMs), atMs, version);
       clearFailureNotified(state, event.taskId, false);
-      if (version >= DAYS_OFF_LEVEL) recordSuccess(state, event);
+      if (version >= FEATURE_LEVELS.calendars) recordSuccess(state, event);
       return;
     case 'ExecutionFailed':
       endRun(state, endAttempt(requireRun(state, event.taskId, event.run), event, 'FAIL', atMs), atMs, version);
@@ -589,7 +589,7 @@ function trimSkipRecord(record: TaskRecord, afterMs: number): readonly TaskRecor
  */
 function closeRun(task: Task, run: number, atMs: number, version: number): Task {
   const closed = { ...task, openRuns: task.openRuns.filter((open) => open !== run) };
-  return finishIfDone(removeBackfill(closed, run), atMs, version < RUNS_LEVEL);
+  return finishIfDone(removeBackfill(closed, run), atMs, version < FEATURE_LEVELS.runs);
 }
 
 function finishIfDone(task: Task, atMs: number, isStored: boolean): Task {

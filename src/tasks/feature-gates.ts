@@ -2,14 +2,7 @@ import type { Result } from '../result.ts';
 import { ok, refused } from '../result.ts';
 import type { Command, PutTask, Refusal, RequestConditions, TaskDraft } from './command.ts';
 import { refusal } from './command.ts';
-import {
-  DAYS_OFF_LEVEL,
-  ENTRY_VERSION,
-  EXTENDED_URLS_LEVEL,
-  NAMESPACES_LEVEL,
-  NOTIFICATION_OPTIONS_LEVEL,
-  RUNS_LEVEL,
-} from './entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 import { TASK_FIELD_ENTRIES } from './fields/task-fields.ts';
 import { isReceiverUrl } from './receiver.ts';
 
@@ -22,7 +15,7 @@ import { isReceiverUrl } from './receiver.ts';
 export function applyFeatureGates(level: number, command: Command): Result<Command, Refusal> {
   if (level >= ENTRY_VERSION) return ok(command);
   // Version 9 supports every command type, so only newer fields need to be checked.
-  if (level >= NAMESPACES_LEVEL) return checkGatedFields(draftFieldsOf(command), level) ?? ok(command);
+  if (level >= FEATURE_LEVELS.namespaces) return checkGatedFields(draftFieldsOf(command), level) ?? ok(command);
   if (command.type === 'RetryWaiting') return COMMAND_REFUSED;
   if (command.namespace !== undefined || draftFieldsOf(command).namespace !== undefined) return NAMESPACE_REFUSED;
   if ('version' in command && typeof command.version === 'object' && command.version !== null) {
@@ -32,7 +25,7 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
     const downgraded = version === 'any' && command.type !== 'PutTask' ? null : version;
     return applyFeatureGates(level, { ...command, version: downgraded } as Command);
   }
-  if (level >= RUNS_LEVEL) return checkGatedFields(draftFieldsOf(command), level) ?? ok(command);
+  if (level >= FEATURE_LEVELS.runs) return checkGatedFields(draftFieldsOf(command), level) ?? ok(command);
   if (command.within !== undefined) return TAGS_REFUSED;
   if (command.type === 'PutTask') return KEY_REFUSED;
   if (command.type === 'CreateTask') {
@@ -116,15 +109,19 @@ const GATED_FEATURES: readonly (readonly [
   since: number,
   isAsked: (draft: Partial<TaskDraft>) => boolean,
 ])[] = [
-  ['callback/headers', RUNS_LEVEL, ({ callback }) => Object.values(callback?.headers ?? {}).some(referencesSecret)],
-  ['callback/url', EXTENDED_URLS_LEVEL, ({ callback }) => isExtendedUrl(callback?.url)],
-  ['on_failure', EXTENDED_URLS_LEVEL, ({ onFailure }) => isExtendedUrl(onFailure?.url)],
-  ['on_success', EXTENDED_URLS_LEVEL, ({ onSuccess }) => isExtendedUrl(onSuccess?.url)],
-  ['schedule', RUNS_LEVEL, usesExtendedCronSyntax],
-  ['except', DAYS_OFF_LEVEL, ({ except }) => except?.some((one) => typeof one === 'string') === true],
-  ['dst', RUNS_LEVEL, ({ dst = 'once' }) => dst !== 'once'],
-  ['on_failure', NOTIFICATION_OPTIONS_LEVEL, ({ onFailure }) => hasOptionsBesidesUrl(onFailure)],
-  ['on_success', NOTIFICATION_OPTIONS_LEVEL, ({ onSuccess }) => hasOptionsBesidesUrl(onSuccess)],
+  [
+    'callback/headers',
+    FEATURE_LEVELS.runs,
+    ({ callback }) => Object.values(callback?.headers ?? {}).some(referencesSecret),
+  ],
+  ['callback/url', FEATURE_LEVELS.extendedUrls, ({ callback }) => isExtendedUrl(callback?.url)],
+  ['on_failure', FEATURE_LEVELS.extendedUrls, ({ onFailure }) => isExtendedUrl(onFailure?.url)],
+  ['on_success', FEATURE_LEVELS.extendedUrls, ({ onSuccess }) => isExtendedUrl(onSuccess?.url)],
+  ['schedule', FEATURE_LEVELS.runs, usesExtendedCronSyntax],
+  ['except', FEATURE_LEVELS.calendars, ({ except }) => except?.some((one) => typeof one === 'string') === true],
+  ['dst', FEATURE_LEVELS.runs, ({ dst = 'once' }) => dst !== 'once'],
+  ['on_failure', FEATURE_LEVELS.notificationOptions, ({ onFailure }) => hasOptionsBesidesUrl(onFailure)],
+  ['on_success', FEATURE_LEVELS.notificationOptions, ({ onSuccess }) => hasOptionsBesidesUrl(onSuccess)],
   ...TASK_FIELD_ENTRIES.map(([name, { member, since, defaultValue = null }]) => {
     const isUsed = (draft: Partial<TaskDraft>): boolean => (draft[member] ?? defaultValue) !== defaultValue;
     return [name, since, isUsed] as const;
@@ -132,7 +129,7 @@ const GATED_FEATURES: readonly (readonly [
 ];
 
 function checkGatedFields(draft: Partial<TaskDraft>, level: number) {
-  if (level < RUNS_LEVEL && draft.key != null) return KEY_REFUSED;
+  if (level < FEATURE_LEVELS.runs && draft.key != null) return KEY_REFUSED;
   const [unsupported] = GATED_FEATURES.find(([, since, isUsed]) => since > level && isUsed(draft)) ?? [];
   if (unsupported === undefined) return null;
   const message = `a member of the cluster still runs a version that does not support this /${unsupported}: finish the upgrade first`;

@@ -11,7 +11,7 @@ import {
 } from './command.ts';
 import { nextDueMs, nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
 import type { Precondition } from './entry.ts';
-import { DAYS_OFF_LEVEL } from './entry-version.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
 import { type Execution, manualExecutionId, scheduledExecutionId } from './execution.ts';
 import { BACKFILLED_SPANS_MAX, BACKFILLS_MAX, OPEN_RUNS_MAX, SKIPPED_RUNS_MAX } from './limits.ts';
@@ -85,7 +85,7 @@ export function decideManualRun(
       const optionalFields = {
         ...(own === undefined ? {} : { own }),
         ...(idempotency === null ? {} : { idempotency }),
-        ...(trace === undefined || context.level < DAYS_OFF_LEVEL ? {} : { trace }),
+        ...(trace === undefined || context.level < FEATURE_LEVELS.calendars ? {} : { trace }),
       };
       return ok({
         requires: [

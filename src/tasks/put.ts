@@ -7,7 +7,7 @@ import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
 import { checkConditions } from './conditions.ts';
 import { buildDefinition, type DecisionContext, draftOf, parseUpdatedSchedule } from './decide.ts';
 import { hasReachedMaxRuns, nextDueMs } from './due-times.ts';
-import { RESCHEDULE_LEVEL } from './entry-version.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
 import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from './purged-tasks.ts';
 import { isSameSchedule } from './same-schedule.ts';
@@ -60,7 +60,7 @@ export function planPut(
   if (task.finishedAtMs === null) return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
   const keepsTimes = isSameSchedule(wanted.schedule, definition.schedule);
   const after = { ...task, definition: wanted };
-  if (context.level < RESCHEDULE_LEVEL)
+  if (context.level < FEATURE_LEVELS.reschedule)
     return ok({
       kind: keepsTimes && nextDueMs(after, context.nowMs, context.planner) === null ? 'unchanged' : 'create',
     });

@@ -2,12 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
-import {
-  ENTRY_VERSION,
-  FIRST_RELEASED_ENTRY_VERSION,
-  HEALTH_CHECKS_LEVEL,
-  RUNS_LEVEL,
-} from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../src/tasks/operation.ts';
 import { until } from '../e2e/node-process.ts';
 import {
@@ -87,7 +82,7 @@ test('a follower rejects operations above the feature level without contacting t
   }));
 
 test('setting a target concurrency is rejected while a member runs version 8', () =>
-  withClusterOfLevel(RUNS_LEVEL, async (cluster) => {
+  withClusterOfLevel(FEATURE_LEVELS.runs, async (cluster) => {
     const operation = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
     const outcome = await leaderOf(cluster).node.operate(operation, by, null);
     assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
@@ -100,7 +95,7 @@ const SET_HEALTH_CHECK = {
 } as const;
 
 test('at feature level 9, health checks are rejected and the features of version 9 work', () =>
-  withClusterOfLevel(HEALTH_CHECKS_LEVEL - 1, async (cluster) => {
+  withClusterOfLevel(FEATURE_LEVELS.healthChecks - 1, async (cluster) => {
     for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
       const outcome = await node.operate(SET_HEALTH_CHECK, by, null);
       assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));

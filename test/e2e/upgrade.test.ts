@@ -13,7 +13,7 @@ import type { TargetList } from '../../src/client/types.ts';
 import type { NodeEvents } from '../../src/node/dependencies.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
-import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION, NAMESPACES_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { collectFailures } from '../support/ignored-events.ts';
@@ -83,7 +83,7 @@ describe('upgrading the data of an earlier version', () => {
           const known = [limited.limit, Object.keys(limits), tokens.items.map((token) => token.name)];
           assert.deepEqual(known, ['mail', ['mail'], ['ci']]);
         }
-        if (version >= NAMESPACES_LEVEL) {
+        if (version >= FEATURE_LEVELS.namespaces) {
           const namespaced = await read<{ readonly except: unknown }>('/v1/namespaces/shop/tasks/key:report');
           assert.deepEqual(namespaced.except, ['holidays']);
           assert.deepEqual(node.calendars().days, { holidays: '2099-12-24/2099-12-26' });

@@ -20,7 +20,7 @@ import { SenderPool } from '../../src/scheduler/sender-pool.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
-import { LOOK_AHEAD_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { ExecutionClaimed, TaskEvent } from '../../src/tasks/event.ts';
 import { createHealthyTargetDeps } from '../support/healthy-targets.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -41,7 +41,7 @@ interface LeaderFixture {
 }
 
 /** Creates a scheduler with look-ahead on `n1`, the leader of `n2` and `n3`. */
-function createLeader(t: TestContext, featureLevel = LOOK_AHEAD_LEVEL): LeaderFixture {
+function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): LeaderFixture {
   const scenario = new Scenario();
   const clock = createSteppedClock(START_MS);
   const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }));
@@ -216,7 +216,7 @@ test('preclaims leave half of all slots for due runs', async (t) => {
 });
 
 test('no run is preclaimed while a member is below the feature level for look-ahead', async (t) => {
-  const { create, turn, clock } = createLeader(t, LOOK_AHEAD_LEVEL - 1);
+  const { create, turn, clock } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
   create({ schedule: '* * * * * *' });
   assert.deepEqual(turn(), []);
@@ -285,7 +285,7 @@ test('preclaims count against their target’s limit, and more follow as its req
 });
 
 test('a run reclaimed from a lost node goes before unclaimed runs for the same target', async (t) => {
-  const { create, turn, clock, scheduler, scenario } = createLeader(t, LOOK_AHEAD_LEVEL - 1);
+  const { create, turn, clock, scheduler, scenario } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
   const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_QUEUE_MAX;
   for (let count = 0; count < full + 10; count += 1) create({ schedule: oneShotAt(START_MS + 100) });

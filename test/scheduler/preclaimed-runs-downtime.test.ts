@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, PRECLAIM_STATE_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { by, committedTaskIdOf } from '../support/cluster-actions.ts';
 import { startMemoryCluster } from '../support/memory-cluster.ts';
@@ -87,7 +87,7 @@ for (const [policy, caughtUp] of POLICIES) {
 
   for (const [names, level] of [
     [['n1'], ENTRY_VERSION],
-    [['n1'], PRECLAIM_STATE_LEVEL - 1],
+    [['n1'], FEATURE_LEVELS.preclaimState - 1],
     [['n1', 'n2', 'n3'], ENTRY_VERSION],
   ] as const)
     test(`an in-flight run is resent after downtime (I7): ${name}, ${names.length} nodes, level ${level}`, async () => {

@@ -4,7 +4,7 @@ import { systemClock } from '../../src/clock.ts';
 import type { BulkItemOutcome, WriteCommand } from '../../src/node/api.ts';
 import { RPC_BATCH_TASKS_MAX } from '../../src/service/limits.ts';
 import type { CreateTask } from '../../src/tasks/command.ts';
-import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { until } from '../e2e/node-process.ts';
 import {
   by,
@@ -122,7 +122,7 @@ test('a bulk write retried after a lost response and a failover creates no task 
   }));
 
 test('a bulk write is forwarded task by task while a member runs an older version', async () => {
-  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, RUNS_LEVEL - 1);
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, FEATURE_LEVELS.runs - 1);
   try {
     await waitUntilClusterReady(cluster);
     const follower = await getBulkReadyFollower(cluster);

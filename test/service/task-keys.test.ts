@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { SubmitOutcome } from '../../src/node/api.ts';
 import type { PutTask, TaskDraft } from '../../src/tasks/command.ts';
-import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import {
   by,
   committedTaskIdOf,
@@ -97,7 +97,7 @@ test('creating or renaming a task with a taken key is refused with the owner’s
   }));
 
 test('task keys are refused while a member runs an older version', async () => {
-  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, RUNS_LEVEL - 1);
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, FEATURE_LEVELS.runs - 1);
   try {
     await waitUntilClusterReady(cluster);
     const outcome = await put(leaderOf(cluster));

@@ -8,7 +8,7 @@ import type { CommandId } from '../../src/tasks/command.ts';
 import { decideCreate, decideUpdate } from '../../src/tasks/decide.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { encodeEntry } from '../../src/tasks/entry-codec.ts';
-import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
@@ -125,7 +125,7 @@ test('the outcome of a creation without a response is recovered from the local l
 });
 
 test('while a member is older, timeouts are rejected and text bodies use the older encoding', async () => {
-  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, RUNS_LEVEL - 1);
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, FEATURE_LEVELS.runs - 1);
   try {
     await waitUntilClusterReady(cluster);
     const callback = { ...draft().callback, body: '"hello"', isText: true } as const;

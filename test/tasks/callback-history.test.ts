@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { callbackAtLastAttempt } from '../../src/tasks/callback-history.ts';
-import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { Callback } from '../../src/tasks/task.ts';
 import { Scenario } from './scenario.ts';
 
@@ -93,7 +93,7 @@ test('the callback of a run is unknown once the history has evicted the change',
 });
 
 test('the callback of a run is unknown if an older version recorded the change that followed it', () => {
-  const { scenario, fire, change, callbackOfRun } = createFixture(callback(), RUNS_LEVEL);
+  const { scenario, fire, change, callbackOfRun } = createFixture(callback(), FEATURE_LEVELS.runs);
   fire();
   change(callback({ body: '2' }));
   fire();
@@ -103,7 +103,7 @@ test('the callback of a run is unknown if an older version recorded the change t
 });
 
 test('during an upgrade no callback is retained, and an earlier run’s callback is reported as unknown', () => {
-  const { scenario, fire, change, callbackOfRun } = createFixture(callback(), RUNS_LEVEL);
+  const { scenario, fire, change, callbackOfRun } = createFixture(callback(), FEATURE_LEVELS.runs);
   fire();
   change(callback({ body: '2' }));
   assert.equal(scenario.task.records.at(-1)?.sent, undefined);

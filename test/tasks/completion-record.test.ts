@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { applyEntry } from '../../src/tasks/entry.ts';
-import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { taskHistoryOf } from '../../src/tasks/evolve.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
@@ -40,7 +40,7 @@ test('a completed task that runs again keeps each completion in its history', ()
 test('the completion record is stored immediately in entries of older versions', () => {
   const given = createCompletedTask();
   const state = new InMemoryEntities();
-  for (const entry of given.entries) applyEntry(state, { ...entry, v: RUNS_LEVEL - 1 });
+  for (const entry of given.entries) applyEntry(state, { ...entry, v: FEATURE_LEVELS.runs - 1 });
   const task = state.task(given.taskId);
   assert.ok(task !== undefined);
   assert.deepEqual(task.records, taskHistoryOf(given.task));

@@ -6,7 +6,7 @@ import type { TaskDraft } from '../../src/tasks/command.ts';
 import { decideCreate } from '../../src/tasks/decide.ts';
 import type { LogDecision, Precondition } from '../../src/tasks/entry.ts';
 import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
-import { COMPACT_EXCERPTS_LEVEL, ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { ClaimHolder } from '../../src/tasks/event.ts';
 import type { ExecutionId } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
@@ -93,7 +93,7 @@ const drafts: fc.Arbitrary<Partial<TaskDraft>> = fc.record(
 test('any task creation round-trips through the codec, in the current version and in version 7', () => {
   const keys = fc.constantFrom(null, { key: 'k', fingerprint: 'f' });
   fc.assert(
-    fc.property(drafts, keys, fc.constantFrom(RUNS_LEVEL - 1, ENTRY_VERSION), (changes, idempotency, v) => {
+    fc.property(drafts, keys, fc.constantFrom(FEATURE_LEVELS.runs - 1, ENTRY_VERSION), (changes, idempotency, v) => {
       const content = { v, atMs: START_MS, pairs: [decideCreation({ ...DEFAULT_DRAFT, ...changes }, idempotency)] };
       const text = encodeEntry(content);
       assert.deepEqual(decodeEntry(text), { ok: true, value: content });
@@ -133,7 +133,7 @@ test('any fire round-trips through the codec, in the current version and in vers
     { nodeId: 'n1', incarnation: 2, instance: 'i1' },
   );
   const statuses = fc.constantFrom(200, 204, 299, 410, 500);
-  const versions = fc.constantFrom(COMPACT_EXCERPTS_LEVEL - 1, ENTRY_VERSION);
+  const versions = fc.constantFrom(FEATURE_LEVELS.compactExcerpts - 1, ENTRY_VERSION);
   fc.assert(
     fc.property(holders, statuses, fc.constantFrom(null, '', 'why'), versions, (holder, status, excerpt, v) => {
       const content = { v, atMs: START_MS, pairs: decideFire(holder, status, excerpt) };
@@ -147,7 +147,7 @@ test('a success with a response excerpt is encoded compactly, but in full for ve
   const pairs = decideFire({ nodeId: 'n1', incarnation: 1 }, 200, 'done').slice(1);
   const textOf = (v: number) => encodeEntry({ v, atMs: START_MS, pairs });
   assert.match(textOf(ENTRY_VERSION), /"succeeded":.*"status":200,"excerpt":"done"\}/);
-  assert.deepEqual(JSON.parse(textOf(COMPACT_EXCERPTS_LEVEL - 1)).pairs, pairs);
+  assert.deepEqual(JSON.parse(textOf(FEATURE_LEVELS.compactExcerpts - 1)).pairs, pairs);
 });
 
 test('an irregular claim or success round-trips through the codec unchanged', () => {

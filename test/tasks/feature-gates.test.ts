@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command, PutTask, TaskDraft } from '../../src/tasks/command.ts';
-import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { applyFeatureGates } from '../../src/tasks/feature-gates.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft, Scenario } from './scenario.ts';
 
 const isAccepted = (schedule: string): boolean =>
-  applyFeatureGates(RUNS_LEVEL - 1, { type: 'CreateTask', draft: draft({ schedule }), idempotency: null }).ok;
+  applyFeatureGates(FEATURE_LEVELS.runs - 1, { type: 'CreateTask', draft: draft({ schedule }), idempotency: null }).ok;
 
 test('during an upgrade, only cron expressions that an older member cannot compute are rejected', () => {
   for (const expression of ['0 9 LW * *', '0 9 15W * *', '0 9 L-3 * *', '0 9 * * 1#1,1#3', '0 9 * * 1,5#2'])
@@ -19,7 +19,7 @@ test('during an upgrade, only cron expressions that an older member cannot compu
 test('during an upgrade, only a single If-Match version or a wildcard is accepted as a condition', () => {
   const downgrade = (version: PutTask['version'], type: 'PutTask' | 'PauseTask' = 'PutTask') => {
     const command = { type, draft: { ...draft(), key: 'k' }, taskId: '1' as TaskId, version } as Command;
-    const result = applyFeatureGates(RUNS_LEVEL, command);
+    const result = applyFeatureGates(FEATURE_LEVELS.runs, command);
     return result.ok && 'version' in result.value ? result.value.version : 'refused';
   };
   const one = { taskId: '1' as TaskId, version: 3 };
@@ -31,7 +31,12 @@ test('during an upgrade, only a single If-Match version or a wildcard is accepte
 
 test('during an upgrade, notification options other than the URL are rejected', () => {
   const rejectedPath = (changes: Partial<TaskDraft>) => {
-    const result = applyFeatureGates(RUNS_LEVEL, { type: 'UpdateTask', taskId: '1' as TaskId, version: null, changes });
+    const result = applyFeatureGates(FEATURE_LEVELS.runs, {
+      type: 'UpdateTask',
+      taskId: '1' as TaskId,
+      version: null,
+      changes,
+    });
     return result.ok ? null : result.error.errors[0]?.path;
   };
   const url = 'https://example.com/told';
@@ -43,7 +48,12 @@ test('during an upgrade, notification options other than the URL are rejected', 
 test('during an upgrade, a URL that references a secret is rejected', () => {
   const url = `https://example.com/told?token=\${secret:chat}`;
   const rejectedPath = (changes: Partial<TaskDraft>) => {
-    const result = applyFeatureGates(RUNS_LEVEL, { type: 'UpdateTask', taskId: '1' as TaskId, version: null, changes });
+    const result = applyFeatureGates(FEATURE_LEVELS.runs, {
+      type: 'UpdateTask',
+      taskId: '1' as TaskId,
+      version: null,
+      changes,
+    });
     return result.ok ? null : result.error.errors[0]?.path;
   };
   assert.equal(rejectedPath({ callback: { ...draft().callback, url } }), '/callback/url');
@@ -53,7 +63,7 @@ test('during an upgrade, a URL that references a secret is rejected', () => {
 
 test('during an upgrade, an update writes no events that older members cannot read', () => {
   const scenario = new Scenario();
-  scenario.version = RUNS_LEVEL;
+  scenario.version = FEATURE_LEVELS.runs;
   scenario.create({ schedule: '0 9 * * *' });
   assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { expect: null, name: 'x' } }), null);
   const written = scenario.entries.flatMap(({ pairs }) =>
@@ -65,8 +75,8 @@ test('during an upgrade, an update writes no events that older members cannot re
 test('during an upgrade, namespaces are rejected, because an older leader would ignore them', () => {
   const drafted = { ...draft(), key: 'k' };
   const put: PutTask = { type: 'PutTask', draft: drafted, version: null };
-  assert.equal(applyFeatureGates(RUNS_LEVEL, put).ok, true);
-  assert.equal(applyFeatureGates(RUNS_LEVEL, { ...put, draft: { ...drafted, namespace: 'mail' } }).ok, false);
+  assert.equal(applyFeatureGates(FEATURE_LEVELS.runs, put).ok, true);
+  assert.equal(applyFeatureGates(FEATURE_LEVELS.runs, { ...put, draft: { ...drafted, namespace: 'mail' } }).ok, false);
   const cancel = { type: 'CancelTask', taskId: '1' as TaskId, version: null, namespace: 'mail' } as const;
-  assert.equal(applyFeatureGates(RUNS_LEVEL, cancel).ok, false);
+  assert.equal(applyFeatureGates(FEATURE_LEVELS.runs, cancel).ok, false);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { applyFeatureGates } from '../../src/tasks/feature-gates.ts';
 import { classifyReport, decideDeadlineExtension, progressThrottleMs } from '../../src/tasks/job.ts';
 import { JOB_REPORT_GRACE_MS } from '../../src/tasks/limits.ts';
@@ -108,7 +108,7 @@ describe('asynchronous jobs', () => {
 test('completion: report is rejected while an older member would treat the response as the result', () => {
   const create = { type: 'CreateTask', draft: draft({ completion: 'report' }), idempotency: null } as const;
   assert.equal(applyFeatureGates(ENTRY_VERSION, create).ok, true);
-  const refused = applyFeatureGates(RUNS_LEVEL - 1, create);
+  const refused = applyFeatureGates(FEATURE_LEVELS.runs - 1, create);
   assert.ok(!refused.ok);
   assert.deepEqual([refused.error.code, refused.error.errors[0]?.path], ['feature_level_too_low', '/completion']);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
@@ -206,7 +206,7 @@ test('a day interval first fires exactly at starts_at, even in a repeated DST ho
 
 test('an interval stored by an older version gets a time zone when its runs move to workdays', () => {
   const scenario = new Scenario();
-  scenario.version = RUNS_LEVEL;
+  scenario.version = FEATURE_LEVELS.runs;
   scenario.create({ schedule: '@every 1d', timezone: 'Europe/Berlin' }).after(3_600_000);
   scenario.version = ENTRY_VERSION;
   assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { otherwise: 'next_workday' } }), null);

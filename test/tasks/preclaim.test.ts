@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { decidePreclaimDue } from '../../src/tasks/claim.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, PRECLAIM_STATE_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { LATE_AFTER_MS, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
 import { eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
@@ -70,7 +70,7 @@ describe('preclaiming', () => {
 describe('preclaimed runs', () => {
   test('a preclaimed run has the state held, or attempting in version 8 entries', () => {
     assert.equal(createWithTwoPreclaims().run(1).state, 'held');
-    const before = createWithTwoPreclaims(PRECLAIM_STATE_LEVEL - 1);
+    const before = createWithTwoPreclaims(FEATURE_LEVELS.preclaimState - 1);
     assert.equal(before.run(1).state, 'attempting');
     for (const given of [createWithTwoPreclaims(), before]) {
       assert.deepEqual(
@@ -186,15 +186,18 @@ describe('preclaimed runs', () => {
   });
 
   test('a preclaim released by a scheduling pause follows the misfire policy', () => {
-    for (const version of [PRECLAIM_STATE_LEVEL - 1, ENTRY_VERSION]) {
+    for (const version of [FEATURE_LEVELS.preclaimState - 1, ENTRY_VERSION]) {
       const given = createWithTwoPreclaims(version, { misfire: 'skip' });
       given.outcome(1, withheld);
       assert.equal(given.at(at(SECOND)).skipMissedRun(1), null);
       given.at(at(SECOND) + MISFIRE_AFTER_MS + 1);
       assert.ok(given.skipMissedRun(1));
-      assert.equal(given.run(1).state, version < PRECLAIM_STATE_LEVEL ? 'cancelled' : 'skipped');
+      assert.equal(given.run(1).state, version < FEATURE_LEVELS.preclaimState ? 'cancelled' : 'skipped');
       const { type, reason } = given.task.records.at(-1) ?? {};
-      assert.deepEqual([type, reason], ['DueTimesSkipped', version < PRECLAIM_STATE_LEVEL ? undefined : 'no_sender']);
+      assert.deepEqual(
+        [type, reason],
+        ['DueTimesSkipped', version < FEATURE_LEVELS.preclaimState ? undefined : 'no_sender'],
+      );
     }
   });
 
@@ -348,7 +351,7 @@ describe('pauses and preclaims', () => {
     assert.ok(given.at(at(2 * SECOND)).claimAttempt(2));
   });
 
-  for (const version of [PRECLAIM_STATE_LEVEL - 1, ENTRY_VERSION])
+  for (const version of [FEATURE_LEVELS.preclaimState - 1, ENTRY_VERSION])
     test(`a pause just before the due time cancels the preclaim however late it is released, in version ${version}`, () => {
       for (const releasedMs of [-5, 5, 400]) {
         const given = createWithTwoPreclaims(version).at(at(SECOND) - 20);

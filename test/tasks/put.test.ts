@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, RESCHEDULE_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { PurgedTaskRuns } from '../../src/tasks/purged-tasks.ts';
 import { planPut } from '../../src/tasks/put.ts';
 import { draft, responseOutcome, Scenario, START_MS } from './scenario.ts';
@@ -65,7 +65,9 @@ test('an upsert does not repeat a past instant, but applies changes to other fie
   const later = { schedule: new Date(given.nowMs + 1_000).toISOString() };
   assert.deepEqual(diffOf(given, later), ['schedule']);
   // Older members cannot read changes of a completed task.
-  const older = [{ schedule, name: 'n' }, later].map((changes) => planFor(given, changes, RESCHEDULE_LEVEL - 1).kind);
+  const older = [{ schedule, name: 'n' }, later].map(
+    (changes) => planFor(given, changes, FEATURE_LEVELS.reschedule - 1).kind,
+  );
   assert.deepEqual(older, ['unchanged', 'create']);
 });
 

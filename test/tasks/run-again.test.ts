@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
-import { ENTRY_VERSION, RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { AttemptOutcome } from '../../src/tasks/outcome.ts';
 import { Scenario, START_MS } from './scenario.ts';
 
@@ -48,7 +48,7 @@ test('RunTask is rejected for a cancelled task, and for a completed task during 
   const { task, taskId, nowMs, state } = createCompletedTask();
   const context = { nowMs, logTimeMs: state.meta().logTimeMs, planner: schedulePlanner, by: 'test' };
   const run = { type: 'RunTask', taskId, version: null } as const;
-  const early = decideChange(run, task, [], { ...context, level: RUNS_LEVEL - 1 });
+  const early = decideChange(run, task, [], { ...context, level: FEATURE_LEVELS.runs - 1 });
   assert.ok(!early.ok && early.error.code === 'task_finished');
   assert.ok(decideChange(run, task, [], { ...context, level: ENTRY_VERSION }).ok);
 });

@@ -5,7 +5,7 @@ import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/st
 import { decideClaim } from '../../src/tasks/claim.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
-import { RUNS_LEVEL } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { INSTANT_PAST_MAX_MS, OPEN_RUNS_MAX } from '../../src/tasks/limits.ts';
 import { draft, errorOutcome, eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
@@ -331,7 +331,7 @@ describe('client commands', () => {
       logTimeMs: given.state.meta().logTimeMs,
       planner: schedulePlanner,
       by: 'test',
-      level: RUNS_LEVEL - 1,
+      level: FEATURE_LEVELS.runs - 1,
     };
     const resumed = decideChange({ type: 'ResumeTask', taskId, version: null }, task, openRuns, context);
     assert.ok(resumed.ok);

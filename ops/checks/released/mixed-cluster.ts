@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { NAMESPACES_LEVEL, NOTIFICATION_OPTIONS_LEVEL, OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { YEARLY_TASK } from '../../../test/e2e/client.ts';
 import { TASK_WITH_ALL_FIELDS } from '../../../test/e2e/every-field.ts';
@@ -21,7 +21,7 @@ function createFullTask(entryVersion: number): object {
   const { key: _, ...known } = Object.fromEntries(
     Object.entries(TASK_WITH_ALL_FIELDS).filter(([name]) => !later.has(name)),
   );
-  if (entryVersion >= NOTIFICATION_OPTIONS_LEVEL) return known;
+  if (entryVersion >= FEATURE_LEVELS.notificationOptions) return known;
   const { on_failure, on_success } = TASK_WITH_ALL_FIELDS;
   return { ...known, on_failure: { url: on_failure.url }, on_success: { url: on_success.url } };
 }
@@ -29,7 +29,7 @@ function createFullTask(entryVersion: number): object {
 /** From version 9 on, a run waits for a target that refuses connections, so it needs a deadline in order to fail. */
 function createFailingTask(entryVersion: number): object {
   const retry = { attempts: 2, backoff: '100ms' };
-  if (entryVersion < OUTAGES_LEVEL) return { ...YEARLY_TASK, schedule: '* * * * * *', max_runs: 1, retry };
+  if (entryVersion < FEATURE_LEVELS.outages) return { ...YEARLY_TASK, schedule: '* * * * * *', max_runs: 1, retry };
   return { ...YEARLY_TASK, schedule: new Date(Date.now() + 1_000).toISOString(), retry, give_up_after: '5s' };
 }
 
@@ -68,7 +68,7 @@ export function checkMixedClusterState({
         { ...full, key: filled },
         { ...YEARLY_TASK, key: emptied },
       ]);
-      if (entryVersion >= NAMESPACES_LEVEL) await useVersion9(upgraded.node.url, at);
+      if (entryVersion >= FEATURE_LEVELS.namespaces) await useVersion9(upgraded.node.url, at);
       await until(
         async () => {
           const response = await call({ method: 'GET', url: `${node.url}/v1/dead-letters` });

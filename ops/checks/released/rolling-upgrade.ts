@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRandom } from '../../../src/sim/random.ts';
-import { RUNS_LEVEL } from '../../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
 import { call } from '../../faults/call.ts';
 import { createChaosClient } from '../../faults/client.ts';
 import { startWorkload } from '../../faults/clients.ts';
@@ -35,7 +35,7 @@ export const upgradeUnderLoad = ({
   entryVersion,
 }: UpgradeOptions): Promise<readonly string[]> =>
   withScenarioFixture({ directory }, { program: released }, async ({ cluster, sink, ledger, check }) => {
-    const knowsLimits = entryVersion >= RUNS_LEVEL;
+    const knowsLimits = entryVersion >= FEATURE_LEVELS.runs;
     const random = createRandom(1, 'clients');
     const urls = cluster.machines.map(({ node }) => node.url);
     const clientOptions = { ledger, sinkUrl: sink.url, randomNodeUrl: () => random.pick(urls) };

@@ -15,14 +15,7 @@ import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS, RETRY_AFTER_M
 import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
 import { type CommandId, commandResultKey } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import {
-  DAYS_OFF_LEVEL,
-  FIRST_RELEASED_ENTRY_VERSION,
-  HEALTH_CHECKS_LEVEL,
-  NAMESPACES_LEVEL,
-  RUNS_LEVEL,
-  TARGETS_LEVEL,
-} from '../../tasks/entry-version.ts';
+import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { operationOf } from '../../tasks/evolve.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
@@ -99,7 +92,7 @@ export class AdminService {
     // An older leader would not respond. In a new cluster, the leader may not know the members' feature levels yet.
     if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
       return Promise.resolve(featureLevelTooLow(level));
-    if (level < HEALTH_CHECKS_LEVEL && requiredFeatureLevel(operation) >= HEALTH_CHECKS_LEVEL)
+    if (level < FEATURE_LEVELS.healthChecks && requiredFeatureLevel(operation) >= FEATURE_LEVELS.healthChecks)
       return this.#waitForFeatureLevel(requiredFeatureLevel(operation)).then(
         (refusal) => refusal ?? this.#submit(operation, by, requestId),
       );
@@ -322,11 +315,13 @@ export class AdminService {
 /** Returns the entry version that every member must be able to read for this operation. */
 const requiredFeatureLevel = (operation: ClusterOperation): number => {
   const { type } = operation;
-  if (type === 'set-target') return operation.healthCheck === undefined ? TARGETS_LEVEL : HEALTH_CHECKS_LEVEL;
-  if (type === 'set-calendar' || type === 'remove-calendar') return DAYS_OFF_LEVEL;
-  if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined) return NAMESPACES_LEVEL;
+  if (type === 'set-target')
+    return operation.healthCheck === undefined ? FEATURE_LEVELS.targetConcurrency : FEATURE_LEVELS.healthChecks;
+  if (type === 'set-calendar' || type === 'remove-calendar') return FEATURE_LEVELS.calendars;
+  if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined)
+    return FEATURE_LEVELS.namespaces;
   return ['set-limit', 'remove-limit', 'create-token', 'revoke-token'].includes(type)
-    ? RUNS_LEVEL
+    ? FEATURE_LEVELS.runs
     : FIRST_RELEASED_ENTRY_VERSION;
 };
 

@@ -5,7 +5,7 @@ import type { MemberId } from '../../raft/types.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import { type SizedRpcMessage, withSize } from '../../rpc/messages.ts';
-import { RECEIVERS_LEVEL } from '../../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../tasks/entry-version.ts';
 
 interface ReceiverCapacityOptions extends Pick<SharedDeps, 'core' | 'identity' | 'leadership' | 'meta' | 'replica'> {
   readonly receivers?: LocalWorkers | undefined;
@@ -52,7 +52,7 @@ export class ReceiverCapacity {
     this.#reportedTo = remoteLeader;
     const { workers } = receivers;
     if (remoteLeader === null) this.onChanged();
-    else if (featureLevelOf(core.configuration) >= RECEIVERS_LEVEL)
+    else if (featureLevelOf(core.configuration) >= FEATURE_LEVELS.receivers)
       send(
         remoteLeader,
         withSize({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }),

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { TargetHealth } from '../../../src/scheduler/breaker/target-health.ts';
 import { BREAKERS_MAX, IDLE_TARGET_TTL_MS, PROBE_INTERVAL_MAX_MS } from '../../../src/scheduler/limits.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
-import { OUTAGES_LEVEL } from '../../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
 import { DEFAULT_RETRY } from '../../../src/tasks/limits.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
@@ -339,7 +339,7 @@ for (const failure of FAILURES)
   });
 
 test('below the feature level for outages, runs use ordinary retries and no outage is tracked', () => {
-  const world = new SchedulerSimulator({ respond: downFor(MINUTE_MS), featureLevel: OUTAGES_LEVEL - 1 });
+  const world = new SchedulerSimulator({ respond: downFor(MINUTE_MS), featureLevel: FEATURE_LEVELS.outages - 1 });
   createOneShots(world, MINUTE_MS);
   world.advance(FROM_MS + HOUR_MS);
   assert.deepEqual(outagesOf(world), []);
