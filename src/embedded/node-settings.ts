@@ -8,13 +8,7 @@ import {
 } from '../cli/serve/configuration.ts';
 import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
 import { findPathMistake } from '../cli/serve/new-node-checks.ts';
-import {
-  envVariableOf,
-  SETTING_NAMES,
-  type SettingName,
-  type SettingValues,
-  tomlKeyOf,
-} from '../cli/serve/settings.ts';
+import { envVariableOf, type SettingName, type SettingValues, settingsByTomlKey } from '../cli/serve/settings.ts';
 import { secretEnvVarOf } from '../delivery/validate-callback.ts';
 import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
@@ -65,7 +59,7 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
   set('logLevel', 'log', options.log === undefined ? 'warn' : 'info');
   for (const [name, value] of given)
     if (name in SETTING_ALIASES) set(SETTING_ALIASES[name as keyof typeof SETTING_ALIASES], name, value);
-  const keys = new Map(SETTING_NAMES.map((name) => [tomlKeyOf(name), name]));
+  const keys = settingsByTomlKey();
   for (const [key, value] of Object.entries(options.settings ?? {})) {
     const name = keys.get(key);
     const option = Object.entries(SETTING_ALIASES).find(([, aliased]) => aliased === name)?.[0];

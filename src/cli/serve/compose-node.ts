@@ -149,7 +149,7 @@ async function openResources(
     onFailureUrl: values.onFailureUrl,
     onTargetUrl: values.onTargetUrl,
     heartbeatUrl: values.heartbeatUrl,
-    notificationFormat: values.noticeFormat,
+    notificationFormat: values.notificationFormat,
     prewarmed,
     clock,
     // Receivers compare the timestamp of a callback with their own system clock.

@@ -4,7 +4,7 @@ import { ok, type Result, refused } from '../../result.ts';
 import { UNDECODABLE_MARKER } from '../../text-encoding.ts';
 import { didYouMean, normalizeToml, tomlErrorHint } from '../did-you-mean.ts';
 import { toPrintable, truncateText } from '../terminal.ts';
-import { getSetting, SETTING_NAMES, type SettingName, tomlKeyOf } from './settings.ts';
+import { getSetting, SETTING_NAMES, type SettingName, settingsByTomlKey, tomlKeyOf } from './settings.ts';
 
 /**
  * The settings read from xcron.toml, as strings. This module checks only the keys and types; the values are validated
@@ -35,7 +35,7 @@ const normalizeKey = (key: string): string =>
     .toLowerCase()
     .replace(/^xcron_/, '')
     .replace(/[-_]/g, '');
-const SETTINGS_BY_NORMALIZED_KEY = new Map(SETTING_NAMES.map((name) => [normalizeKey(tomlKeyOf(name)), name]));
+const SETTINGS_BY_NORMALIZED_KEY = new Map([...settingsByTomlKey()].map(([key, name]) => [normalizeKey(key), name]));
 
 const PEER_HOSTS = 'peer.peer_hosts';
 const RAFT_DIR = 'raft_dir';

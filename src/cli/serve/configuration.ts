@@ -7,6 +7,7 @@ import { formatTable, type Terminal, toPrintable, truncateText } from '../termin
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
 import {
+  acceptedNamesOf,
   cliFlagOf,
   envVariableOf,
   formatSettingValue,
@@ -100,7 +101,7 @@ export function loadConfiguration(input: ConfigurationInput): Configuration {
   const warnings = [...findUnknownVariables(environment), ...findQuotedSecrets(environment), ...file.notes];
   const problems = [...file.problems];
   const sources: readonly SettingSource[] = [
-    (name) => (flags[name] === undefined ? undefined : { text: String(flags[name]), from: cliFlagOf(name) }),
+    (name) => fromFlags(name, flags),
     (name) => fromEnvironment(name, environment),
     (name) => file.rawValues.get(name),
   ];
@@ -167,12 +168,18 @@ function readFile({ flags, environment, readText }: ConfigurationInput): FileSet
 
 type SettingSource = (name: SettingName) => RawSetting | undefined;
 
+function fromFlags(name: SettingName, flags: NodeFlags): RawSetting | undefined {
+  const given = acceptedNamesOf(name).find((alias) => flags[alias] !== undefined);
+  return given && { text: String(flags[given]), from: cliFlagOf(given) };
+}
+
 function fromEnvironment(name: SettingName, environment: Environment): RawSetting | undefined {
+  const variable = envVariableOf(acceptedNamesOf(name).find((alias) => environment[envVariableOf(alias)]) ?? name);
   // Env files may have Windows line endings, and Docker keeps their quotation marks as part of the value.
-  const value = environment[envVariableOf(name)]?.replace(/\r$/, '');
+  const value = environment[variable]?.replace(/\r$/, '');
   // An empty variable counts as unset, because container platforms expand an undefined `${NAME}` to an empty string.
   if (!value) return undefined;
-  return { text: isSecretSetting(name) ? value : value.replace(/^(["'])(.*)\1$/, '$2'), from: envVariableOf(name) };
+  return { text: isSecretSetting(name) ? value : value.replace(/^(["'])(.*)\1$/, '$2'), from: variable };
 }
 
 /**
@@ -249,7 +256,7 @@ const findQuotedSecrets = (environment: Environment): string[] =>
 
 /** Reports all unknown variables in a single warning, because container platforms add several for every service. */
 function findUnknownVariables(environment: Environment): string[] {
-  const known = [...SETTING_NAMES.map(envVariableOf), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
+  const known = [...SETTING_NAMES.flatMap(acceptedNamesOf).map(envVariableOf), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
   const unknown = Object.keys(environment)
     .filter((name) => name.startsWith('XCRON_') && !isTaskSecretVariable(name))
     .filter((name) => !known.includes(name) && !LAUNCHER_VARIABLES.includes(name))

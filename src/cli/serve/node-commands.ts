@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import type { ActionRunner } from '../action.ts';
 import type { NodeFlags } from './configuration.ts';
 import {
+  acceptedNamesOf,
   cliFlagOf,
   formatSettingValue,
   getSetting,
@@ -34,7 +35,11 @@ everyone on the machine can read a command line: set XCRON_API_TOKEN, or give --
 
 function addSettingOptions(command: Command): Command {
   command.addOption(new Option('--config <FILE>', 'configuration file (default: ./xcron.toml, if there is one)'));
-  for (const name of SETTING_NAMES) command.addOption(settingOption(name));
+  for (const name of SETTING_NAMES) {
+    command.addOption(settingOption(name));
+    for (const former of acceptedNamesOf(name).slice(1))
+      command.addOption(new Option(`${cliFlagOf(former)} <${getSetting(name).placeholder}>`).hideHelp());
+  }
   return command;
 }
 

@@ -343,7 +343,7 @@ export const SETTINGS = {
     callbackUrl,
     'URL to call with GET each minute while callbacks can be sent, so that a monitor elsewhere notices if they cannot; set it alike on every node',
   ),
-  noticeFormat: setting<NotificationFormat>(
+  notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),
     'json',
     'what --on-failure-url and --on-target-url get: json, or chat for {"text": "…"}, which most chats take',
@@ -362,15 +362,27 @@ export const getSetting = (name: SettingName): Setting<unknown> => SETTINGS[name
 
 export const isSecretSetting = (name: SettingName): boolean => getSetting(name).secret === true;
 
-const toSnakeCase = (name: SettingName): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+/** The released names of settings that were renamed. They keep working, and are not documented. */
+const FORMER_NAMES = { notificationFormat: 'noticeFormat' } as const;
+type AcceptedName = SettingName | (typeof FORMER_NAMES)[keyof typeof FORMER_NAMES];
+
+/** Returns every name under which a setting is accepted, starting with its current one. */
+export const acceptedNamesOf = (name: SettingName): readonly AcceptedName[] =>
+  name in FORMER_NAMES ? [name, FORMER_NAMES[name as keyof typeof FORMER_NAMES]] : [name];
+
+/** The settings by every key that xcron.toml accepts. */
+export const settingsByTomlKey = (): ReadonlyMap<string, SettingName> =>
+  new Map(SETTING_NAMES.flatMap((name) => acceptedNamesOf(name).map((alias) => [tomlKeyOf(alias), name] as const)));
+
+const toSnakeCase = (name: AcceptedName): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 /**
  * Returns the key of a setting in xcron.toml. `httpPort` is `http_port` in the file, `XCRON_HTTP_PORT` in the
  * environment and `--http-port` on the command line.
  */
-export const tomlKeyOf = (name: SettingName): string => toSnakeCase(name);
-export const envVariableOf = (name: SettingName): string => `XCRON_${toSnakeCase(name).toUpperCase()}`;
-export const cliFlagOf = (name: SettingName): string => `--${toSnakeCase(name).replaceAll('_', '-')}`;
+export const tomlKeyOf = (name: AcceptedName): string => toSnakeCase(name);
+export const envVariableOf = (name: AcceptedName): string => `XCRON_${toSnakeCase(name).toUpperCase()}`;
+export const cliFlagOf = (name: AcceptedName): string => `--${toSnakeCase(name).replaceAll('_', '-')}`;
 
 /** Formats the value of a setting for display. Unset and empty values are shown as a placeholder in parentheses. */
 export function formatSettingValue(name: SettingName, value: unknown): string {

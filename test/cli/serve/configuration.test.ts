@@ -30,6 +30,20 @@ describe('configuration sources', () => {
     assert.deepEqual(warnings, []);
   });
 
+  test('notification_format is still accepted under its released name notice_format, from every source', () => {
+    const given = [
+      { flags: { noticeFormat: 'chat' } },
+      { environment: { XCRON_NOTICE_FORMAT: 'chat' } },
+      tomlSource('notice_format = "chat"'),
+    ];
+    for (const sources of given) {
+      const { values, warnings } = loadValidConfiguration(sources);
+      assert.deepEqual([values.notificationFormat, warnings], ['chat', []]);
+    }
+    const environment = { XCRON_NOTICE_FORMAT: 'json', XCRON_NOTIFICATION_FORMAT: 'chat' };
+    assert.equal(loadValidConfiguration({ environment }).values.notificationFormat, 'chat');
+  });
+
   test('flags override the environment, which overrides the file and the defaults, for every setting', () => {
     /** Three different values for each setting, in a syntax that is valid in every source. */
     const samples: Readonly<Record<SettingName, readonly [string, string, string]>> = {
@@ -75,7 +89,7 @@ describe('configuration sources', () => {
       signature: ['billing', 'mail-key', 'a'],
       onTargetUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
       heartbeatUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
-      noticeFormat: ['chat', 'json', 'chat'],
+      notificationFormat: ['chat', 'json', 'chat'],
       secretsDir: ['s1', './s2', '/s3'],
       defaultTimezone: ['Asia/Tokyo', 'Europe/Berlin', 'UTC'],
       logLevel: ['error', 'warn', 'debug'],
