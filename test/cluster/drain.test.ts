@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { until } from '../e2e/node-process.ts';
 import {
   by,
@@ -11,6 +12,7 @@ import {
   withCluster,
 } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
+import { startSteppedCluster } from '../support/stepped-cluster.ts';
 
 /** Runs `work` while this node is stopping and waits for its callbacks. */
 async function whileStopping(cluster: MemoryCluster, one: ClusterNode, work: () => Promise<void>): Promise<void> {
@@ -26,6 +28,10 @@ async function whileStopping(cluster: MemoryCluster, one: ClusterNode, work: () 
     finishCallbacks();
     await stopping;
   }
+}
+
+async function untilSent(cluster: MemoryCluster, count: number): Promise<void> {
+  while (cluster.sent.length < count && cluster.nodes().length > 0) await setImmediate();
 }
 
 const findOtherLeader = (cluster: MemoryCluster, excluded: ClusterNode): ClusterNode | undefined =>
@@ -44,28 +50,36 @@ test('a stopping leader transfers leadership before it waits for its callbacks, 
     });
   }));
 
-test('a stopping node gets no new claims, so no callback is late', () =>
-  withCluster(async (cluster) => {
-    for (const one of [followerOf(cluster), leaderOf(cluster)]) {
-      const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '* * * * * *'));
-      await whileStopping(cluster, one, async () => {
-        const before = cluster.sent.length;
-        await until(
-          () => cluster.sent.length >= before + 4,
-          () => `${cluster.sent.length - before} of 4 callbacks`,
-        );
-      });
-      const sent = cluster.sent.filter(({ request }) => request.taskId === taskId);
-      assert.deepEqual(
-        sent.filter(({ request }) => request.attempt > 1),
-        [],
-      );
-      cluster.restart(one.nodeId);
-      await waitUntilClusterReady(cluster);
-    }
-    // Look-ahead is off: a stopping node releases its preclaims, which are then sent on time as second attempts
-    // (look-ahead.test.ts).
-  }, 0));
+test('a stopping node gets no new claims, so no callback needs a second attempt', async (t) => {
+  // Look-ahead is off: a stopping node releases its preclaims, which are then sent on time as second attempts
+  // (look-ahead.test.ts). The clock is stepped, because a stalled process would lose its claims too.
+  const { cluster, passUntil, waitUntilAllReady, stop } = startSteppedCluster(['n1', 'n2', 'n3'], 0);
+  t.after(stop);
+  async function advanceThrough(pending) {
+    let isSettled = false;
+    const settled = pending.finally(() => {
+      isSettled = true;
+    });
+    await passUntil(
+      () => isSettled,
+      () => 'the operation did not finish',
+    );
+    return settled;
+  }
+  await waitUntilAllReady();
+  for (const one of [followerOf(cluster), leaderOf(cluster)]) {
+    const taskId = committedTaskIdOf(await advanceThrough(submitCreateTask(leaderOf(cluster), '* * * * * *')));
+    const before = cluster.sent.length;
+    await advanceThrough(whileStopping(cluster, one, () => untilSent(cluster, before + 4)));
+    assert.deepEqual(
+      cluster.sent.filter(({ request }) => request.taskId === taskId && request.attempt > 1),
+      [],
+    );
+    cluster.restart(one.nodeId);
+    await waitUntilAllReady();
+  }
+  assert.deepEqual(cluster.failures, []);
+});
 
 test('a leader whose followers are down stops without waiting for them', () =>
   withCluster(async (cluster) => {

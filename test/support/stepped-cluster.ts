@@ -7,7 +7,7 @@ const STEP_MS = 1;
 const READY_MS_MAX = 20_000;
 
 /** Starts an in-memory cluster whose shared clock is advanced by the test. */
-export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3']) {
+export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'], lookAheadMs?: number) {
   const time = createSteppedClock(Date.UTC(2027, 0, 1));
   let timersFired = 0;
   const clock: Clock = {
@@ -18,7 +18,7 @@ export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'
         run();
       }),
   };
-  const cluster = startMemoryCluster(names, clock);
+  const cluster = startMemoryCluster(names, clock, lookAheadMs);
   async function pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       time.pass(STEP_MS);
