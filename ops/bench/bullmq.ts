@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Pool } from 'undici';
-import { findFreePort } from '../scripts/free-port.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { createTempDir, spawnServer } from './own-servers.ts';
 import {
   addInBatches,
@@ -97,7 +97,7 @@ type RedisLocation = readonly [folder: string, port: string];
 export async function startRedis(cleanup: AsyncDisposableStack, redis: string): Promise<RedisLocation> {
   const folder = createTempDir(cleanup, 'bullmq');
   await installPackages(folder, PACKAGES);
-  const port = String(await findFreePort());
+  const port = String(await reservePort());
   const flags = ['--port', port, '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
   spawnServer(cleanup, redis, [...flags, '--appendonly', 'yes', '--appendfsync', 'always']);
   return [folder, port];

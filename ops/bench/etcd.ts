@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { findFreePort } from '../scripts/free-port.ts';
+import { reservePort } from '../scripts/ports.ts';
 import type { LoadResult } from './load.ts';
 import { createTempDir, spawnServer } from './own-servers.ts';
 
@@ -70,8 +70,8 @@ export async function startEtcd(cleanup: AsyncDisposableStack, program: string):
   const folder = createTempDir(cleanup, 'etcd');
   const members: { name: string; client: string; peer: string; port: number }[] = [];
   for (const name of ['e1', 'e2', 'e3']) {
-    const port = await findFreePort();
-    const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${await findFreePort()}`];
+    const port = await reservePort();
+    const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${await reservePort()}`];
     members.push({ name, client, peer, port });
   }
   const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { findFreePort } from '../scripts/free-port.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { findProgram } from '../scripts/system-tools.ts';
 import { createTempDir, spawnServer } from './own-servers.ts';
 import {
@@ -96,7 +96,7 @@ export async function startPgBoss(
   const spawnOptions = { ...account, cwd: data };
   const settings = ['--auth=trust', '--username=postgres', '--encoding=UTF8', '--locale=C'];
   await promisify(execFile)(initdb, ['-D', data, ...settings], spawnOptions);
-  const port = await findFreePort();
+  const port = await reservePort();
   const where = ['-D', data, '-p', String(port), '-c', 'listen_addresses=127.0.0.1', '-c', 'unix_socket_directories='];
   const server = spawnServer(cleanup, join(dirname(initdb), 'postgres'), where, {
     ...spawnOptions,

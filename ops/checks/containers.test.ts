@@ -8,8 +8,8 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
 import { captureChildOutput, until } from '../../test/e2e/node-process.ts';
 import { openSink } from '../../test/e2e/sink.ts';
-import { findFreePort } from '../scripts/free-port.ts';
 import { startNatsServer } from '../scripts/nats-server.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { emulateDockerBuild, type Image } from './containers/image.ts';
 import { type Passwords, type Services, servicesOfCompose, servicesOfKubernetes } from './containers/services.ts';
@@ -101,7 +101,7 @@ async function startContainerProcesses(
   mkdirSync(folder);
   const ports = new Map<string, number>();
   for (const { host, isNode } of all)
-    for (const port of isNode ? [8000] : [4222, 6222]) ports.set(`${host}:${port}`, await findFreePort());
+    for (const port of isNode ? [8000] : [4222, 6222]) ports.set(`${host}:${port}`, await reservePort());
   const portOf = (host: string, port: number): number => ports.get(`${host}:${port}`) ?? assert.fail(`${host}:${port}`);
   const toLoopback = (text: string): string =>
     [...ports].reduce((changed, [at, port]) => changed.replaceAll(at, `127.0.0.1:${port}`), text);
@@ -116,7 +116,7 @@ async function startContainerProcesses(
         const conf = join(folder, `${host}.conf`);
         const own = natsConf
           .replace('port: 6222', `listen: "127.0.0.1:${portOf(host, 6222)}"`)
-          .replace('127.0.0.1:8222', `127.0.0.1:${await findFreePort()}`);
+          .replace('127.0.0.1:8222', `127.0.0.1:${await reservePort()}`);
         writeFileSync(conf, own);
         const server = await startNatsServer({ port: portOf(host, 4222), flags: ['-c', conf], environment });
         t.after(() => server.kill('SIGKILL'));

@@ -7,7 +7,7 @@ import { connect } from '../../src/client/client.ts';
 import { createSelfSigned } from '../../test/delivery/http/self-signed.ts';
 import { captureChildOutput, until } from '../../test/e2e/node-process.ts';
 import { openSink } from '../../test/e2e/sink.ts';
-import { findFreePort } from '../scripts/free-port.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { assertNothingMounted, createBuildah, imageBuildSkipReason } from './containers/buildah.ts';
 
@@ -53,7 +53,7 @@ describe('the container image', { skip: imageBuildSkipReason() }, () => {
         XCRON_API_TOKEN: TOKEN,
         // A check must listen only on loopback.
         XCRON_HTTP_HOST: '127.0.0.1',
-        XCRON_HTTP_PORT: String(await findFreePort()),
+        XCRON_HTTP_PORT: String(await reservePort()),
       };
       const node = captureChildOutput(start(container, environment, command));
       t.after(() => node.process.kill('SIGKILL'));

@@ -6,8 +6,8 @@ import { after, before, test } from 'node:test';
 import { createTask, readJson, YEARLY_TASK } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { type NodeProcess, until } from '../../test/e2e/node-process.ts';
-import { findFreePort } from '../scripts/free-port.ts';
 import { startNatsServer } from '../scripts/nats-server.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
@@ -183,7 +183,7 @@ function startWriteLoad(cluster: NatsCluster): { readonly written: () => number;
 }
 
 test('when one of two NATS servers hangs under load, its nodes fail over to the other and writes continue', async (t) => {
-  const [a, b] = [await findFreePort(), await findFreePort()];
+  const [a, b] = [await reservePort(), await reservePort()];
   const startRoutedServer = (own: number, other: number) =>
     startNatsServer({
       flags: ['--cluster_name', 'x', '--cluster', `nats://127.0.0.1:${own}`, '--routes', `nats://127.0.0.1:${other}`],

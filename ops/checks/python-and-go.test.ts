@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { runClientTestSuite } from '../../test/client/client-suite-runner.ts';
 import { captureChildOutput, startNodeProcess, until } from '../../test/e2e/node-process.ts';
-import { findFreePort } from '../scripts/free-port.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { hasGo } from './go.ts';
 import { hasVenv } from './python.ts';
@@ -55,7 +55,7 @@ describe('the reminders example in the docs', () => {
   async function exerciseReminders(t: TestContext, language: 'python' | 'go', file: string, commandsAfter: string) {
     const folder = mkdtempSync(join(tmpdir(), 'xcron-reminders-'));
     t.after(() => removeOwn(folder));
-    const port = String(await findFreePort());
+    const port = String(await reservePort());
     const localize = (text: string) => text.replaceAll('9000', port);
     const [makeSecret = ''] = findCodeBlock('## An application with reminders', 'sh').split('\n');
     const run = { cwd: folder, env: { ...process.env, CLONE: ROOT } };

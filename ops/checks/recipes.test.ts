@@ -11,7 +11,7 @@ import { after, before, describe, test } from 'node:test';
 import { connect, type Execution, type Task, type Xcron } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
-import { findFreePort } from '../scripts/free-port.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { findProgram } from '../scripts/system-tools.ts';
 import { hasVenv } from './python.ts';
@@ -205,7 +205,7 @@ describe('the recipes in the docs', () => {
   test('the BullMQ recipe converts delayed and repeating jobs to tasks', {
     skip: !hasRedis && 'redis-server is not installed',
   }, async (t) => {
-    const port = await findFreePort();
+    const port = await reservePort();
     const flags = ['--port', String(port), '--bind', '127.0.0.1', '--dir', data, '--save', ''];
     const redis = spawn('redis-server', flags, { stdio: ['ignore', 'pipe', 'inherit'] });
     t.after(async () => {

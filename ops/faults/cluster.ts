@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { reservePorts } from '../scripts/ports.ts';
 import { type Broker, openBrokers } from './broker.ts';
 import { call } from './call.ts';
 import { faketimeEnvironment } from './clock-shift.ts';
-import { freePorts } from './free-ports.ts';
 import { createNodeProcess, type NodeProcess } from './node-process.ts';
 import { openTcpProxy, type TcpProxy } from './tcp-proxy.ts';
 import { until } from './wait.ts';
@@ -99,7 +99,7 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
   const joinerIds = Array.from({ length: options.joiners ?? 0 }, (_, at) => `n${voterIds.length + at + 1}`);
   const nodeIds = [...voterIds, ...workerIds, ...joinerIds];
   const brokerCount = options.brokers === 'one' ? 1 : nodeIds.length;
-  const ports = await freePorts(nodeIds.length + 2 * brokerCount);
+  const ports = await reservePorts(nodeIds.length + 2 * brokerCount);
   const httpPorts = ports.slice(0, nodeIds.length);
   const clientPorts = ports.slice(nodeIds.length, nodeIds.length + brokerCount);
   const brokers = await openBrokers(clientPorts, ports.slice(nodeIds.length + brokerCount));

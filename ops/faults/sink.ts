@@ -1,6 +1,6 @@
 import { createServer, type Socket } from 'node:net';
 import type { Random } from '../../src/sim/random.ts';
-import { portOf } from './free-ports.ts';
+import { portOf } from '../scripts/ports.ts';
 import { headerOf, pathOf, readRequests } from './http-parser.ts';
 
 /**

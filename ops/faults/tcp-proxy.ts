@@ -1,5 +1,5 @@
 import { connect, createServer, type Socket } from 'node:net';
-import { portOf } from './free-ports.ts';
+import { portOf } from '../scripts/ports.ts';
 
 /**
  * A fault-injecting TCP proxy between a node and its broker. When a partition heals, all buffered data arrives late and

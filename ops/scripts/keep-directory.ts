@@ -1,5 +1,4 @@
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -14,6 +13,7 @@ import { runCliInProcess } from '../../test/cli/cli-harness.ts';
 import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { startNatsServer } from './nats-server.ts';
+import { reservePort } from './ports.ts';
 import { removeOwn } from './remove-own.mjs';
 
 /**
@@ -39,14 +39,8 @@ const target = createServer((request, response) => {
 await new Promise((listening) => target.once('listening', listening));
 const origin = `http://127.0.0.1:${(target.address() as AddressInfo).port}`;
 
-/** Returns the origin of a server that has stopped, so that connections to it are refused. */
-async function findClosedOrigin(): Promise<string> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return `http://127.0.0.1:${port}`;
-}
+/** Returns an origin that refuses connections. */
+const findClosedOrigin = async (): Promise<string> => `http://127.0.0.1:${await reservePort()}`;
 
 const temporary = mkdtempSync(join(tmpdir(), 'xcron-kept-'));
 const directory = join(temporary, 'n1');

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { reservePort } from '../../ops/scripts/ports.ts';
 import { connect, type Task, type Xcron, XcronError } from '../../src/client/client.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { problemResponse, startFakeNode } from '../cli/cli-harness.ts';
@@ -122,10 +121,7 @@ test('the client fails over from an unreachable node, retries on 503, and create
 test('a non-idempotent call fails over only if the first node certainly did not receive it', async (t) => {
   const { xcron, node } = await connectTestClient(t);
   const task = await xcron.create({ key: 'report', schedule: '@hourly', callback: CALLBACK });
-  const closed = createServer();
-  await new Promise<void>((resolve) => closed.listen(0, '127.0.0.1', resolve));
-  const { port } = closed.address() as AddressInfo;
-  await new Promise((resolve) => closed.close(resolve));
+  const port = await reservePort();
   const nextOf = (first: string) => connect({ url: [first, node.url] });
   assert.equal((await nextOf(`http://127.0.0.1:${port}`).skip(task.id)).next_at, '2027-01-01T02:00:00.000Z');
   // This node may have executed the request and lost only the response.

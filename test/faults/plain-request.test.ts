@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { test } from 'node:test';
-import { portOf } from '../../ops/faults/free-ports.ts';
 import { headerOf, pathOf, readRequests } from '../../ops/faults/http-parser.ts';
+import { portOf } from '../../ops/scripts/ports.ts';
 
 test('the raw HTTP parser emits each request once it is complete, however its bytes are split', async () => {
   const requests: string[] = [];

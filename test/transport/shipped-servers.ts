@@ -1,13 +1,13 @@
 import { fileURLToPath } from 'node:url';
-import { findFreePort } from '../../ops/scripts/free-port.ts';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
+import { reservePort } from '../../ops/scripts/ports.ts';
 
 /** Starts a cluster of three NATS servers with the configuration in ops/nats. Only addresses and ports differ. */
 const CONFIGURATION = fileURLToPath(new URL('../../ops/nats/nats-server.conf', import.meta.url));
 export const passwordOf = (user: string): string => `password-of-${user}`;
 
 export async function startShippedServers(): Promise<readonly NatsServer[]> {
-  const ports = [await findFreePort(), await findFreePort(), await findFreePort()];
+  const ports = [await reservePort(), await reservePort(), await reservePort()];
   const [a, b, c] = ports.map((port) => `nats://route:${passwordOf('route')}@127.0.0.1:${port}`);
   const environment = {
     NATS_ROUTE_PASSWORD: passwordOf('route'),

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { fetchNodeStatus, isReady, openCluster } from '../../faults/cluster.ts';
-import { freePorts } from '../../faults/free-ports.ts';
 import { createNodeProcess } from '../../faults/node-process.ts';
 import { until } from '../../faults/wait.ts';
+import { reservePort } from '../../scripts/ports.ts';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../scripts/system-tools.ts';
 import { createTempDir, spawnServer } from '../own-servers.ts';
 import type { Report } from './targets-process.ts';
@@ -46,7 +46,7 @@ export async function startTargets(cleanup: AsyncDisposableStack, count: number)
 
 export async function startSingleNode(cleanup: AsyncDisposableStack, program: string): Promise<Deployment> {
   const folder = createTempDir(cleanup, 'backlog');
-  const [port = 0] = await freePorts(1);
+  const port = await reservePort();
   const node = createNodeProcess({
     nodeId: 'n1',
     port,

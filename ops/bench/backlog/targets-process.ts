@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { portOf } from '../../faults/free-ports.ts';
 import { headerOf, pathOf, readRequests } from '../../faults/http-parser.ts';
+import { portOf } from '../../scripts/ports.ts';
 
 /**
  * Mock targets in a separate process: `targets-process.ts ORIGINS`. Each origin is a loopback port, and the path

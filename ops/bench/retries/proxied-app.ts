@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { freePorts, portOf } from '../../faults/free-ports.ts';
 import { until } from '../../faults/wait.ts';
+import { portOf, reservePort } from '../../scripts/ports.ts';
 import { createTempDir, spawnServer } from '../own-servers.ts';
 
 /** `fail` closes the connection without a response, which nginx reports as 502. */
@@ -59,7 +59,7 @@ export async function startProxiedApp(
   cleanup.defer(() => app.close().closeAllConnections());
 
   const folder = createTempDir(cleanup, 'nginx');
-  const [port = 0] = await freePorts(1);
+  const port = await reservePort();
   writeFileSync(join(folder, 'nginx.conf'), formatConfig(port, portOf(app), handlesOptions));
   spawnServer(cleanup, nginx, ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], {
     stdio: ['ignore', 'ignore', 'inherit'],

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../../faults/free-ports.ts';
 import { sleep } from '../../faults/wait.ts';
+import { reservePort } from '../../scripts/ports.ts';
 import { spawnServer } from '../own-servers.ts';
 import type { Behavior } from './proxied-app.ts';
 import { END_SECOND, range, SECOND_MS, type Tally, type Testbed } from './testbed.ts';
@@ -153,7 +153,7 @@ const sharedRateLimit = (failure: 'connection refused' | '502'): Scenario => ({
     const dueSecond = 35;
     const app = await testbed.startApp(() => 'succeed');
     const deadOrigin =
-      failure === '502' ? (await testbed.startApp(() => 'fail')).origin : `http://127.0.0.1:${(await freePorts(1))[0]}`;
+      failure === '502' ? (await testbed.startApp(() => 'fail')).origin : `http://127.0.0.1:${await reservePort()}`;
     const fields = { limit: namespace };
     await testbed.request('POST', '/cluster/set-limit', { name: namespace, rate: '2/m' });
     await testbed.createOneShots(namespace, Array(20).fill(`${deadOrigin}/send`), [0], fields);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { captureChildOutput, until } from '../../../test/e2e/node-process.ts';
-import { findFreePort } from '../../scripts/free-port.ts';
+import { reservePort } from '../../scripts/ports.ts';
 import { removeOwn } from '../../scripts/remove-own.mjs';
 import { cleanEnvironment } from '../clean-environment.ts';
 
@@ -72,7 +72,7 @@ export async function createDocsReader({ nodeUrl, tarball, stubs = {} }: DocsRea
     writeFileSync(join(bin, name), `#!/usr/bin/env bash\n${script}\n`);
     chmodSync(join(bin, name), 0o755);
   }
-  const port = await findFreePort();
+  const port = await reservePort();
   const url = `http://127.0.0.1:${port}`;
   const localize = (text: string): string =>
     text

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findFreePort } from '../../scripts/free-port.ts';
+import { reservePort } from '../../scripts/ports.ts';
 import { removeOwn } from '../../scripts/remove-own.mjs';
 import { cleanEnvironment } from '../clean-environment.ts';
 import type { CommandBlock } from './sections.ts';
@@ -50,7 +50,7 @@ export async function createFakeMachine(natsUrl: string): Promise<FakeMachine> {
     writeFileSync(path(`/stand-ins/${name}`), `#!/usr/bin/env bash\n${script}\n`);
     chmodSync(path(`/stand-ins/${name}`), 0o755);
   }
-  const port = await findFreePort();
+  const port = await reservePort();
   const url = `http://127.0.0.1:${port}`;
   const relocate = (commands: string): string =>
     commands

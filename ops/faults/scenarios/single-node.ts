@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { reservePort } from '../../scripts/ports.ts';
 import { call } from '../call.ts';
 import { faketimeEnvironment } from '../clock-shift.ts';
-import { freePorts } from '../free-ports.ts';
 import type { WarningCollector } from '../node-diagnostics.ts';
 import { createNodeProcess, type NodeProcess } from '../node-process.ts';
 import { until } from '../wait.ts';
@@ -39,7 +39,7 @@ export async function createSingleNode(
   { onLogLine }: Pick<WarningCollector, 'onLogLine'>,
   clock: 'true' | 'movable',
 ): Promise<SingleNode> {
-  const [port = 0] = await freePorts(1);
+  const port = await reservePort();
   const clockFile = join(directory, `${nodeId}.clock`);
   const shiftClock = (byMs: number): void => writeFileSync(clockFile, `${byMs < 0 ? '' : '+'}${byMs / 1_000}\n`);
   shiftClock(0);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { findFreePort } from '../../../ops/scripts/free-port.ts';
+import { reservePort } from '../../../ops/scripts/ports.ts';
 import { composeNode, joinCommand } from '../../../src/cli/serve/compose-node.ts';
 import { loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
 import { tryToListen } from '../../../src/cli/serve/listen-address.ts';
@@ -46,7 +46,7 @@ const FAILURE_POINTS: readonly (readonly [setting: SettingName, open: string])[]
 
 test('composeNode closes everything that it opened if startup fails at any stage', async (t) => {
   const dataDir = join(createTemporaryDirectory(t), 'data');
-  const port = await findFreePort();
+  const port = await reservePort();
   for (const [setting, open] of FAILURE_POINTS) {
     const unreadable = (values: SettingValues): SettingValues =>
       new Proxy(values, {

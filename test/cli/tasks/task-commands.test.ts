@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { reservePort } from '../../../ops/scripts/ports.ts';
 import {
   createTemporaryDirectory,
   type FakeResponse,
@@ -203,11 +203,7 @@ describe('exit codes and error messages of the CLI', () => {
   });
 
   test('a refused connection exits with 3 and suggests xcron serve', async () => {
-    const free = createServer();
-    await new Promise<void>((resolve) => free.listen(0, '127.0.0.1', resolve));
-    const address = free.address();
-    await new Promise((resolve) => free.close(resolve));
-    const port = typeof address === 'object' ? address?.port : 0;
+    const port = await reservePort();
     for (const runCommand of [create, list]) {
       const { code, err } = await runCommand(`http://127.0.0.1:${port}`);
       assert.equal(code, 3);

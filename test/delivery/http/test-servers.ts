@@ -5,6 +5,7 @@ import { type AddressInfo, createServer as createRawServer, type Server, type So
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { reservePort } from '../../../ops/scripts/ports.ts';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 
 /** A real server on loopback. It is closed when the test ends. */
@@ -90,11 +91,5 @@ export function writeCertificateFile(t: TestContext, ...certificates: string[]):
   return path;
 }
 
-/** Returns a loopback port that was just free, and so refuses connections. */
-export async function findClosedPort(): Promise<number> {
-  const server = createRawServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
+/** Returns a loopback port that refuses connections. */
+export const findClosedPort = reservePort;
