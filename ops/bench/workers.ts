@@ -27,7 +27,8 @@ async function consume(product: string, location: string, port: string): Promise
   if (product === 'BullMQ') await consumeBullMq(location, Number(port), recordJob);
   else if (product === 'pg-boss') await consumePgBoss(location, Number(port), recordJob);
   else
-    await receive({ url: location, name: 'bench', atOnce: CONCURRENCY }, ({ path }) => recordJob({ url: path })).ready;
+    await receive({ url: location, name: 'bench', concurrency: CONCURRENCY }, ({ path }) => recordJob({ url: path }))
+      .ready;
   process.send?.(0);
 }
 

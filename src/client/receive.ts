@@ -17,11 +17,15 @@ export interface ReceiveOptions {
   /** The namespace of the tasks. */
   readonly namespace?: string | undefined;
   /** The number of callbacks that this process handles concurrently. The default is 1. */
+  readonly concurrency?: number;
+  /** @deprecated Use `concurrency`, which takes precedence. */
   readonly atOnce?: number;
   /**
    * Called when a node is unreachable or rejects the connection; `status` is the HTTP status, if any. The receiver
    * keeps reconnecting. By default, the message is written to stderr.
    */
+  readonly onError?: (message: string, status: number | null) => void;
+  /** @deprecated Use `onError`, which takes precedence. */
   readonly onProblem?: (message: string, status: number | null) => void;
 }
 
@@ -86,8 +90,9 @@ export function receive(options: ReceiveOptions, handler: Handler): Receiving;
  */
 export function receive(options: ReceiveOptions, listener: RequestListener): Receiving;
 export function receive(options: ReceiveOptions, handler: Handler | RequestListener): Receiving {
-  const { name, token, namespace, atOnce = 1, onProblem = (message) => console.error(message) } = options;
-  const { url = DEFAULT_URL } = options;
+  const { name, token, namespace, url = DEFAULT_URL } = options;
+  const concurrency = options.concurrency ?? options.atOnce ?? 1;
+  const onError = options.onError ?? options.onProblem ?? ((message: string) => console.error(message));
   const nodes = (typeof url === 'string' ? url.split(',') : url).map((one) => one.trim().replace(/\/+$/, ''));
   const namespacePath = namespace === undefined ? '' : `namespaces/${encodeURIComponent(namespace)}/`;
   const path = `/v1/${namespacePath}receivers/${encodeURIComponent(name)}`;
@@ -112,7 +117,7 @@ export function receive(options: ReceiveOptions, handler: Handler | RequestListe
       const opened = await openConnection(`${node}${path}`, token);
       if ('problem' in opened) {
         const { problem, status } = opened;
-        if (problem !== lastReportedError) onProblem(`xcron: ${node}: ${problem}`, status);
+        if (problem !== lastReportedError) onError(`xcron: ${node}: ${problem}`, status);
         lastReportedError = problem;
         // Try every node before backing off.
         if ((attempt - at + 1) % nodes.length !== 0) continue;
@@ -140,7 +145,7 @@ export function receive(options: ReceiveOptions, handler: Handler | RequestListe
     });
   }
 
-  const slots = Array.from({ length: atOnce }, (_, at) => maintainConnection(at));
+  const slots = Array.from({ length: concurrency }, (_, at) => maintainConnection(at));
   return {
     ready,
     async stop() {

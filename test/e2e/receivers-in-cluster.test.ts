@@ -15,7 +15,7 @@ test('each run is delivered once while a receiver on a follower is replaced repe
     const client = connect({ url });
     const received = new Map<string, number>();
     const work = ({ taskId }: ReceivedRun) => void received.set(taskId, (received.get(taskId) ?? 0) + 1);
-    const startReceiver = () => receive({ url, name: 'shop', atOnce: 3 }, work);
+    const startReceiver = () => receive({ url, name: 'shop', concurrency: 3 }, work);
     let receiver = startReceiver();
     const schedule = new Date(Date.now() + 1_000);
     const task = { schedule, delivery: 'at_most_once', callback: { url: 'xcron://shop/order' } } as const;

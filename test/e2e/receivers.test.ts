@@ -36,7 +36,7 @@ describe('callbacks over a connection opened by a receiver', () => {
       async () => JSON.stringify(await targets()),
     );
     const received: ReceivedRun[] = [];
-    const receiver = receive({ url: node.url, name: 'late', atOnce: 2 }, (run) => void received.push(run));
+    const receiver = receive({ url: node.url, name: 'late', concurrency: 2 }, (run) => void received.push(run));
     await until(
       () => received.length === 3,
       () => JSON.stringify(received),
@@ -56,7 +56,7 @@ describe('callbacks over a connection opened by a receiver', () => {
       received.set(taskId, (received.get(taskId) ?? 0) + 1);
       await new Promise((done) => setTimeout(done, 5));
     };
-    const startReceiver = () => receive({ url: node.url, name: 'shop', atOnce: 3 }, work);
+    const startReceiver = () => receive({ url: node.url, name: 'shop', concurrency: 3 }, work);
     let receiver = startReceiver();
     await receiver.ready;
     const due = new Date(Date.now() + 100);
@@ -173,7 +173,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     const mayFinish = Promise.withResolvers<void>();
     const problems: string[] = [];
     const startReceiver = (name: string, namespace?: string) =>
-      receive({ url: node.url, name, namespace, token, onProblem: (problem) => problems.push(problem) }, () => {
+      receive({ url: node.url, name, namespace, token, onError: (problem) => problems.push(problem) }, () => {
         started.resolve();
         return mayFinish.promise;
       });
@@ -200,13 +200,42 @@ describe('callbacks over a connection opened by a receiver', () => {
       ...grant,
       expires_at: new Date(Date.now() + 2_000).toISOString(),
     });
-    const onProblem = (problem: string) => problems.push(problem);
-    const late = receive({ url: node.url, name: 'payroll', token: short, onProblem }, () => {});
+    const onError = (problem: string) => problems.push(problem);
+    const late = receive({ url: node.url, name: 'payroll', token: short, onError }, () => {});
     await until(
       () => problems.some((problem) => problem.includes('expired')),
       () => JSON.stringify(problems),
     );
     await late.stop();
+  });
+
+  test('the deprecated options atOnce and onProblem still work, and concurrency and onError take precedence', async () => {
+    const receivers = [
+      receive({ url: node.url, name: 'old-options', atOnce: 2 }, () => {}),
+      receive({ url: node.url, name: 'both-options', atOnce: 2, concurrency: 3 }, () => {}),
+    ];
+    const called = new Set<string>();
+    const invalid = { url: node.url, name: 'not a name' };
+    receivers.push(
+      receive({ ...invalid, onProblem: () => called.add('onProblem') }, () => {}),
+      receive({ ...invalid, onProblem: () => called.add('ignored'), onError: () => called.add('onError') }, () => {}),
+    );
+    try {
+      let slots: readonly (number | undefined)[] = [];
+      await until(
+        async () => {
+          const { items } = await connect({ url: node.url }).targets();
+          slots = ['old-options', 'both-options'].map(
+            (name) => items.find(({ target }) => target === `xcron://${name}`)?.connected?.places,
+          );
+          return slots.join() === '2,3' && called.size >= 2;
+        },
+        () => JSON.stringify({ slots, called: [...called] }),
+      );
+      assert.deepEqual([...called].sort(), ['onError', 'onProblem']);
+    } finally {
+      await Promise.all(receivers.map((receiver) => receiver.stop()));
+    }
   });
 
   test('a receiver request without Upgrade gets proxy advice, and an h2c upgrade offer is served normally', async () => {

@@ -143,8 +143,8 @@ async function listenAsReceiver(
       name,
       token: token ?? undefined,
       namespace: namespace ?? undefined,
-      atOnce: RECEIVER_CONCURRENCY,
-      onProblem(message, status) {
+      concurrency: RECEIVER_CONCURRENCY,
+      onError(message, status) {
         terminal.err(toPrintable(message));
         if (status !== null && status < 500) refused.resolve(EXIT.refused);
       },
