@@ -7,6 +7,8 @@ export interface JsonSchema {
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly required?: readonly string[];
   readonly items?: JsonSchema;
+  readonly additionalProperties?: JsonSchema | boolean;
+  readonly const?: unknown;
   readonly enum?: readonly (string | number | null)[];
   readonly minimum?: number;
   readonly maximum?: number;

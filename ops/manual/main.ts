@@ -1,6 +1,6 @@
 /**
- * `npm run manual` regenerates the parts of the docs that are derived from the code. With `-- --check`, it writes
- * nothing and fails if a page is out of date.
+ * `npm run manual` regenerates the response types and the parts of the docs that are derived from the code. With
+ * `-- --check`, it writes nothing and fails if a file is out of date.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { generatePages, pathOf } from './pages.ts';

@@ -6,6 +6,7 @@ import { renderCommandSections } from './commands.ts';
 import { renderErrorsPage } from './errors.ts';
 import { renderMetricsTable } from './metrics.ts';
 import { renderRequestSections } from './requests.ts';
+import { renderResponseTypes } from './response-types.ts';
 import { renderSettingsTable } from './settings.ts';
 
 /**
@@ -24,11 +25,12 @@ const ROOT = join(import.meta.dirname, '..', '..');
 
 export const pathOf = (page: string): string => join(ROOT, page);
 
-/** Returns the up-to-date content of every page that has generated sections. */
+/** Returns the up-to-date content of every page that has generated sections, and of the generated response types. */
 export function generatePages(): ReadonlyMap<string, string> {
   const pages = new Map([
     ['docs/errors.md', renderErrorsPage()],
     ['docs/machines.md', renderMachinesPage(machines)],
+    ...renderResponseTypes(ROOT),
   ]);
   for (const page of ['ops/runbook.md', ...globSync('docs/*.md', { cwd: ROOT }).sort()]) {
     if (pages.has(page)) continue;

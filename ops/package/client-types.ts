@@ -3,8 +3,8 @@ import type { RequestFields, ResponseFields } from '../../src/tasks/fields/field
 import type { FieldName } from '../../src/tasks/fields/task-fields.ts';
 
 /**
- * The client's types are maintained manually, because the package ships them as one file without imports. This file
- * fails to compile if a field of `task-fields.ts` is missing there, or has another type.
+ * The client's published types cannot import the server's. This file fails to compile if a field of `task-fields.ts`
+ * is missing from the generated `Task` or the handwritten `NewTask`, or has another type there.
  */
 ({}) as ResponseFields satisfies Pick<Task, FieldName>;
 ({}) as Pick<Task, FieldName> satisfies ResponseFields;

@@ -34,6 +34,7 @@ const DECLARATION_ARGS = [
     'src/client/client.ts',
     'src/client/errors.ts',
     'src/client/receive.ts',
+    'src/client/responses.ts',
     'src/client/types.ts',
   ],
   'src/webhook/webhook.ts',

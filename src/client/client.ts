@@ -4,12 +4,14 @@ import { createNodePool, parseNodeUrls } from './node-pool.ts';
 import { type ClientRequest, createRequestSender } from './retry.ts';
 import type {
   AcceptedRun,
-  Acted,
   Backfilled,
   BackfillRange,
+  BulkActionResult,
+  BulkWriteResult,
   Calendar,
   CallOptions,
   Changed,
+  DryRunOptions,
   Execution,
   FailureCause,
   FailureFilter,
@@ -20,12 +22,10 @@ import type {
   NewTask,
   Preview,
   ReadOptions,
-  RehearsalOptions,
   Report,
   Reported,
   RunOfTask,
   Skipped,
-  Some,
   Target,
   TargetList,
   Task,
@@ -34,7 +34,7 @@ import type {
   TaskRecord,
   TaskSelection,
   Timing,
-  Written,
+  Truncated,
 } from './types.ts';
 
 export type { FieldError } from './errors.ts';
@@ -85,7 +85,7 @@ export interface Xcron {
    * Upserts the tasks that have a key, and creates the rest. A rejected task does not stop the others from being
    * written. The results are in the order of the input.
    */
-  putAll(tasks: readonly NewTask[], options?: RehearsalOptions): Promise<readonly Written[]>;
+  putAll(tasks: readonly NewTask[], options?: DryRunOptions): Promise<readonly BulkWriteResult[]>;
   /** Returns the task, or null if it does not exist. */
   get(task: TaskName, options?: ReadOptions): Promise<Task | null>;
   /** Iterates over all matching tasks. Pages are fetched on demand. */
@@ -120,12 +120,12 @@ export interface Xcron {
   cancel(task: TaskName, options?: CallOptions): Promise<Task>;
 
   /** Bulk actions: pause, resume, run or cancel all matching tasks. */
-  pauseAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
-  resumeAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
-  runAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
-  cancelAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
+  pauseAll(tasks: TaskSelection, options?: DryRunOptions): Promise<BulkActionResult>;
+  resumeAll(tasks: TaskSelection, options?: DryRunOptions): Promise<BulkActionResult>;
+  runAll(tasks: TaskSelection, options?: DryRunOptions): Promise<BulkActionResult>;
+  cancelAll(tasks: TaskSelection, options?: DryRunOptions): Promise<BulkActionResult>;
   /** Immediately retries the runs of all matching tasks that are waiting for their next attempt or for their target. */
-  retryAll(tasks: TaskSelection, options?: RehearsalOptions): Promise<Acted>;
+  retryAll(tasks: TaskSelection, options?: DryRunOptions): Promise<BulkActionResult>;
 
   /** The executions of the task, newest first. */
   executions(task: TaskName, options?: ReadOptions): AsyncGenerator<Execution, void, undefined>;
@@ -134,7 +134,7 @@ export interface Xcron {
   /** Returns the events of the task itself, oldest first. The newest 50 events are retained. */
   history(task: TaskName, options?: ReadOptions): Promise<readonly TaskRecord[]>;
   /** Lists the runs in progress across all tasks, longest-running first. */
-  running(options?: ReadOptions): Promise<Some<RunOfTask>>;
+  running(options?: ReadOptions): Promise<Truncated<RunOfTask>>;
   /**
    * Reports the progress or result of a run that this program has accepted. An error with the code `report_late` means
    * that the run has ended, and the work can be stopped.
@@ -153,7 +153,7 @@ export interface Xcron {
   /** Retries a run that has failed permanently or is waiting. The run keeps its ID. */
   retry(run: Pick<Execution, 'task_id' | 'run'>, options?: CallOptions): Promise<Task>;
   /** Retries all permanently failed runs that match the filter. */
-  retryFailures(filter: FailureFilter | { readonly all: true }, options?: RehearsalOptions): Promise<Acted>;
+  retryFailures(filter: FailureFilter | { readonly all: true }, options?: DryRunOptions): Promise<BulkActionResult>;
   /** Iterates over the due times of all tasks that were missed and skipped during downtime, most recent first. */
   missed(options?: ReadOptions): AsyncGenerator<MissedRuns, void, undefined>;
 
@@ -189,7 +189,7 @@ export interface Xcron {
   /** Sets the health check for all URLs under a prefix. Null removes it. */
   setHealthCheck(prefix: string, url: string | null, options?: CallOptions): Promise<Changed>;
   /** Immediately probes a target that is down. Returns the targets that are probed. */
-  retryTarget(url: string, options?: CallOptions): Promise<Some<Target>>;
+  retryTarget(url: string, options?: CallOptions): Promise<Truncated<Target>>;
 }
 
 const DEFAULT_URL = 'http://127.0.0.1:8000';
@@ -251,17 +251,22 @@ export function connect(options: ConnectOptions = {}): Xcron {
   }
 
   /** Runs a bulk action to completion. Each request processes a limited number of items and returns a cursor. */
-  async function runBulkAction(path: string, filter: object, options: RehearsalOptions = {}): Promise<Acted> {
+  async function runBulkAction(path: string, filter: object, options: DryRunOptions = {}): Promise<BulkActionResult> {
     assertValidDates(filter);
     let [matched, done] = [0, 0];
-    const failed: Acted['failed'][number][] = [];
+    const failed: BulkActionResult['failed'][number][] = [];
     const headers = path.endsWith('/run') ? idempotencyHeader() : {};
     for (let cursor: string | null | undefined; cursor !== null; ) {
       const body = { filter, cursor, dry_run: options.dryRun };
-      const response: Partial<Acted> & Pick<Page<never>, 'next_cursor'> = await request('POST', path, options, {
-        body,
-        headers,
-      });
+      const response: Partial<BulkActionResult> & Pick<Page<never>, 'next_cursor'> = await request(
+        'POST',
+        path,
+        options,
+        {
+          body,
+          headers,
+        },
+      );
       matched += response.matched ?? 0;
       done += response.done ?? 0;
       failed.push(...(response.failed ?? []));
@@ -299,7 +304,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
       return { task: json as Task, result: headers.get('xcron-result') as PutResult['result'] };
     },
     async putAll(all, options) {
-      const written: Written[] = [];
+      const written: BulkWriteResult[] = [];
       // Send the batches sequentially, so that the last write wins for a task that appears twice.
       for (const batch of splitIntoBatches(all.map((task) => ({ text: serializeBody(task) })))) {
         const text = `{"tasks":[${batch.map((task) => task.text).join()}],"dry_run":${options?.dryRun === true}}`;
@@ -310,7 +315,9 @@ export function connect(options: ConnectOptions = {}): Xcron {
           headers: idempotencyHeader(),
           isIdempotent: true,
         } as const;
-        written.push(...((await call(apiRequest, options)).json as { readonly items: readonly Written[] }).items);
+        written.push(
+          ...((await call(apiRequest, options)).json as { readonly items: readonly BulkWriteResult[] }).items,
+        );
       }
       return written;
     },

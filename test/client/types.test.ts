@@ -15,27 +15,7 @@ import type { TaskId } from '../../src/tasks/task.ts';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
-/** The client's types are handwritten. This table maps each response type to its counterpart in /openapi.json. */
-const RESPONSES = {
-  Task: 'Task',
-  ListedTask: 'ListedTask',
-  Execution: 'Execution',
-  RunOfTask: 'DeadLetter',
-  FailureGroup: 'FailureGroup',
-  FailureCause: "ListFailureCausesResponse['items'][number]",
-  MissedRuns: 'MissedRuns',
-  TaskRecord: 'TaskRecord',
-  Preview: 'SchedulePreview',
-  Acted: "Omit<PauseTasksResponse, 'next_cursor'>",
-  Written: "Omit<WriteTasksResponse['items'][number], 'task'>",
-  Refusal: 'Problem',
-  Changed: 'AddClusterResponse',
-  Calendar: 'GetCalendarResponse',
-  TargetList: 'TargetsClusterResponse',
-  'Some<RunOfTask>': 'ListRunningResponse',
-  Skipped: 'SkipRunResponse',
-  Reported: 'ReportExecutionResponse',
-};
+/** The client's request types are handwritten. This table maps each to its counterpart in /openapi.json. */
 const REQUESTS = {
   NewTask: 'CreateTask',
   TaskChanges: 'UpdateTask',
@@ -61,6 +41,7 @@ const check = <Wanted>(_given: Wanted): void => {};
 
 interface Schema {
   readonly $ref?: string;
+  readonly const?: unknown;
   readonly enum?: readonly unknown[];
   readonly type?: string | readonly string[];
   readonly properties?: Readonly<Record<string, Schema>>;
@@ -72,6 +53,7 @@ interface Schema {
 /** Converts a schema from /openapi.json to TypeScript type syntax. */
 function typeOf(schema: Schema): string {
   if (schema.$ref !== undefined) return schema.$ref.split('/').at(-1) ?? '';
+  if (schema.const !== undefined) return JSON.stringify(schema.const);
   if (schema.enum !== undefined) return schema.enum.map((value) => JSON.stringify(value)).join(' | ');
   const { type = 'unknown' } = schema;
   if (typeof type !== 'string') return type.map((one) => typeOf({ ...schema, type: one })).join(' | ');
@@ -110,12 +92,7 @@ test('the client’s handwritten types match the API schemas and notification bo
       `check<Members<${apiType}>>({} as Members<C.${clientType}>);`,
     );
   };
-  for (const [clientType, apiType] of Object.entries(RESPONSES)) {
-    const named = clientType.replace('<', '<C.');
-    // The API schema also allows `over` to be false.
-    lines.push(`check<Omit<C.${named}, 'over'>>({} as ${apiType});`);
-    compare(named, apiType);
-  }
+  lines.push('check<C.Truncated<C.RunOfTask>>({} as ListRunningResponse);');
   for (const [clientType, apiType] of Object.entries(REQUESTS)) {
     lines.push(`check<${apiType}>({} as Sent<C.${clientType}>);`);
     compare(clientType, apiType);
@@ -133,11 +110,11 @@ test('the client’s handwritten types match the API schemas and notification bo
   const to = { url: 'http://127.0.0.1:9000/', isChat: false, nowMs: 0 };
   const waiting = buildBacklogNotification({ target: outage, waiting: 1, oldestDueAtMs: 0 }, to, { tags: [] }, 0);
   const notifications = {
-    RunNotice: failureNotificationBody(),
-    WaitingNotice: waiting.callback.body,
-    TargetsNotice: buildOutageNotification({ down: [outage], back: [back] }, to).callback.body,
+    RunNotification: failureNotificationBody(),
+    BacklogNotification: waiting.callback.body,
+    TargetsNotification: buildOutageNotification({ down: [outage], back: [back] }, to).callback.body,
   };
-  for (const [name, body] of Object.entries(notifications)) lines.push(`check<C.${name} & C.Notice>(${body});`);
+  for (const [name, body] of Object.entries(notifications)) lines.push(`check<C.${name} & C.Notification>(${body});`);
 
   const folder = createTemporaryDirectory(t);
   const types = fileURLToPath(new URL('../../src/client/types.ts', import.meta.url));

@@ -68,7 +68,7 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   // Runs in the browser, and only talks to the node over HTTP.
   ui: {
     values: [...PURE, 'sim'],
-    types: [],
+    types: ['client'],
     packages: ['preact', 'xstate', 'virtual:statecharts', 'virtual:version'],
   },
   // Simulated hosts, network, disks and clocks around the real Raft code. It also runs in the sandbox page.

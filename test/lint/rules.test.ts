@@ -38,7 +38,7 @@ describe('lint rules', () => {
     }
   });
   test('file names are descriptive and in kebab-case', () => assertNoProblems(files.flatMap(checkFileName)));
-  test('the generated docs pages are up to date', () =>
+  test('the generated docs pages and response types are up to date', () =>
     assertNoProblems(
       [...generatePages()].flatMap(([page, generated]) =>
         read(page) === generated ? [] : [`${page}: run "npm run manual"`],

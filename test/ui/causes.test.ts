@@ -1,13 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  buildRetryConfirmation,
-  describeFailureCause,
-  type FailureCauseResponse,
-  sortByFirstFailure,
-} from '../../src/ui/failed/causes.ts';
+import type { FailureCause } from '../../src/ui/api/responses.ts';
+import { buildRetryConfirmation, describeFailureCause, sortByFirstFailure } from '../../src/ui/failed/causes.ts';
 
-const CAUSE: FailureCauseResponse = {
+const CAUSE: FailureCause = {
   target: 'https://api.example',
   reason: '500',
   runs: 82,

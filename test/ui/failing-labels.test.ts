@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { RecentRunResponse } from '../../src/ui/api/responses.ts';
+import type { RecentRun } from '../../src/ui/api/responses.ts';
 import { describeFailingRun, findFailingRun } from '../../src/ui/now/failing-labels.ts';
 
 const AT = '2027-01-01T00:00:00.000Z';
-const run = (number: number, overrides: Partial<RecentRunResponse>): RecentRunResponse => ({
+const run = (number: number, overrides: Partial<RecentRun>): RecentRun => ({
   run: number,
   id: `1-${number}`,
   state: 'succeeded',
@@ -22,7 +22,7 @@ const SUCCEEDED = run(1, {});
  * Returns the overview page's label for a task with these runs (newest first), or null if the task is not listed as
  * failing.
  */
-function labelOf(...runs: readonly RecentRunResponse[]): string | null {
+function labelOf(...runs: readonly RecentRun[]): string | null {
   const found = findFailingRun(runs);
   return found === null ? null : describeFailingRun(found, '2 min ago', { isPaused: false, isTargetDown: false });
 }

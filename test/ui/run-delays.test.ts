@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { AttemptResponse, ExecutionResponse } from '../../src/ui/api/responses.ts';
+import type { Attempt, Execution } from '../../src/ui/api/responses.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 import { describeRunStart, describeSendTime } from '../../src/ui/tasks/run-delays.ts';
 
@@ -15,8 +15,8 @@ const attempt = (claimed: string, started: string | null, ended: string | null, 
     claimed_at: at(claimed),
     started_at: started && at(started),
     ended_at: ended && at(ended),
-  }) as AttemptResponse;
-const run = (attempts: readonly AttemptResponse[], changes: Partial<ExecutionResponse> = {}) =>
+  }) as Attempt;
+const run = (attempts: readonly Attempt[], changes: Partial<Execution> = {}) =>
   ({
     run: 4,
     trigger: 'schedule',
@@ -24,7 +24,7 @@ const run = (attempts: readonly AttemptResponse[], changes: Partial<ExecutionRes
     created_at: at('00.001'),
     attempts,
     ...changes,
-  }) as ExecutionResponse;
+  }) as Execution;
 
 test('a run’s description gives its due time, its delay and any known cause of the delay', () => {
   const due = 'Due at 2027-01-01 03:00:00 UTC';

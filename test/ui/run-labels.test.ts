@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
-import type { AttemptResponse } from '../../src/ui/api/responses.ts';
+import type { Attempt } from '../../src/ui/api/responses.ts';
 import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 import { describeHistoryRecord, describeMissedRuns, isMissed } from '../../src/ui/tasks/history-labels.ts';
@@ -23,7 +23,7 @@ import {
   startDelayMs,
 } from '../../src/ui/tasks/run-labels.ts';
 
-const ATTEMPT: AttemptResponse = {
+const ATTEMPT: Attempt = {
   number: 1,
   node_id: 'n1',
   result: 'succeeded',
@@ -36,7 +36,7 @@ const ATTEMPT: AttemptResponse = {
 };
 
 describe('attempt result labels', () => {
-  const cases: readonly (readonly [Partial<AttemptResponse>, string])[] = [
+  const cases: readonly (readonly [Partial<Attempt>, string])[] = [
     [{}, 'succeeded with 200'],
     [{ result: 'open', status: null }, 'is running'],
     [{ result: 'failed', status: 503 }, 'answered 503'],
@@ -62,7 +62,7 @@ describe('attempt result labels', () => {
   });
 
   test('an overdue retry is shown as waiting for its target only after a target failure', () => {
-    const nextOf = (changes: Partial<AttemptResponse>, atMs: number): string =>
+    const nextOf = (changes: Partial<Attempt>, atMs: number): string =>
       nextAttemptFormatter({ ...ATTEMPT, ...changes })(atMs, 10_000);
     assert.equal(nextOf({ status: 502 }, 5_000), 'as soon as its target answers');
     assert.equal(nextOf({ status: null, error: 'connect_refused' }, 5_000), 'as soon as its target answers');

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TargetStatusResponse } from '../../src/ui/api/responses.ts';
+import type { Target } from '../../src/ui/api/responses.ts';
 import { describeOutage, formatDownTargetsTitle, targetName } from '../../src/ui/cluster/target-labels.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 
-const DOWN: TargetStatusResponse = {
+const DOWN: Target = {
   target: 'https://api.example/billing/*',
   state: 'down',
   since: '2027-01-01T00:48:10.000Z',
   reason: '502',
   waiting: 329,
 };
-const RECOVERING: TargetStatusResponse = { ...DOWN, state: 'returning' };
+const RECOVERING: Target = { ...DOWN, state: 'returning' };
 
 test('a down target’s label gives the start and the reason of the outage', (t) => {
   t.after(() => setDisplayZone('local'));

@@ -6,7 +6,7 @@ import { FAILING_TASKS_SCAN_MAX } from '../limits.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { ERROR_CODES } from './error-catalogue.ts';
 
-/** Response schemas for /openapi.json. Tests verify that real responses match them. */
+/** Response schemas for /openapi.json and the generated response types. Tests verify that real responses match them. */
 
 const noExtraProperties = { additionalProperties: false } as const;
 const id = Type.String({ pattern: '^[1-9][0-9]{0,18}$', description: 'The id of the task.' });
@@ -109,7 +109,7 @@ export const taskSchema = Type.Object(
     updated_at: timestampSchema('When its owner last changed it.'),
     finished_at: wrap(orNull(timestampSchema('When it was completed or cancelled.'))),
     over: Type.Optional(
-      Type.Boolean({
+      Type.Literal(true, {
         description:
           'True in the answer to a `PUT` if the task was over so long ago that it is not kept any more. Nothing was created.',
       }),

@@ -58,7 +58,8 @@ const FAILURE_REQUEST_PROPERTIES = {
 
 const RESPONSE_PROPERTIES = {
   headers: { type: 'object', additionalProperties: { type: 'string' } },
-  format: { type: 'string', enum: ['chat'] },
+  // Responses omit the default, `json`. It is listed because the client's released `Task` type allows it.
+  format: { type: 'string', enum: [...NOTIFICATION_FORMATS] },
 };
 const FAILURE_RESPONSE_PROPERTIES = { waiting: { type: 'boolean' }, recovered: { type: 'boolean' } };
 

@@ -1,10 +1,5 @@
 import type { MemberChange } from '../../tasks/cluster-history.ts';
-import type {
-  ClusterHistoryResponse,
-  ClusterResponse,
-  MemberResponse,
-  TargetStatusResponse,
-} from '../api/responses.ts';
+import type { ClusterHistoryResponse, ClusterResponse, MemberResponse, Target } from '../api/responses.ts';
 import { isolateBidi } from '../components/names.ts';
 import { formatDuration } from '../components/relative-time.ts';
 import type { LiveEvent } from '../live/live-events.ts';
@@ -156,7 +151,7 @@ const describeMemberChanges = ({ changes = [] }: LiveEvent): string =>
 /** Names only the first target of each group. The overview page lists all targets that are down. */
 function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel {
   const summarize = (targets: unknown, one: string, many: string): readonly string[] => {
-    const [first, ...others] = targets as readonly TargetStatusResponse[];
+    const [first, ...others] = targets as readonly Target[];
     if (first === undefined) return [];
     return [`${targetName(first)} ${others.length === 0 ? one : `and ${others.length} more ${many}`}`];
   };

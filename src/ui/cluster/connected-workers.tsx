@@ -1,4 +1,4 @@
-import type { TargetListResponse } from '../api/responses.ts';
+import type { TargetList } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { pluralize } from '../components/numbers.ts';
 import { Timestamp } from '../components/timestamp.tsx';
@@ -8,7 +8,7 @@ const REFRESH_INTERVAL_MS = 5_000;
 
 /** Lists the workers that receive callbacks over their own connection. Renders nothing if no worker is connected. */
 export function ConnectedWorkers({ page }: { readonly page: PageContext }) {
-  const { value } = useFetch<TargetListResponse>(page.client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
+  const { value } = useFetch<TargetList>(page.client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
   const workers = (value?.items ?? []).filter(({ connected }) => connected !== undefined);
   if (workers.length === 0) return null;
   return (

@@ -3,7 +3,7 @@ import { targetCoversUrl } from '../../tasks/outage.ts';
 import { effectiveCallbackUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import type { TargetListResponse, TargetStatusResponse, TaskResponse } from '../api/responses.ts';
+import type { Target, TargetList, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -19,13 +19,13 @@ const RELOAD_THROTTLE_MS = 2_000;
 
 export interface DownTargetList {
   /** The targets that are down or recovering, largest backlog first. Empty if the token may not read targets. */
-  readonly targets: readonly TargetStatusResponse[];
+  readonly targets: readonly Target[];
   readonly isTruncated: boolean;
   readonly reload: () => void;
 }
 
 export function useDownTargets({ client, events }: PageContext): DownTargetList {
-  const { value, reload } = useFetch<TargetListResponse>(client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
+  const { value, reload } = useFetch<TargetList>(client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
   useReloadOn(events, affectsTargets, reload, RELOAD_THROTTLE_MS);
   const targets = value?.items.filter(({ state }) => state !== 'up') ?? [];
   // Healthy targets are sorted last. If the list contains one, the truncation dropped only healthy targets.
@@ -34,13 +34,10 @@ export function useDownTargets({ client, events }: PageContext): DownTargetList 
 
 const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
 
-type TaskCallback = Pick<TaskResponse, 'namespace' | 'callback'>;
+type TaskCallback = Pick<Task, 'namespace' | 'callback'>;
 
 /** Returns the down or recovering target that this task's runs are waiting for, if there is one. */
-export function findDownTarget(
-  { namespace, callback }: TaskCallback,
-  { targets }: DownTargetList,
-): TargetStatusResponse | undefined {
+export function findDownTarget({ namespace, callback }: TaskCallback, { targets }: DownTargetList): Target | undefined {
   const url = effectiveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
   return targets.find(({ target }) => targetCoversUrl(target, url));
 }
@@ -95,7 +92,7 @@ export function TargetDownAlert({
   onDone,
 }: {
   readonly page: PageContext;
-  readonly target: TargetStatusResponse;
+  readonly target: Target;
   readonly onDone: () => void;
 }) {
   const nowMs = useNow();
@@ -111,7 +108,7 @@ export function TargetDownAlert({
 
 interface RetryTargetButtonProps {
   readonly client: ApiClient;
-  readonly target: TargetStatusResponse;
+  readonly target: Target;
   readonly onDone: () => void;
 }
 

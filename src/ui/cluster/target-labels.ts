@@ -1,19 +1,18 @@
-import type { TargetStatusResponse } from '../api/responses.ts';
+import type { Target } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
 
-export function formatDownTargetsTitle(targets: readonly TargetStatusResponse[], isTruncated: boolean): string {
+export function formatDownTargetsTitle(targets: readonly Target[], isTruncated: boolean): string {
   const down = targets.filter(({ state }) => state === 'down').length;
   if (down === 0) return `${pluralize(targets.length, 'target answers', 'targets answer')} again`;
   return `${isTruncated ? 'More than ' : ''}${pluralize(down, 'target does', 'targets do')} not answer`;
 }
 
-export const targetName = ({ target }: Pick<TargetStatusResponse, 'target'>): string =>
-  target.replace(/^https?:\/\//, '');
+export const targetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
 
 /** Returns the text that follows a target's name, such as `has not answered since 00:48 (502)`. */
-export function describeOutage({ state, since, reason }: TargetStatusResponse, nowMs: number): string {
+export function describeOutage({ state, since, reason }: Target, nowMs: number): string {
   if (state !== 'down' || since === null) return 'answers again';
   const suffix = reason === null ? '' : ` (${describeFailureReason(reason)})`;
   return `has not answered since ${formatStartTime(Date.parse(since), nowMs)}${suffix}`;

@@ -1,6 +1,6 @@
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
-import type { ExecutionResponse } from '../api/responses.ts';
+import type { Execution } from '../api/responses.ts';
 import type { ReplayLink } from './replay-link.ts';
 
 /** The trace lines that the nodes have retained for a past time range. */
@@ -63,7 +63,7 @@ async function fetchRunTimeRange(
   client: ApiClient,
   { taskId, run }: Extract<ReplayLink, { readonly about: 'run' }>,
 ): Promise<(TimeRange & { readonly run: ReplayedRun }) | TraceLoadError> {
-  const result = await client.get<ExecutionResponse>(`v1/tasks/${taskId}/executions/${run}`);
+  const result = await client.get<Execution>(`v1/tasks/${taskId}/executions/${run}`);
   if (!result.ok) return result.problem;
   return {
     ...timeRangeOfRun(result.value, Date.now()),
@@ -73,7 +73,7 @@ async function fetchRunTimeRange(
 
 /** Returns the range from a run's due time or creation, whichever is earlier, to its end (or now), plus a margin. */
 export function timeRangeOfRun(
-  { scheduled_at, created_at, ended_at }: Pick<ExecutionResponse, 'scheduled_at' | 'created_at' | 'ended_at'>,
+  { scheduled_at, created_at, ended_at }: Pick<Execution, 'scheduled_at' | 'created_at' | 'ended_at'>,
   nowMs: number,
 ): TimeRange {
   const fromMs = Math.min(Date.parse(scheduled_at), Date.parse(created_at));

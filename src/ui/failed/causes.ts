@@ -1,45 +1,21 @@
+import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { targetName } from '../cluster/target-labels.ts';
 import { pluralize } from '../components/numbers.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
 
-/** One cause of permanently failed runs: a target and a failure reason. */
-
-export interface FailureCauseResponse {
-  readonly target: string;
-  readonly reason: string;
-  readonly runs: number;
-  readonly tasks: number;
-  readonly first_at: string;
-  readonly last_at: string;
-}
-
-export interface RunAndTaskCounts {
-  readonly runs: number;
-  readonly tasks: number;
-}
-
-export interface FailureCauseListResponse {
-  readonly items: readonly FailureCauseResponse[];
-  /** The number of these runs that can be retried, by delivery guarantee. */
-  readonly retriable: {
-    readonly at_least_once: RunAndTaskCounts;
-    readonly at_most_once: RunAndTaskCounts;
-  };
-  readonly next_cursor: string | null;
-}
+type RunAndTaskCounts = FailureCausesResponse['retriable']['at_least_once'];
 
 /** Returns a key that uniquely identifies a failure cause. */
-export const causeId = ({ target, reason }: Pick<FailureCauseResponse, 'target' | 'reason'>): string =>
-  `${target} ${reason}`;
+export const causeId = ({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string => `${target} ${reason}`;
 
 /** Describes a failure cause, such as `api.example answers 500`. */
-export function describeFailureCause({ target, reason }: Pick<FailureCauseResponse, 'target' | 'reason'>): string {
+export function describeFailureCause({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string {
   const isStatus = /^\d+$/.test(reason);
   return `${targetName({ target })}${isStatus ? ' answers ' : ': '}${describeFailureReason(reason)}`;
 }
 
 /** Sorts causes by first occurrence, newest first, so that a row keeps its position while its count grows. */
-export const sortByFirstFailure = (causes: readonly FailureCauseResponse[]): readonly FailureCauseResponse[] =>
+export const sortByFirstFailure = (causes: readonly FailureCause[]): readonly FailureCause[] =>
   causes.toSorted((one, other) => Date.parse(other.first_at) - Date.parse(one.first_at));
 
 const formatRunAndTaskCounts = ({ runs, tasks }: RunAndTaskCounts): string =>
@@ -57,7 +33,7 @@ export interface RetryConfirmation {
 }
 
 export function buildRetryConfirmation(
-  { items, retriable, next_cursor }: FailureCauseListResponse,
+  { items, retriable, next_cursor }: FailureCausesResponse,
   includesAtMostOnce: boolean,
 ): RetryConfirmation {
   const { at_least_once: atLeastOnce, at_most_once: atMostOnce } = retriable;

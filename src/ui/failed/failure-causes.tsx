@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -12,13 +13,7 @@ import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl } from '../route.ts';
-import {
-  causeId,
-  describeFailureCause,
-  type FailureCauseListResponse,
-  type FailureCauseResponse,
-  sortByFirstFailure,
-} from './causes.ts';
+import { causeId, describeFailureCause, sortByFirstFailure } from './causes.ts';
 import { FailureFilters } from './failure-filters.tsx';
 import { FailureGroups } from './failure-groups.tsx';
 import { FailureTabs } from './failure-tabs.tsx';
@@ -46,7 +41,7 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const apiFilter = omitEmpty({ name, tag, target, to, from: startOfRange(filter, nowMs) });
   const position = pagePositionOf(failuresUrl(search), cursors);
   const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };
-  const { value, problem, current, reload } = useFetch<FailureCauseListResponse>(
+  const { value, problem, current, reload } = useFetch<FailureCausesResponse>(
     client,
     'v1/dead-letters/causes',
     query,
@@ -137,7 +132,7 @@ function NoFailures({ isFiltered, hasMore }: { readonly isFiltered: boolean; rea
 const CLOSED = 'none';
 
 interface CausesProps extends FailureCausesProps {
-  readonly causes: readonly FailureCauseResponse[];
+  readonly causes: readonly FailureCause[];
   readonly apiFilter: Readonly<Record<string, string>>;
   readonly onRetry: (selection: RetrySelection) => void;
 }
@@ -172,7 +167,7 @@ function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesPro
 }
 
 interface CauseProps extends Pick<CausesProps, 'page' | 'apiFilter' | 'onRetry'> {
-  readonly cause: FailureCauseResponse;
+  readonly cause: FailureCause;
   readonly isOpen: boolean;
   readonly toggle: () => void;
 }

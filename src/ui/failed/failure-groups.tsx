@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { FailureGroupResponse, PaginatedResponse } from '../api/responses.ts';
+import type { FailureGroup, PaginatedResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
@@ -35,7 +35,7 @@ interface FailureGroupsProps {
 /** Lists the tasks that failed for one cause, each with its latest response. */
 export function FailureGroups({ page: { client, events }, filter, tasks, onRetry }: FailureGroupsProps) {
   const [limit, setLimit] = useState(COLLAPSED_TASKS);
-  const { value, problem, reload } = useFetch<PaginatedResponse<FailureGroupResponse>>(
+  const { value, problem, reload } = useFetch<PaginatedResponse<FailureGroup>>(
     client,
     'v1/dead-letters/groups',
     { ...filter, limit },
@@ -71,7 +71,7 @@ export function FailureGroups({ page: { client, events }, filter, tasks, onRetry
 }
 
 interface GroupProps extends Pick<FailureGroupsProps, 'filter' | 'onRetry'> {
-  readonly group: FailureGroupResponse;
+  readonly group: FailureGroup;
 }
 
 function Group({ group, filter, onRetry }: GroupProps) {

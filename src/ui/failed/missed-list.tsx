@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import type { MissedRunsResponse, PaginatedResponse, TaskResponse, TaskSummaryResponse } from '../api/responses.ts';
+import type { MissedRuns, NamedTask, PaginatedResponse, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
@@ -28,7 +28,7 @@ export function MissedList({ page, cursors }: { readonly page: PageContext; read
   const { client, events } = page;
   const position = pagePositionOf('#/missed', cursors);
   const query = { limit: PAGE_SIZE, cursor: position.cursor };
-  const { value, problem, current, reload } = useFetch<PaginatedResponse<MissedRunsResponse>>(
+  const { value, problem, current, reload } = useFetch<PaginatedResponse<MissedRuns>>(
     client,
     'v1/missed',
     query,
@@ -71,7 +71,7 @@ export function MissedList({ page, cursors }: { readonly page: PageContext; read
   );
 }
 
-function MissedRow({ missed, client }: { readonly missed: MissedRunsResponse; readonly client: ApiClient }) {
+function MissedRow({ missed, client }: { readonly missed: MissedRuns; readonly client: ApiClient }) {
   const { task, at } = missed;
   return (
     <li class="execution">
@@ -94,7 +94,7 @@ function MissedRow({ missed, client }: { readonly missed: MissedRunsResponse; re
  * Starts a manual run, which is a new execution with its own ID. A cancelled task cannot run again, so the button
  * offers to duplicate the task instead.
  */
-function RunNowButton({ task, client }: { readonly task: TaskSummaryResponse; readonly client: ApiClient }) {
+function RunNowButton({ task, client }: { readonly task: NamedTask; readonly client: ApiClient }) {
   const [busy, setBusy] = useState(false);
   const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<Problem | null>(null);
@@ -116,7 +116,7 @@ function RunNowButton({ task, client }: { readonly task: TaskSummaryResponse; re
   const run = async (): Promise<void> => {
     setBusy(true);
     setProblem(null);
-    const result = await client.send<TaskResponse>('POST', `v1/tasks/${task.id}/run`);
+    const result = await client.send<Task>('POST', `v1/tasks/${task.id}/run`);
     setBusy(false);
     setProblem(result.ok ? null : result.problem);
     setStatusText(result.ok ? `Run ${result.value.run_count} was started.` : '');

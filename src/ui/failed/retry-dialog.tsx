@@ -1,13 +1,14 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
+import type { FailureCausesResponse, RetryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { SkeletonLines } from '../components/placeholders.tsx';
-import { buildRetryConfirmation, type FailureCauseListResponse } from './causes.ts';
+import { buildRetryConfirmation } from './causes.ts';
 
 const CAUSES_MAX = 100;
 
@@ -17,12 +18,6 @@ export interface RetrySelection {
   readonly filter: Readonly<Record<string, string>>;
   /** A description of the filter, or null if the selection is everything on the page. */
   readonly description: string | null;
-}
-
-interface RetryResponse {
-  readonly matched: number;
-  readonly done: number;
-  readonly next_cursor: string | null;
 }
 
 interface RetryDialogProps {
@@ -35,7 +30,7 @@ interface RetryDialogProps {
 /** Shows how many runs would be retried, and retries them after confirmation. */
 export function RetryDialog({ client, selection: { filter, description }, onClose, onDone }: RetryDialogProps) {
   const query = { ...filter, limit: CAUSES_MAX };
-  const { value, problem: loadError } = useFetch<FailureCauseListResponse>(client, 'v1/dead-letters/causes', query, 0);
+  const { value, problem: loadError } = useFetch<FailureCausesResponse>(client, 'v1/dead-letters/causes', query, 0);
   const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
   const [statusText, setStatusText] = useState('');
@@ -47,7 +42,7 @@ export function RetryDialog({ client, selection: { filter, description }, onClos
     },
     [],
   );
-  const retry = async (causes: FailureCauseListResponse): Promise<void> => {
+  const retry = async (causes: FailureCausesResponse): Promise<void> => {
     setState('busy');
     setProblem(null);
     // Excludes failures that are newer than the ones the user confirmed, including retried runs that fail again.

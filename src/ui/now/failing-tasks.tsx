@@ -1,4 +1,4 @@
-import type { PaginatedResponse, TaskListItemResponse } from '../api/responses.ts';
+import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
 import { type DownTargetList, isTargetDown } from '../cluster/down-targets.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { formatDateTimeWithZone, formatRelativeTime, formatStartTime } from '../components/relative-time.ts';
@@ -10,7 +10,7 @@ import { describeFailingRun, findFailingRun } from './failing-labels.ts';
 
 export const FAILING_TASKS_MAX = 10;
 
-export interface FailingTasksResponse extends PaginatedResponse<TaskListItemResponse> {
+export interface FailingTasksResponse extends PaginatedResponse<TaskWithRuns> {
   readonly total: number;
   /** Whether more tasks than `total` may be failing. */
   readonly more: boolean;
@@ -74,7 +74,7 @@ export function FailingTasks({ page: { items: listed, total, more }, downTargets
   );
 }
 
-function Reason({ task, isTargetDown }: { readonly task: TaskListItemResponse; readonly isTargetDown: boolean }) {
+function Reason({ task, isTargetDown }: { readonly task: TaskWithRuns; readonly isTargetDown: boolean }) {
   const nowMs = useNow();
   const run = findFailingRun(task.recent_runs);
   if (run === null) return <span />;

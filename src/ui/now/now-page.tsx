@@ -1,4 +1,4 @@
-import type { ActiveRunsResponse, ExecutionResponse, ForecastResponse, PaginatedResponse } from '../api/responses.ts';
+import type { ActiveRunsResponse, Execution, ForecastResponse, PaginatedResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { DownTargetsCard, useDownTargets } from '../cluster/down-targets.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
@@ -122,7 +122,7 @@ function ActiveRuns({ page }: { readonly page: PageContext }) {
  * Describes a run's progress, such as "run 3, attempt 2, 40 %: copying files". The target reports the percentage and
  * the message.
  */
-function describeProgress({ run, attempts }: ExecutionResponse): string {
+function describeProgress({ run, attempts }: Execution): string {
   const last = attempts.at(-1);
   const { progress = null, message = null } = last?.report ?? {};
   const parts = [
@@ -133,7 +133,7 @@ function describeProgress({ run, attempts }: ExecutionResponse): string {
   return `${parts.filter((part) => part !== null).join(', ')}${message === null ? '' : `: ${escapeBidiOverrides(message)}`}`;
 }
 
-const startTimeOf = ({ attempts, created_at }: ExecutionResponse): string => {
+const startTimeOf = ({ attempts, created_at }: Execution): string => {
   const last = attempts.at(-1);
   return last?.started_at ?? last?.claimed_at ?? created_at;
 };

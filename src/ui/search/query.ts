@@ -1,6 +1,6 @@
 import type { ApiClient, ApiResult, QueryParams } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import type { ExecutionResponse, PaginatedResponse, TaskResponse } from '../api/responses.ts';
+import type { Execution, PaginatedResponse, Task } from '../api/responses.ts';
 import { TASK_ID_PATTERN } from '../route.ts';
 import { parseRunId, type RunId, type SearchResult, toRunResult, toTaskResult } from './results.ts';
 
@@ -39,12 +39,12 @@ export async function searchTasksAndRuns({ client, text, signal, onResults }: Se
   const lookups: readonly Promise<ApiResult<SearchResults>>[] = [
     ...(runId === null ? [] : [findRun(get, runId)]),
     ...(TASK_ID_PATTERN.test(text)
-      ? [get<TaskResponse>(`v1/tasks/${text}`).then(mapResult((task) => completeResults([toTaskResult(task)])))]
+      ? [get<Task>(`v1/tasks/${text}`).then(mapResult((task) => completeResults([toTaskResult(task)])))]
       : []),
     ...Object.entries(FILTER_CHARS_MAX)
       .filter(([, charsMax]) => text.length <= charsMax)
       .map(([filter]) =>
-        get<PaginatedResponse<TaskResponse>>('v1/tasks', { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
+        get<PaginatedResponse<Task>>('v1/tasks', { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
           mapResult(({ items, next_cursor }) => ({
             results: items.map(toTaskResult),
             isTruncated: next_cursor !== null,
@@ -84,10 +84,10 @@ async function findRun(
 ): Promise<ApiResult<SearchResults>> {
   const path = `v1/tasks/${taskId}/executions`;
   const [task, runs] = await Promise.all([
-    get<TaskResponse>(`v1/tasks/${taskId}`),
+    get<Task>(`v1/tasks/${taskId}`),
     run === null
-      ? get<PaginatedResponse<ExecutionResponse>>(path, { limit: RUN_SCAN_LIMIT }).then(mapResult(({ items }) => items))
-      : get<ExecutionResponse>(`${path}/${run}`).then(mapResult((execution) => [execution])),
+      ? get<PaginatedResponse<Execution>>(path, { limit: RUN_SCAN_LIMIT }).then(mapResult(({ items }) => items))
+      : get<Execution>(`${path}/${run}`).then(mapResult((execution) => [execution])),
   ]);
   if (!task.ok) return task;
   const execution = runs.ok ? runs.value.find((one) => one.id === id) : undefined;

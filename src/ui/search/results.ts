@@ -1,5 +1,5 @@
 import { hasRole, type Role } from '../../tasks/grant.ts';
-import type { ExecutionResponse, TaskResponse, TaskSummaryResponse } from '../api/responses.ts';
+import type { Execution, NamedTask, Task } from '../api/responses.ts';
 import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { taskLabel } from '../components/names.ts';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
@@ -62,7 +62,7 @@ export function searchPagesAndActions(text: string, role: Role | null): readonly
     .map(({ kind, title, destination }) => ({ id: `entry-${title}`, kind, title, detail: '', destination }));
 }
 
-type MatchedTask = Pick<TaskResponse, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
+type MatchedTask = Pick<Task, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
 
 export const toTaskResult = (task: MatchedTask): SearchResult => ({
   id: `task-${task.id}`,
@@ -88,7 +88,7 @@ export function parseRunId(text: string): RunId | null {
   return id === undefined ? null : { taskId, id, run: run === undefined ? null : Number(run) };
 }
 
-export const toRunResult = (task: TaskSummaryResponse, execution: ExecutionResponse): SearchResult => {
+export const toRunResult = (task: NamedTask, execution: Execution): SearchResult => {
   const { id, run, scheduled_at, ended_at, state, attempts } = execution;
   const { status = null, error = null } = attempts.at(-1) ?? {};
   const summary = { id, state, scheduled_at, ended_at, status, error, attempts: attempts.length };

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import type { TaskListItemResponse } from '../api/responses.ts';
+import type { TaskWithRuns } from '../api/responses.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
@@ -117,7 +117,7 @@ export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarP
 }
 
 interface RowMenuProps {
-  readonly task: TaskListItemResponse;
+  readonly task: TaskWithRuns;
   readonly act: (verb: BulkAction) => void;
 }
 

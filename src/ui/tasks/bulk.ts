@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import type { PaginatedResponse } from '../api/responses.ts';
+import type { BulkResponse, PaginatedResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
 
@@ -12,13 +12,6 @@ export type BulkTarget = { readonly ids: readonly string[] } | { readonly matchi
 
 /** The maximum number of task IDs in one request. */
 const IDS_MAX = 1_000;
-
-interface BulkResponse {
-  readonly matched: number;
-  readonly done: number;
-  readonly failed: readonly { readonly error: { readonly detail: string } }[];
-  readonly next_cursor: string | null;
-}
 
 const PAST_TENSE: Readonly<Record<BulkAction, string>> = {
   pause: 'paused',

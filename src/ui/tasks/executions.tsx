@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { AttemptResponse, ExecutionResponse, PaginatedResponse } from '../api/responses.ts';
+import type { Attempt, Execution, PaginatedResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Badge, StateBadge } from '../components/badge.tsx';
@@ -42,12 +42,7 @@ interface RunListProps {
 export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
   const [limit, setLimit] = useState(initialPageSize);
   const path = `v1/tasks/${taskId}/executions`;
-  const { value, problem, reload } = useFetch<PaginatedResponse<ExecutionResponse>>(
-    page.client,
-    path,
-    { limit },
-    intervalMs,
-  );
+  const { value, problem, reload } = useFetch<PaginatedResponse<Execution>>(page.client, path, { limit }, intervalMs);
   useReloadOn(page.events, (event) => event.task_id === taskId, reload);
   const more = value !== null && value.next_cursor !== null && limit < ITEMS_MAX;
   return (
@@ -68,7 +63,7 @@ export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
       ) : (
         <ol class="timeline">
           {value.items.map((execution, at) => (
-            <Execution key={execution.run} execution={execution} isNewest={at === 0} isPaused={isPaused} />
+            <ExecutionItem key={execution.run} execution={execution} isNewest={at === 0} isPaused={isPaused} />
           ))}
         </ol>
       )}
@@ -81,13 +76,13 @@ export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
   );
 }
 
-interface ExecutionProps {
-  readonly execution: ExecutionResponse;
+interface ExecutionItemProps {
+  readonly execution: Execution;
   readonly isNewest: boolean;
   readonly isPaused: boolean;
 }
 
-function Execution({ execution, isNewest, isPaused }: ExecutionProps) {
+function ExecutionItem({ execution, isNewest, isPaused }: ExecutionItemProps) {
   const { task_id, state, run, scheduled_at, trigger, attempts } = execution;
   // A backfill run is scheduled in the past, so it never counts as late.
   const lateMs = trigger === 'backfill' ? null : startDelayMs(scheduled_at, attempts);
@@ -111,7 +106,7 @@ function Execution({ execution, isNewest, isPaused }: ExecutionProps) {
 }
 
 /** Shows when a run will be retried. */
-export function NextAttempt({ execution, isPaused }: Omit<ExecutionProps, 'isNewest'>) {
+export function NextAttempt({ execution, isPaused }: Omit<ExecutionItemProps, 'isNewest'>) {
   const { state, attempts, next_attempt_at, deadline_at } = execution;
   const last = attempts.at(-1);
   return (
@@ -131,7 +126,7 @@ export function NextAttempt({ execution, isPaused }: Omit<ExecutionProps, 'isNew
 }
 
 /** Shows badges for a manual or backfill run, and for a run that started late. */
-export const TriggerBadges = ({ execution: { trigger, late } }: { readonly execution: ExecutionResponse }) => (
+export const TriggerBadges = ({ execution: { trigger, late } }: { readonly execution: Execution }) => (
   <>
     {trigger === 'schedule' ? null : <Badge tone="idle">{trigger === 'manual' ? 'by hand' : 'backfill'}</Badge>}
     {late ? <Badge tone="warn">late</Badge> : null}
@@ -139,7 +134,7 @@ export const TriggerBadges = ({ execution: { trigger, late } }: { readonly execu
 );
 
 interface AttemptListProps {
-  readonly attempts: readonly AttemptResponse[];
+  readonly attempts: readonly Attempt[];
   /** Whether the response of the latest attempt is expanded. */
   readonly showsReason: boolean;
   /** Whether all responses are expanded and shown with their send times. */
@@ -150,7 +145,7 @@ export function AttemptList({ attempts, showsReason, isExpanded = false }: Attem
   return (
     <ol class="attempts">
       {attempts.map((attempt, at) => (
-        <Attempt
+        <AttemptItem
           key={attempt.number}
           attempt={attempt}
           isOpen={isExpanded || (showsReason && attempt === attempts.at(-1))}
@@ -161,13 +156,13 @@ export function AttemptList({ attempts, showsReason, isExpanded = false }: Attem
   );
 }
 
-interface AttemptProps {
-  readonly attempt: AttemptResponse;
+interface AttemptItemProps {
+  readonly attempt: Attempt;
   readonly isOpen: boolean;
   readonly times: string | null;
 }
 
-function Attempt({ attempt, isOpen, times }: AttemptProps) {
+function AttemptItem({ attempt, isOpen, times }: AttemptItemProps) {
   const took = attemptDurationMs(attempt);
   const remedy = remedyOf(attempt);
   return (
@@ -200,7 +195,7 @@ function Attempt({ attempt, isOpen, times }: AttemptProps) {
 }
 
 /** The progress that the target has reported, with its message. */
-function Report({ report }: { readonly report: NonNullable<AttemptResponse['report']> }) {
+function Report({ report }: { readonly report: NonNullable<Attempt['report']> }) {
   const { at, progress, message } = report;
   return (
     <p class="small">
@@ -228,12 +223,7 @@ const CHART_RELOAD_THROTTLE_MS = 5_000;
 export function RunChart({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const path = `v1/tasks/${taskId}/executions`;
   const query = { limit: CHART_RUNS };
-  const { value, reload } = useFetch<PaginatedResponse<ExecutionResponse>>(
-    page.client,
-    path,
-    query,
-    CHART_REFRESH_INTERVAL_MS,
-  );
+  const { value, reload } = useFetch<PaginatedResponse<Execution>>(page.client, path, query, CHART_REFRESH_INTERVAL_MS);
   useReloadOn(page.events, (event) => event.task_id === taskId, reload, CHART_RELOAD_THROTTLE_MS);
   const runs = value?.items.filter(({ ended_at }) => ended_at !== null).toReversed() ?? [];
   if (runs.length < CHART_RUNS_MIN) return null;

@@ -1,4 +1,4 @@
-import type { HistoryRecordResponse, MissedRunsResponse } from '../api/responses.ts';
+import type { MissedRuns, TaskRecord } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone, formatDuration } from '../components/relative-time.ts';
 
 /** The label of each record type in a task's history. */
@@ -15,7 +15,7 @@ const RECORD_LABELS: Readonly<Record<string, string>> = {
 
 const SKIPPED = 'DueTimesSkipped';
 
-export function describeHistoryRecord(record: HistoryRecordResponse): string {
+export function describeHistoryRecord(record: TaskRecord): string {
   const { type, changed = [] } = record;
   const before: Readonly<Record<string, string | undefined>> = record.before ?? {};
   const describeField = (field: string): string =>
@@ -27,7 +27,7 @@ export function describeHistoryRecord(record: HistoryRecordResponse): string {
 }
 
 /** Whether a history record describes missed due times. A manual skip does not count as missed. */
-export const isMissed = ({ type, by }: HistoryRecordResponse): boolean => type === SKIPPED && by === 'schedule';
+export const isMissed = ({ type, by }: TaskRecord): boolean => type === SKIPPED && by === 'schedule';
 
 const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   no_sender: 'no node could send it',
@@ -43,7 +43,7 @@ const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
 const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
 
 /** Describes which due times were skipped, and why. The number of skipped due times is not stored. */
-export const describeMissedRuns = ({ from, through, reason }: Omit<MissedRunsResponse, 'task' | 'at'>): string =>
+export const describeMissedRuns = ({ from, through, reason }: Omit<MissedRuns, 'task' | 'at'>): string =>
   `${formatDueTimeRange(Date.parse(from), Date.parse(through))}: ${describeSkipReason(reason)}`;
 
 /**

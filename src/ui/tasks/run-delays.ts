@@ -1,4 +1,4 @@
-import type { AttemptResponse, ExecutionResponse } from '../api/responses.ts';
+import type { Attempt, Execution } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { formatElapsed, startDelayMs } from './run-labels.ts';
 
@@ -13,7 +13,7 @@ const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(
  * Describes when a run was due and how much later it was sent. `earlier` is the previous run, if this run may have
  * waited for it to finish.
  */
-export function describeRunStart(run: ExecutionResponse, earlier: ExecutionResponse | null): string {
+export function describeRunStart(run: Execution, earlier: Execution | null): string {
   const { trigger, scheduled_at, created_at, attempts } = run;
   const isDue = trigger === 'schedule';
   const beganAt = isDue ? scheduled_at : created_at;
@@ -25,7 +25,7 @@ export function describeRunStart(run: ExecutionResponse, earlier: ExecutionRespo
   return `${began}, sent ${formatElapsed(lateMs)} late${explainDelay(beganAt, attempts[0], earlier)}.`;
 }
 
-function explainDelay(beganAt: string, first: AttemptResponse | undefined, earlier: ExecutionResponse | null): string {
+function explainDelay(beganAt: string, first: Attempt | undefined, earlier: Execution | null): string {
   if (first === undefined) return '';
   const [dueMs, claimedMs] = [Date.parse(beganAt), Date.parse(first.claimed_at)];
   const endedMs = earlier?.ended_at == null ? 0 : Date.parse(earlier.ended_at);
@@ -39,7 +39,7 @@ function explainDelay(beganAt: string, first: AttemptResponse | undefined, earli
 }
 
 /** Describes when an attempt was sent, and how long after the previous attempt. */
-export function describeSendTime({ started_at }: AttemptResponse, before: AttemptResponse | undefined): string {
+export function describeSendTime({ started_at }: Attempt, before: Attempt | undefined): string {
   if (started_at === null) return 'not sent yet, or nobody knows';
   const sent = `sent at ${formatTime(started_at)}`;
   if (before?.ended_at == null) return sent;

@@ -1,5 +1,5 @@
 import { isTargetFailure } from '../../tasks/outage.ts';
-import type { AttemptResponse, LastRunResponse } from '../api/responses.ts';
+import type { Attempt, LastRun } from '../api/responses.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
 
 /** The description of each attempt error code. A newer node may send codes that are not listed here. */
@@ -33,7 +33,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 };
 
 /** Returns advice on how to retry a run that was given up, or null. The caller appends a link to the failures page. */
-export const remedyOf = ({ error }: Pick<AttemptResponse, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
+export const remedyOf = ({ error }: Pick<Attempt, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
 
 /** The conditions that prevent a due task from being sent. */
 export interface RunBlockers {
@@ -42,7 +42,7 @@ export interface RunBlockers {
 }
 
 /** Summarizes the latest run, such as `failed 3 min ago: 500`. */
-export function describeLatestRun(run: LastRunResponse, when: string, { isPaused, isTargetDown }: RunBlockers): string {
+export function describeLatestRun(run: LastRun, when: string, { isPaused, isTargetDown }: RunBlockers): string {
   const reason = describeReason(run);
   switch (run.state) {
     case 'attempting':
@@ -63,20 +63,20 @@ export function describeLatestRun(run: LastRunResponse, when: string, { isPaused
 }
 
 /** Returns the last response status, or the reason why there was no response. */
-const describeReason = ({ status, error }: Pick<LastRunResponse, 'status' | 'error'>): string | null =>
+const describeReason = ({ status, error }: Pick<LastRun, 'status' | 'error'>): string | null =>
   status === null ? (error === null ? null : describeAttemptError(error)) : String(status);
 
 /** Describes the reason of a failure group, which is an HTTP status or an error code. */
 export const describeFailureReason = (reason: string): string =>
   /^\d+$/.test(reason) ? reason : describeAttemptError(reason);
 
-export function formatRunState(run: LastRunResponse): string {
+export function formatRunState(run: LastRun): string {
   const reason = run.state === 'succeeded' ? null : describeReason(run);
   return `${run.state}${reason === null ? '' : `: ${reason}`}`;
 }
 
 /** Describes the details that a run's state badge does not show. */
-export function describeRunDetails({ state, status, error, attempts }: LastRunResponse): string {
+export function describeRunDetails({ state, status, error, attempts }: LastRun): string {
   const outcome = error === null ? (status === null ? null : `answered ${status}`) : describeAttemptError(error);
   const attemptCount = attempts > 1 ? `${attempts} attempts` : null;
   const parts = state === 'succeeded' ? [attemptCount] : [outcome, attemptCount];
@@ -84,7 +84,7 @@ export function describeRunDetails({ state, status, error, attempts }: LastRunRe
 }
 
 /** Describes the result of an attempt. */
-export function describeAttempt({ result, status, error }: AttemptResponse): string {
+export function describeAttempt({ result, status, error }: Attempt): string {
   switch (result) {
     case 'open':
       return 'is running';
@@ -106,18 +106,18 @@ export function describeAttempt({ result, status, error }: AttemptResponse): str
  * circuit breaker, the run is shown as waiting for its target.
  */
 export const nextAttemptFormatter =
-  (last: AttemptResponse): typeof formatRelativeTime =>
+  (last: Attempt): typeof formatRelativeTime =>
   (atMs, nowMs) =>
     atMs < nowMs && failedAtTarget(last) ? 'as soon as its target answers' : formatRelativeTime(atMs, nowMs);
 
-const failedAtTarget = ({ status, error }: Pick<LastRunResponse, 'status' | 'error'>): boolean =>
+const failedAtTarget = ({ status, error }: Pick<LastRun, 'status' | 'error'>): boolean =>
   isTargetFailure(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
 
 /**
  * Returns the title of a response excerpt. Without a status, the text does not come from the target. After a success,
  * it is a response body or a job report.
  */
-export const excerptTitle = ({ status, error }: Pick<AttemptResponse, 'status' | 'error'>): string =>
+export const excerptTitle = ({ status, error }: Pick<Attempt, 'status' | 'error'>): string =>
   error === 'job_failed'
     ? 'What the target reported'
     : status === null
@@ -130,12 +130,12 @@ export const excerptTitle = ({ status, error }: Pick<AttemptResponse, 'status' |
  * Returns the time from the start of the request to the end of the response, or null if the attempt is in flight or was
  * never sent.
  */
-export function attemptDurationMs({ started_at, ended_at }: AttemptResponse): number | null {
+export function attemptDurationMs({ started_at, ended_at }: Attempt): number | null {
   return started_at === null || ended_at === null ? null : Date.parse(ended_at) - Date.parse(started_at);
 }
 
 /** Returns the time from the due time to the first request, or null if that request has not been sent. */
-export function startDelayMs(scheduledAt: string, attempts: readonly AttemptResponse[]): number | null {
+export function startDelayMs(scheduledAt: string, attempts: readonly Attempt[]): number | null {
   const first = attempts.find(({ number }) => number === 1);
   return first?.started_at == null ? null : Date.parse(first.started_at) - Date.parse(scheduledAt);
 }

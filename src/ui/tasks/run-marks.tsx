@@ -1,10 +1,10 @@
-import type { RecentRunResponse } from '../api/responses.ts';
+import type { RecentRun } from '../api/responses.ts';
 import { formatDateTimeWithZone, formatRelativeTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
 import { describeLatestRun, formatRunState, type RunBlockers } from './run-labels.ts';
 
 /** Shows one mark per recent run, with the latest on the right. A failure differs in shape as well as in colour. */
-export function RunMarks({ runs }: { readonly runs: readonly RecentRunResponse[] }) {
+export function RunMarks({ runs }: { readonly runs: readonly RecentRun[] }) {
   if (runs.length === 0) return null;
   const failed = runs.filter(({ state }) => state === 'failed' || state === 'unknown').length;
   return (
@@ -21,7 +21,7 @@ export function RunMarks({ runs }: { readonly runs: readonly RecentRunResponse[]
 }
 
 /** Summarizes a task's latest run, such as "failed 3 min ago: 500". */
-export function NewestRun({ runs, ...blockers }: RunBlockers & { readonly runs: readonly RecentRunResponse[] }) {
+export function NewestRun({ runs, ...blockers }: RunBlockers & { readonly runs: readonly RecentRun[] }) {
   const nowMs = useNow();
   const [newest] = runs;
   if (newest === undefined) return <span class="quiet">no runs yet</span>;
@@ -37,5 +37,5 @@ export function NewestRun({ runs, ...blockers }: RunBlockers & { readonly runs: 
   );
 }
 
-const isBad = ({ state, status, error }: RecentRunResponse): boolean =>
+const isBad = ({ state, status, error }: RecentRun): boolean =>
   state === 'failed' || state === 'unknown' || (state === 'waiting' && (status !== null || error !== null));

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { Problem } from '../api/problem.ts';
-import { type ExecutionResponse, parseRunResponse, type RunWithBody, type TaskResponse } from '../api/responses.ts';
+import { type Execution, parseRunResponse, type RunWithBody, type Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
@@ -35,7 +35,7 @@ interface RunPageProps {
 export function RunPage({ page, taskId, run }: RunPageProps) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;
-  const task = useFetch<TaskResponse>(client, path, {}, FALLBACK_POLL_INTERVAL_MS);
+  const task = useFetch<Task>(client, path, {}, FALLBACK_POLL_INTERVAL_MS);
   const fetchedRun = useFetch<RunWithBody>(
     client,
     `${path}/executions/${run}`,
@@ -109,21 +109,17 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
 }
 
 /** Fetches the previous run if this run was late and its task queues overlapping runs. */
-function usePreviousRun(
-  client: ApiClient,
-  task: TaskResponse | null,
-  fetchedRun: ExecutionResponse | null,
-): ExecutionResponse | null {
+function usePreviousRun(client: ApiClient, task: Task | null, fetchedRun: Execution | null): Execution | null {
   const isLate =
     fetchedRun !== null && (startDelayMs(fetchedRun.scheduled_at, fetchedRun.attempts) ?? 0) >= NOTABLE_DELAY_MS;
   const mayHaveWaited = isLate && fetchedRun.trigger === 'schedule' && fetchedRun.run > 1 && task?.overlap === 'queue';
   const path = mayHaveWaited ? `v1/tasks/${fetchedRun.task_id}/executions/${fetchedRun.run - 1}` : null;
-  return useFetch<ExecutionResponse>(client, path, {}, 0).value;
+  return useFetch<Execution>(client, path, {}, 0).value;
 }
 
 interface RunActionsProps {
   readonly client: ApiClient;
-  readonly execution: ExecutionResponse;
+  readonly execution: Execution;
   readonly onDone: () => void;
 }
 

@@ -1,10 +1,10 @@
-import type { SchedulePreviewResponse, TaskResponse } from '../api/responses.ts';
+import type { Preview, Task } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { Timestamp } from '../components/timestamp.tsx';
 import { dependsOnZone, onceAtMs } from './schedule-text.ts';
 
 /** Shows a cron expression with its time zone, or the time of a one-off schedule. */
-export function ScheduleText({ task }: { readonly task: Pick<TaskResponse, 'schedule' | 'timezone'> }) {
+export function ScheduleText({ task }: { readonly task: Pick<Task, 'schedule' | 'timezone'> }) {
   const onceMs = task.timezone === null ? onceAtMs(task.schedule) : null;
   if (onceMs !== null) {
     return (
@@ -33,7 +33,7 @@ const isSameClock = (at: string, local: string): boolean =>
   local.slice(0, 19).replace('T', ' ') === formatDateTime(Date.parse(at));
 
 interface SchedulePreviewProps {
-  readonly preview: SchedulePreviewResponse;
+  readonly preview: Preview;
   readonly schedule: string;
 }
 

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import type { BackfillResponse, TaskResponse, TaskWithBody } from '../api/responses.ts';
+import type { BackfillResponse, Task, TaskWithBody } from '../api/responses.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
@@ -32,7 +32,7 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
     setStatusText('');
     setProblem(null);
     const options = body === undefined ? {} : { body };
-    const result = await client.send<TaskResponse>(method, `v1/tasks/${task.id}${path}`, options);
+    const result = await client.send<Task>(method, `v1/tasks/${task.id}${path}`, options);
     setBusy(false);
     setProblem(result.ok ? null : result.problem);
     if (result.ok) setStatusText(successMessage);

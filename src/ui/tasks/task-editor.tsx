@@ -1,12 +1,7 @@
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { Problem } from '../api/problem.ts';
-import {
-  parseTaskResponse,
-  type SchedulePreviewResponse,
-  type TaskResponse,
-  type TaskWithBody,
-} from '../api/responses.ts';
+import { type Preview, parseTaskResponse, type Task, type TaskWithBody } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -81,7 +76,7 @@ interface EditorProps {
   readonly formKey: string;
   readonly initial: TaskForm;
   /** The task being edited, or null if the form creates a new task. */
-  readonly task: TaskResponse | null;
+  readonly task: Task | null;
 }
 
 /** The form's draft, and the changes that other users have made to the task since. */
@@ -150,7 +145,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
     saveDraft(formKey, { ...now, sent: sending });
     const headers: Record<string, string> =
       task === null ? { 'idempotency-key': sending.key } : { 'if-match': `"${task.id}-${now.version}"` };
-    const result = await client.send<TaskResponse>(method, path, { body: text, headers });
+    const result = await client.send<Task>(method, path, { body: text, headers });
     if (result.ok) return finishSave(result.value.id);
     return task !== null && result.problem.code === 'version_mismatch' ? resolveConflict(task.id, now) : result.problem;
   };
@@ -399,12 +394,12 @@ function ScheduleField({ client, taskId, form, change, problems }: ScheduleField
 const DEBOUNCE_MS = 200;
 
 /** The live preview of the schedule being typed. */
-interface Preview {
-  readonly response: SchedulePreviewResponse | null;
+interface PreviewState {
+  readonly response: Preview | null;
   readonly problem: Problem | null;
 }
 
-function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): Preview {
+function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): PreviewState {
   const request = buildPreviewRequest(form, taskId);
   const text = JSON.stringify(request);
   const [debounced, setDebounced] = useState(request);
@@ -412,7 +407,7 @@ function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): P
     const timer = setTimeout(() => setDebounced(request), DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [text]);
-  const { value, problem, current } = useFetch<SchedulePreviewResponse>(client, debounced.path, debounced.query, 0);
+  const { value, problem, current } = useFetch<Preview>(client, debounced.path, debounced.query, 0);
   if (debounced.path === null) return { response: null, problem: null };
   return { response: problem === null && current ? value : null, problem };
 }

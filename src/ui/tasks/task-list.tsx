@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { PaginatedResponse, TaskListItemResponse } from '../api/responses.ts';
+import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { type DownTargetList, isTargetDown, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
@@ -42,12 +42,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const address = taskListUrl(filter);
   const position = pagePositionOf(address, cursors);
   const query = { ...queryOf(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
-  const fetched = useFetch<PaginatedResponse<TaskListItemResponse>>(
-    page.client,
-    'v1/tasks',
-    query,
-    FALLBACK_POLL_INTERVAL_MS,
-  );
+  const fetched = useFetch<PaginatedResponse<TaskWithRuns>>(page.client, 'v1/tasks', query, FALLBACK_POLL_INTERVAL_MS);
   const { value, problem, current } = fetched;
   const isSchedulingPaused = useSchedulingPaused(page);
   // While a new list is loading, the rows of the previous list cannot be selected.
@@ -120,8 +115,8 @@ const columnsOf = (
   downTargets: DownTargetList,
   /** The row selection, or null if the user may not edit tasks. */
   selection: TaskSelection | null,
-  menuOf: (task: TaskListItemResponse) => preact.JSX.Element,
-): readonly Column<TaskListItemResponse>[] => [
+  menuOf: (task: TaskWithRuns) => preact.JSX.Element,
+): readonly Column<TaskWithRuns>[] => [
   {
     title: 'Task',
     head:

@@ -3,12 +3,12 @@ import { useEffect } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import {
-  type HistoryRecordResponse,
-  type LastRunResponse,
+  type LastRun,
   type PaginatedResponse,
+  type Preview,
   parseTaskResponse,
-  type SchedulePreviewResponse,
-  type TaskResponse,
+  type Task,
+  type TaskRecord,
   type TaskWithBody,
 } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -131,7 +131,7 @@ function TaskDetails({
         ))}
         <dt>Last run</dt>
         <dd>
-          <LastRun run={task.last_run} />
+          <LastRunResult run={task.last_run} />
         </dd>
         <dt>Schedule</dt>
         <dd>
@@ -215,7 +215,7 @@ function TaskDetails({
 }
 
 /** Shows the result of the latest run, which reveals whether a completed task succeeded or gave up. */
-function LastRun({ run }: { readonly run: LastRunResponse | null }) {
+function LastRunResult({ run }: { readonly run: LastRun | null }) {
   if (run === null) return <span class="quiet">none yet</span>;
   const description = describeRunDetails(run);
   return (
@@ -227,9 +227,9 @@ function LastRun({ run }: { readonly run: LastRunResponse | null }) {
 }
 
 /** Previews the task's next runs, with all of its policies applied. */
-function NextTimes({ client, task }: { readonly client: ApiClient; readonly task: TaskResponse }) {
+function NextTimes({ client, task }: { readonly client: ApiClient; readonly task: Task }) {
   const path = task.finished_at === null ? `v1/tasks/${task.id}/preview` : null;
-  const { value, reload } = useFetch<SchedulePreviewResponse>(client, path, {}, 0);
+  const { value, reload } = useFetch<Preview>(client, path, {}, 0);
   useEffect(reload, [reload, task.next_at, task.version, task.open_executions]);
   // A single due time without remarks is already shown in the task details.
   const isKnown = value?.next.length === 1 && value.next[0]?.note === undefined && value.note === undefined;
@@ -243,14 +243,9 @@ function NextTimes({ client, task }: { readonly client: ApiClient; readonly task
 }
 
 /** Shows the task's own history, including missed due times. */
-function TaskHistory({ page, task }: { readonly page: PageContext; readonly task: TaskResponse }) {
+function TaskHistory({ page, task }: { readonly page: PageContext; readonly task: Task }) {
   const path = `v1/tasks/${task.id}/events`;
-  const { value, reload } = useFetch<PaginatedResponse<HistoryRecordResponse>>(
-    page.client,
-    path,
-    {},
-    FALLBACK_POLL_INTERVAL_MS,
-  );
+  const { value, reload } = useFetch<PaginatedResponse<TaskRecord>>(page.client, path, {}, FALLBACK_POLL_INTERVAL_MS);
   useReloadOn(page.events, (event) => event.task_id === task.id, reload);
   if (value === null) return null;
   return (

@@ -1,0 +1,505 @@
+// Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.
+
+export type TaskState = 'scheduled' | 'paused' | 'completed' | 'cancelled';
+
+export type ExecutionState =
+  | 'attempting'
+  | 'running'
+  | 'waiting'
+  | 'succeeded'
+  | 'failed'
+  | 'skipped'
+  | 'cancelled'
+  | 'unknown';
+
+export interface LastRun {
+  /** The target gets it as webhook-id. */
+  readonly id: string;
+  readonly state: ExecutionState;
+  /** When it was due. */
+  readonly scheduled_at: string;
+  /** Null while the execution runs or waits for its next attempt. */
+  readonly ended_at: string | null;
+  /** The HTTP status of the last answer. */
+  readonly status: number | null;
+  /** Why there was no answer. */
+  readonly error: string | null;
+  /** How many attempts there were. */
+  readonly attempts: number;
+}
+
+export interface Task {
+  /** The id of the task. */
+  readonly id: string;
+  /** The namespace of the task. Null if it has none. */
+  readonly namespace: string | null;
+  /** A key that its owner chose; no other scheduled or paused task of its namespace has it. */
+  readonly key: string | null;
+  readonly name: string | null;
+  readonly tags: readonly string[];
+  readonly schedule: string;
+  /** Null if the schedule needs none. */
+  readonly timezone: string | null;
+  readonly dst: 'once' | 'skip' | 'both' | null;
+  readonly callback: {
+    /** The URL that is called. */
+    readonly url: string;
+    readonly method: 'POST' | 'PUT' | 'PATCH' | 'GET' | 'DELETE';
+    /** The headers that the task sets. */
+    readonly headers: Readonly<Record<string, string>>;
+    /** The body exactly as it was given; absent if there is none. */
+    readonly body?: unknown;
+  };
+  readonly retry: {
+    /** How many attempts are made at most. */
+    readonly attempts: number;
+    readonly backoff: string;
+    readonly backoff_max: string;
+  };
+  /** How long one attempt may take. */
+  readonly timeout: string;
+  readonly misfire: 'latest' | 'skip' | 'all';
+  /** How many missed runs `all` sends at most. */
+  readonly misfire_max: number;
+  readonly overlap: 'allow' | 'skip' | 'queue' | 'replace';
+  readonly delivery: 'at_least_once' | 'at_most_once';
+  /** RFC 3339, UTC, milliseconds. */
+  readonly starts_at: string | null;
+  /** RFC 3339, UTC, milliseconds. */
+  readonly ends_at: string | null;
+  /** The task is completed after this many scheduled runs. */
+  readonly max_runs: number | null;
+  /** How long after its due time a run is given up. */
+  readonly give_up_after: string | null;
+  /** The limit that the task shares with others. */
+  readonly limit: string | null;
+  readonly except: readonly string[];
+  readonly otherwise: 'skip' | 'next_workday' | 'previous_workday';
+  readonly workdays: string | null;
+  /** The longest delay that is added to a due time. */
+  readonly jitter: string | null;
+  /** The name of the secret that signs the callbacks of the task. */
+  readonly signature: string | null;
+  /** When a run must have succeeded. */
+  readonly expect: {
+    readonly succeeded_by?: string;
+    readonly within?: string;
+  } | null;
+  /** The URL that is called when a run has failed for good. */
+  readonly on_failure: {
+    readonly url: string | null;
+    readonly headers?: Readonly<Record<string, string>>;
+    readonly format?: 'json' | 'chat';
+    readonly waiting?: boolean;
+    readonly recovered?: boolean;
+  } | null;
+  /** The URL that is called after each run that succeeds. */
+  readonly on_success: {
+    readonly url: string;
+    readonly headers?: Readonly<Record<string, string>>;
+    readonly format?: 'json' | 'chat';
+  } | null;
+  readonly completion: 'response' | 'report';
+  /** How long the target may work without a report, or an attempt of `xcron://` may take. */
+  readonly deadline: string | null;
+  readonly state: TaskState;
+  /** Increases with each change by its owner. The ETag names it. */
+  readonly version: number;
+  /** When it is called next. Null while the task is paused, and after its schedule has ended. */
+  readonly next_at: string | null;
+  /** The due time of the newest run. */
+  readonly last_scheduled_at: string | null;
+  /** Number of runs that were started. */
+  readonly run_count: number;
+  /** Number of runs that have not finished. */
+  readonly open_executions: number;
+  /** What is left of backfills. */
+  readonly backfills: readonly {
+    /** The due time that runs next. */
+    readonly next: string;
+    /** The last due time. */
+    readonly through: string;
+  }[];
+  /** The newest execution; null before the first one, and after it was deleted. */
+  readonly last_run: LastRun | null;
+  /** When it was created. */
+  readonly created_at: string;
+  /** When its owner last changed it. */
+  readonly updated_at: string;
+  /** When it was completed or cancelled. */
+  readonly finished_at: string | null;
+  /**
+   * True in the answer to a `PUT` if the task was over so long ago that it is not kept any more. Nothing was created.
+   */
+  readonly over?: true;
+}
+
+export interface RecentRun extends LastRun {
+  /** Its number among the runs of the task. */
+  readonly run: number;
+}
+
+export interface ListedTask extends Task {
+  /** Newest first. Present if `runs` was given. */
+  readonly recent_runs?: readonly RecentRun[];
+  /** Present in the list of failing tasks. */
+  readonly failing_since?: string;
+}
+
+export interface Attempt {
+  /** Counted from 1. */
+  readonly number: number;
+  /** The node that had to send the attempt. */
+  readonly node_id: string;
+  /** How often that node had been started by then. */
+  readonly incarnation: number;
+  /** The version of the task that was sent. */
+  readonly task_version: number;
+  readonly result: 'open' | 'succeeded' | 'failed' | 'lost' | 'withheld';
+  /** When the attempt was assigned to the node. */
+  readonly claimed_at: string;
+  /** When the request was sent. */
+  readonly started_at: string | null;
+  /** When the answer was complete, or the attempt was given up. */
+  readonly ended_at: string | null;
+  /** The HTTP status of the answer. */
+  readonly status: number | null;
+  /** Why there was no answer. */
+  readonly error: string | null;
+  /**
+   * The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message with which the
+   * target reported the end.
+   */
+  readonly excerpt: string | null;
+  /** The last report of a target that still worked on the run. */
+  readonly report: {
+    /** When the report came. */
+    readonly at: string;
+    /** In percent. */
+    readonly progress: number | null;
+    /** What the target says about it. */
+    readonly message: string | null;
+  } | null;
+}
+
+export interface Execution {
+  /** Sent to the target as webhook-id; the same for all attempts. */
+  readonly id: string;
+  /** The id of the task. */
+  readonly task_id: string;
+  /** Its number among the runs of the task. */
+  readonly run: number;
+  /** What started it: `schedule`, `manual` by hand, or `backfill` by hand for a due time in the past. */
+  readonly trigger: 'schedule' | 'manual' | 'backfill';
+  /** When it was due. */
+  readonly scheduled_at: string;
+  /** Whether it started more than a second after its due time. */
+  readonly late: boolean;
+  readonly state: ExecutionState;
+  /** How many attempts have failed. */
+  readonly failures: number;
+  /** When the next attempt is due. */
+  readonly next_attempt_at: string | null;
+  /** While the target works on the run: when it has to report at the latest. Otherwise the attempt has failed. */
+  readonly deadline_at: string | null;
+  /** When it was created. */
+  readonly created_at: string;
+  /** Null while it runs or waits for its next attempt. */
+  readonly ended_at: string | null;
+  readonly attempts: readonly Attempt[];
+  /** The body of this run, if it was started with one of its own. Lists do not have this field. */
+  readonly body?: unknown;
+  /**
+   * What the newest attempt has sent, with secrets by name. Null if the task was changed since and this was not kept.
+   * Absent before the first attempt, and in lists.
+   */
+  readonly sent?: {
+    /** The version of the task. */
+    readonly task_version: number;
+    /** The URL that is called. */
+    readonly url: string;
+    readonly method: 'POST' | 'PUT' | 'PATCH' | 'GET' | 'DELETE';
+    /** The headers that the task sets. */
+    readonly headers: Readonly<Record<string, string>>;
+    /** The body exactly as it was given; absent if there is none. */
+    readonly body?: unknown;
+  } | null;
+}
+
+export interface NamedTask {
+  /** The id of the task. */
+  readonly id: string;
+  /** The namespace of the task. Null if it has none. */
+  readonly namespace: string | null;
+  /** The key of the task. */
+  readonly key: string | null;
+  /** The name of the task. */
+  readonly name: string | null;
+  readonly state: TaskState;
+}
+
+export interface RunOfTask {
+  readonly task: NamedTask;
+  readonly execution: Execution;
+}
+
+export interface FailureGroup {
+  readonly task: NamedTask;
+  /** Scheme, host and port of the callback. */
+  readonly target: string;
+  /** The HTTP status or the error of the last attempt. */
+  readonly reason: string;
+  /** How many runs failed for this reason, among those that this page covers. */
+  readonly count: number;
+  /** When the first of them failed. */
+  readonly first_at: string;
+  /** When the last of them failed. */
+  readonly last_at: string;
+  /** The newest of these runs, or null if it was just deleted. */
+  readonly newest: Execution | null;
+}
+
+export interface FailureCause {
+  /** Scheme, host and port of the callbacks. The filter `origin` takes it. */
+  readonly target: string;
+  /** The HTTP status or the error of the last attempt. */
+  readonly reason: string;
+  /** How many runs failed for this reason, among those that this page covers. */
+  readonly runs: number;
+  /** Of how many tasks. */
+  readonly tasks: number;
+  /** When the first of them failed. */
+  readonly first_at: string;
+  /** When the last of them failed. */
+  readonly last_at: string;
+}
+
+export interface MissedRuns {
+  readonly task: NamedTask;
+  /** When these due times were skipped. */
+  readonly at: string;
+  /** The first skipped due time. */
+  readonly from: string;
+  /** The end of the skipped range, just before the due time that was sent. */
+  readonly through: string;
+  /**
+   * Why they were left out. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the run
+   * before was still going. `no_room`: its target or limit had no room. `target_down`: its target did not answer.
+   * `node_lost`: a node had the run already when all nodes were lost, so it may have been sent. `changed`,
+   * `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
+   */
+  readonly reason?: string;
+}
+
+export interface TaskRecord {
+  /** When it happened. */
+  readonly at: string;
+  /** What happened, such as `TaskUpdated`. */
+  readonly type: string;
+  /** Who did it, such as `token:ci` or `schedule`. */
+  readonly by: string;
+  /** The first due time that was skipped. */
+  readonly from?: string;
+  /** The end of the skipped range. */
+  readonly through?: string;
+  /**
+   * Why they were left out. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the run
+   * before was still going. `no_room`: its target or limit had no room. `target_down`: its target did not answer.
+   * `node_lost`: a node had the run already when all nodes were lost, so it may have been sent. `changed`,
+   * `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
+   */
+  readonly reason?: string;
+  /** The fields that a change has set. */
+  readonly changed?: readonly string[];
+  /** The schedule and time zone that a change has replaced. */
+  readonly before?: {
+    /** The schedule until then. */
+    readonly schedule?: string;
+    /** The time zone until then. */
+    readonly timezone?: string;
+  };
+}
+
+export interface Skipped {
+  /** The due time of the run that is skipped. */
+  readonly skipped_at: string;
+  /** When the task is due after that. Null if this was its last run. */
+  readonly next_at: string | null;
+}
+
+export interface Preview {
+  readonly next: readonly {
+    /** The due time. */
+    readonly at: string;
+    /** The same in the time zone of the schedule, with its offset. */
+    readonly local: string;
+    /** How a clock change or a policy of the task has moved this time. */
+    readonly note?: string;
+  }[];
+  /** The schedule in words. */
+  readonly text: string;
+  /** A remark on all of these times, or why there are none. */
+  readonly note?: string;
+}
+
+export interface Reported {
+  /** The id of the run. */
+  readonly id: string;
+  readonly state: ExecutionState;
+  /** When the target has to report next at the latest. Null after the end of the run. */
+  readonly deadline_at: string | null;
+}
+
+export interface ItemError {
+  /** The code as a URN, such as `urn:xcron:error:task_not_found`. */
+  readonly type: string;
+  /** The code in words. */
+  readonly title: string;
+  /** The HTTP status. */
+  readonly status: number;
+  /** For programs. It does not change. */
+  readonly code: string;
+  /** What is wrong, for people. */
+  readonly detail: string;
+  readonly errors: readonly {
+    /** Which field is wrong, as a JSON Pointer such as `/callback/url`. */
+    readonly path: string;
+    /** What is wrong there. */
+    readonly message: string;
+  }[];
+  /** The id of the task. */
+  readonly task_id?: string;
+}
+
+export interface BulkWriteResult {
+  /** What became of this task. */
+  readonly result: 'created' | 'changed' | 'unchanged' | 'refused';
+  /** Null if there is no task. */
+  readonly task_id: string | null;
+  /** Names of the fields that had a different value. */
+  readonly changed: readonly string[];
+  /** True if the task was over so long ago that it is not kept. Nothing was created. */
+  readonly over?: boolean;
+  readonly error?: ItemError;
+}
+
+export interface BulkActionResult {
+  /** Number of tasks that match. */
+  readonly matched: number;
+  /** Number of tasks for which it was done. */
+  readonly done: number;
+  /**
+   * Tasks that the node could not act on, or where it does not know whether it did. The request ends there;
+   * `next_cursor` continues after them.
+   */
+  readonly failed: readonly {
+    /** The id of the task. */
+    readonly task_id: string;
+    readonly error: ItemError;
+  }[];
+}
+
+export interface Changed {
+  /** False if nothing had to be changed. */
+  readonly changed: boolean;
+  /** The change was made, but there is a problem, for example that an added member does not answer. */
+  readonly warning?: string;
+}
+
+export interface Calendar {
+  /** The name of the calendar. */
+  readonly name: string;
+  /** The namespace whose tasks see it. Null if all tasks do. */
+  readonly namespace: string | null;
+  /** Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`. */
+  readonly days: readonly string[];
+  /** After this day, the calendar says nothing any more. */
+  readonly last_day: string;
+}
+
+export interface TargetQueue {
+  /** The namespace of its tasks. Null if they have none. */
+  readonly namespace: string | null;
+  /** The limit that its tasks share. Null if they have none. */
+  readonly limit: string | null;
+  /**
+   * `first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are
+   * not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.
+   */
+  readonly kind: 'first_attempt' | 'retry' | 'unchecked' | 'circuit_breaker';
+  /** Whether it holds runs for paths whose last request was slow. */
+  readonly slow_path: boolean;
+  /** The number of due runs in it. */
+  readonly depth: number;
+  /** When its oldest run was due. */
+  readonly oldest_scheduled_at: string;
+  /**
+   * What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route,
+   * so it gets at most 10 timed retries a second.
+   */
+  readonly blocked_by:
+    | 'target_concurrency'
+    | 'task_concurrency'
+    | 'limit_concurrency'
+    | 'rate_limit'
+    | 'node_concurrency'
+    | 'target_down'
+    | 'retry_budget'
+    | 'no_sender'
+    | null;
+}
+
+export interface Target {
+  /** An origin, or an origin and path, such as `https://api.example/billing/*`. `*` stands for an id. */
+  readonly target: string;
+  /**
+   * `down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has
+   * recovered, and gets the runs that have waited.
+   */
+  readonly state: 'up' | 'down' | 'returning';
+  /** When the outage began. Null if it is up. */
+  readonly since: string | null;
+  /** Its last status or error, such as `502` or `connect_refused`. */
+  readonly reason: string | null;
+  /** How many runs wait behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry. */
+  readonly waiting: number;
+  /** When the first of them was due. */
+  readonly oldest_scheduled_at: string | null;
+  /** How many requests it gets at a time. Null for the usual number. */
+  readonly concurrency: number | null;
+  /** The connected programs of `xcron://NAME`. Absent if there are none. */
+  readonly connected?: {
+    /** How many callbacks they take at a time. */
+    readonly places: number;
+    /** Since when one of them is connected. */
+    readonly since: string;
+  };
+  /**
+   * The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the
+   * response to a retry, and while the leader runs a version without queues.
+   */
+  readonly queued?: number;
+  /** The largest queues, largest first. */
+  readonly queues?: readonly TargetQueue[];
+}
+
+export interface TargetList {
+  /** One entry per target: first those that are not up, by `waiting`, then the others, by `queued`. */
+  readonly items: readonly Target[];
+  /** The queues that targets share once the number of queues has reached its limit. Absent if they are empty. */
+  readonly overflow?: {
+    /** The number of due runs in all overflow queues. */
+    readonly queued: number;
+    /** The largest queues, largest first. */
+    readonly queues: readonly TargetQueue[];
+  };
+  /** All configured health checks, sorted by prefix. Absent if there are none, and in the response to a retry. */
+  readonly health_checks?: readonly {
+    /** An origin, or an origin and path. The check covers all URLs below it. */
+    readonly prefix: string;
+    /** The URL of the health check. */
+    readonly url: string;
+  }[];
+  /** Whether there are more than these. */
+  readonly more: boolean;
+}
