@@ -60,6 +60,22 @@ describe('recovery advice for a corrupt data directory', () => {
   });
   after(() => removeOwn(root));
 
+  test('store check --json lists the corruption in the field damages', async () => {
+    const directory = join(root, 'json-report');
+    cpSync(join(root, 'whole'), directory, { recursive: true });
+    remove(groupPaths(directory).guard);
+    const report = JSON.parse((await runCliInProcess(['store', 'check', '--json', '--data-dir', directory])).out);
+    assert.deepEqual(Object.keys(report), [
+      'kind',
+      'identity',
+      'damages',
+      'entriesLostAtLeast',
+      'appliedIndex',
+      'plan',
+    ]);
+    assert.deepEqual(report.damages, [{ kind: 'missing-file', file: 'guard' }]);
+  });
+
   /** Returns the error with which the node refuses to start, or null if it starts and has all tasks. */
   async function startupError(directory: string): Promise<string | null> {
     try {

@@ -47,7 +47,7 @@ export async function runStoreCheck(
   if (statSync(dataDir).isFile()) return checkBackup(dataDir, json === true, terminal);
   return handleStorageErrors(terminal, dataDir, () => {
     const report = checkStore(dataDir);
-    if (json === true) terminal.out(JSON.stringify(omitInspection(report)));
+    if (json === true) terminal.out(JSON.stringify(toStoreReportJson(report)));
     else for (const line of formatStoreReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
     return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT.done : EXIT.storage;
   });
@@ -172,11 +172,14 @@ export async function handleStorageErrors(
   }
 }
 
-/** Omits the inspection details from a report, because only truncation needs them. */
-const omitInspection = (report: StoreReport): unknown => {
+/**
+ * Converts a report to the output of `--json`. The field names, such as `damages`, are released. The inspection details
+ * are omitted, because only truncation needs them.
+ */
+const toStoreReportJson = (report: StoreReport): unknown => {
   if (report.kind !== 'damaged') return report;
-  const { inspection: _, ...rest } = report;
-  return rest;
+  const { kind, identity, corruptions, entriesLostAtLeast, appliedIndex, plan } = report;
+  return { kind, identity, damages: corruptions, entriesLostAtLeast, appliedIndex, plan };
 };
 
 function formatStoreReport(report: StoreReport, dataDir: string): readonly string[] {
