@@ -50,7 +50,7 @@ export function createReadOracle(state: InMemoryEntities): ProjectionReadMethods
     listExecutions: toAsync(reads.listExecutions),
     dueAfter: toAsync(reads.dueAfter),
     openClaims: toAsync(reads.openClaims),
-    listPrunable: toAsync(reads.prunable),
+    listPrunable: toAsync(reads.listPrunable),
     newestDeadLetters: toAsync(reads.newestDeadLetters),
     newestFailures: toAsync(reads.newestFailures),
     newestMissed: toAsync(reads.newestMissed),
