@@ -9,6 +9,8 @@ import { pathToFileURL } from 'node:url';
  * installed:
  *
  *   node ops/bench/profile.ts [FOLDER]
+ *
+ * The profiler loads the test harness of that version. If it has no `test/support`, run its own copy of this script.
  */
 const COUNT = 1_000;
 const ROUNDS = 3;

@@ -4,8 +4,8 @@ import { decodeText } from '../text-encoding.ts';
 import { toPrintable } from './terminal.ts';
 
 /**
- * Reads a text file of at most `bytesMax` bytes, or standard input for `-`. Invalid byte sequences become `UNDECODED`,
- * which the caller must reject.
+ * Reads a text file of at most `bytesMax` bytes, or standard input for `-`. Invalid byte sequences become
+ * `UNDECODABLE_MARKER`, which the caller must reject.
  */
 export async function readTextFileWithLimit(file: string, bytesMax: number): Promise<Result<string, string>> {
   const name = file === '-' ? 'standard input' : toPrintable(file);
