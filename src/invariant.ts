@@ -1,6 +1,6 @@
 /**
- * The invariants, numbered as in docs/inside.md. A violation throws, and the node logs the number and exits with code
- * 70.
+ * The invariants, numbered as in docs/contributing/architecture.md. A violation throws, and the node logs the number
+ * and exits with code 70.
  */
 export type InvariantId = 'I1' | 'I2' | 'I3' | 'I4' | 'I5' | 'I6' | 'I7' | 'I8' | 'I9' | 'I10' | 'I11';
 

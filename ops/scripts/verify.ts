@@ -38,7 +38,7 @@ const CHECKS: readonly Check[] = [
   { name: 'types-of-pages', command: bin('tsc'), args: ['-p', 'src/ui'] },
   { name: 'unused-exports', command: bin('knip'), args: ['--no-progress', '--no-config-hints'] },
   { name: 'layering', command: node, args: lintTests('layering') },
-  { name: 'house-rules', command: node, args: lintTests('tidy', 'documentation') },
+  { name: 'repository-rules', command: node, args: lintTests('rules', 'documentation') },
   { name: 'launcher', command: node, args: lintTests('launcher', 'bundle', 'system-tools', 'test-command') },
   { name: 'tools', command: node, args: tests(...globSync('test/{ops,faults}/*.test.ts')) },
   { name: 'manual', command: node, args: opsTests('manual') },

@@ -6,7 +6,7 @@ import { EVENT_KINDS } from '../../src/observability/events/feed-event.ts';
 import { listProjectFiles, ROOT, readProjectFile } from './project-files.ts';
 
 /** The documentation pages. Every file that they mention or link to must exist. */
-const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w-]+|ops\/[\w-]+)\.md$/.test(path));
+const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w/-]+|ops\/[\w-]+)\.md$/.test(path));
 /** The changelog is excluded, because old entries keep the names that were correct at the time. */
 const currentPages = pages.filter((path) => path !== 'CHANGELOG.md');
 
@@ -74,7 +74,7 @@ test('the HTTP reference describes every field', () => {
 
 test('every docs page is reachable from the README within two links', () => {
   const readme = readProjectFile('README.md');
-  const reached = new Set([...readme.matchAll(/\]\((docs\/[\w-]+\.md)/g)].map(([, path]) => path));
+  const reached = new Set([...readme.matchAll(/\]\((docs\/[\w/-]+\.md)/g)].map(([, path]) => path));
   const deeper = [...reached].flatMap((page = '') =>
     [...readProjectFile(page).matchAll(/\]\(([\w-]+\.md)/g)].map(([, path]) => `docs/${path}`),
   );
