@@ -9,7 +9,8 @@ import { setup } from 'xstate';
  */
 export const ATTEMPT_EVENTS = [
   /**
-   * A connection is ready, the claim has just been checked and is still valid (I6), and the request is being written.
+   * A connection is ready, the claim has just been checked and is still valid (invariant I6), and the request is being
+   * written.
    */
   'released',
   /** A connection is ready, but the claim is no longer valid, so the request is not written. */

@@ -44,7 +44,7 @@ interface Transition {
 }
 type Transitions = ReadonlyMap<string, readonly Transition[]>;
 
-export function chartOf(name: string, machine: AnyStateMachine): Chart {
+export function buildChart(name: string, machine: AnyStateMachine): Chart {
   const { root } = machine;
   const arrows = new Map<string, { from: string | null; to: string; moves: ChartTransition[] }>();
   const addEdge = (from: string | null, to: string, move: ChartTransition): void => {

@@ -5,13 +5,13 @@ import { createMachine } from 'xstate';
  * claimed, when a user triggers a manual run, or when a policy skips the due time.
  */
 export type ExecutionLifecycleEvent =
-  /** One incarnation of one node claimed an attempt (I6). */
+  /** One incarnation of one node claimed an attempt (invariant I6). */
   | { type: 'CLAIM' }
   /** A node preclaimed an attempt before its due time. */
   | { type: 'HOLD' }
   /**
-   * A preclaimed run became due and no result followed soon, or it became due according to clocks that ran ahead and
-   * are being corrected.
+   * A preclaimed run became due and its result did not arrive soon afterwards. Also sent if the run became due
+   * according to clocks that ran ahead and are being corrected.
    */
   | { type: 'FALL_DUE' }
   /** A user triggered this run manually, outside the schedule. */

@@ -1,4 +1,6 @@
-/** The only source of time for the outer layers. The pure modules receive the time as an input (I9). */
+/**
+ * The only source of time for the modules that do I/O. The pure modules receive the time as an input (invariant I9).
+ */
 export interface Clock {
   /** Wall-clock time in unix milliseconds. It may jump forward or back. */
   nowMs(): number;

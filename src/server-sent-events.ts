@@ -20,7 +20,7 @@ export interface ServerSentEventReader {
  * The size limit for one event. The server's events are far smaller, so a longer one means that the input is not an
  * event stream.
  */
-const BLOCK_CHARS_MAX = 1_048_576;
+const EVENT_CHARS_MAX = 1_048_576;
 
 export function createServerSentEventReader(): ServerSentEventReader {
   let buffer = '';
@@ -66,7 +66,7 @@ export function createServerSentEventReader(): ServerSentEventReader {
           if (completed !== null) events.push(completed);
         }
       }
-      if (buffer.length + data.reduce((sum, one) => sum + one.length, 0) > BLOCK_CHARS_MAX)
+      if (buffer.length + data.reduce((sum, one) => sum + one.length, 0) > EVENT_CHARS_MAX)
         throw new RangeError('an event without an end');
       return events;
     },

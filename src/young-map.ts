@@ -1,5 +1,8 @@
-/** A `YoungMap` copies its Map after this many insertions, or after as many as it has entries if that is more. */
-export const INSERTIONS_PER_COPY_MIN = 256;
+/**
+ * A `YoungMap` copies its Map after this many insertions, or after as many insertions as it has entries, whichever is
+ * more.
+ */
+export const MIN_INSERTIONS_BETWEEN_COPIES = 256;
 
 /**
  * A map that keeps its table in V8's young generation, for high-churn values such as in-flight requests.
@@ -24,7 +27,7 @@ export class YoungMap<K, V> {
   }
   set(key: K, value: V): void {
     this.#added += 1;
-    if (this.#added > Math.max(INSERTIONS_PER_COPY_MIN, this.#map.size)) {
+    if (this.#added > Math.max(MIN_INSERTIONS_BETWEEN_COPIES, this.#map.size)) {
       this.#added = 0;
       this.#map = new Map(this.#map);
     }

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../src/sim/random.ts';
-import { INSERTIONS_PER_COPY_MIN, YoungMap } from '../src/young-map.ts';
+import { MIN_INSERTIONS_BETWEEN_COPIES, YoungMap } from '../src/young-map.ts';
 
-test('a YoungMap has the same entries and order as a Map across many copies', () => {
+test('a YoungMap, which periodically copies its backing Map, keeps the same entries and order as a plain Map', () => {
   const random = createRandom(1, 'young map');
   const [young, plain] = [new YoungMap<number, number>(), new Map<number, number>()];
-  for (let step = 0; step < 20 * INSERTIONS_PER_COPY_MIN; step += 1) {
+  for (let step = 0; step < 20 * MIN_INSERTIONS_BETWEEN_COPIES; step += 1) {
     const key = Math.floor(random.between(0, 100));
     const isAdded = random.chance(0.6);
     assert.deepEqual([young.has(key), young.get(key), young.size], [plain.has(key), plain.get(key), plain.size]);

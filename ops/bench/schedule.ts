@@ -1,6 +1,6 @@
 import { Cron } from 'croner';
 import { normalizeCron, tokenize } from '../../src/schedule/cron-expression.ts';
-import { compileZonedCron, computeNextMs } from '../../src/schedule/next-fire.ts';
+import { compileZonedCron, computeNextFireMs } from '../../src/schedule/next-fire.ts';
 
 const EXPRESSIONS = ['*/5 * * * *', '30 2 * * *', '0 9 * * 1-5', '0 0 1 * *'];
 const ITERATIONS = 2_000;
@@ -12,7 +12,7 @@ function nextWithXcron(line: string, timezone: string, afterMs: number): number 
   const checked = normalizeCron(tokenize(line), line.length, 'seed');
   if (!checked.ok) throw new Error(`"${line}" was refused`);
   const opened = compileZonedCron({ kind: 'cron', format: line, fields: checked.value.fields, timezone, dst: 'once' });
-  return opened === null ? null : computeNextMs(opened.line, opened.zone, afterMs);
+  return opened === null ? null : computeNextFireMs(opened.line, opened.zone, afterMs);
 }
 
 const nextWithCroner = (line: string, timezone: string, afterMs: number): number | null =>

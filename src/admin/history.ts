@@ -19,7 +19,7 @@ const KIND_OF_CHANGE = {
 
 const KINDS = ['leader_elected', 'node_started', ...Object.values(KIND_OF_CHANGE), 'operation'] as const;
 
-const strict = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const nullableString = (description: string) => Type.Unsafe<string | null>({ type: ['string', 'null'], description });
 
 const itemSchema = Type.Object(
@@ -45,7 +45,7 @@ const itemSchema = Type.Object(
     }),
     request_id: nullableString('The id under which the audit has this operation.'),
   },
-  strict,
+  noAdditionalProperties,
 );
 type HistoryItem = Static<typeof itemSchema>;
 type HistoryEvent = Omit<HistoryItem, 'times' | 'first_at'>;
@@ -104,8 +104,8 @@ export const historyOperation: AdminOperation = {
   scope: 'cluster',
   summary:
     'List what happened to the cluster and why, newest first: leaders, starts of nodes, changes of members, and what operators asked for; it survives restarts',
-  input: Type.Object({}, strict),
-  output: Type.Object({ items: Type.Array(itemSchema) }, strict),
+  input: Type.Object({}, noAdditionalProperties),
+  output: Type.Object({ items: Type.Array(itemSchema) }, noAdditionalProperties),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: buildHistory(node) }),
 };

@@ -2,7 +2,7 @@
  * The maximum number of NATS admin requests that a node handles concurrently. Further requests are rejected as
  * `overloaded`.
  */
-export const OPERATIONS_IN_FLIGHT_MAX = 64;
+export const NATS_OPERATIONS_IN_FLIGHT_MAX = 64;
 /**
  * The retry delay after the node failed to register its admin service or to publish events, because the NATS servers
  * are unreachable or deny permission.

@@ -21,7 +21,7 @@ export interface AdminRequest {
 
 const validators = new Map<string, Validator>();
 
-function validatorOf(operation: AdminOperation): Validator {
+function getValidator(operation: AdminOperation): Validator {
   let validator = validators.get(operation.name);
   if (validator === undefined) {
     validator = Compile(operation.input);
@@ -48,19 +48,19 @@ export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): 
   if (requestId !== undefined && !isRequestId(requestId)) {
     return malformed(`"request_id" is not a text of 1 to ${REQUEST_ID_CHARS_MAX} visible ASCII characters`);
   }
-  const validator = validatorOf(operation);
+  const validator = getValidator(operation);
   if (!validator.Check(input)) {
     const [first] = validator.Errors(input);
     return malformed(first === undefined ? 'the input does not fit' : formatValidationError(first));
   }
-  return ok({ requestId: requestId === undefined ? null : commandIdOf(operation, requestId, input), input });
+  return ok({ requestId: requestId === undefined ? null : buildCommandId(operation, requestId, input), input });
 }
 
 /**
  * Builds the idempotency id of a command, which includes a hash of its input, as it does over HTTP. Otherwise a
  * different request that reuses an id would be reported as done.
  */
-function commandIdOf({ name }: AdminOperation, requestId: string, input: AdminInput): CommandId {
+function buildCommandId({ name }: AdminOperation, requestId: string, input: AdminInput): CommandId {
   const id = `nats/${name}/${requestId}`;
   const fields = Object.entries(input).toSorted(([a], [b]) => (a < b ? -1 : 1));
   if (fields.length === 0) return id as CommandId;

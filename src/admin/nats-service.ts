@@ -4,8 +4,8 @@ import { type NatsAccess, ReconnectingConnection } from '../cluster/nats-connect
 import type { SchedulerNode } from '../node/api.ts';
 import {
   MEMBERSHIP_POLL_INTERVAL_MS,
+  NATS_OPERATIONS_IN_FLIGHT_MAX,
   NON_MEMBER_POLL_INTERVAL_MS,
-  OPERATIONS_IN_FLIGHT_MAX,
   OVERLOADED_RETRY_MS,
 } from './limits.ts';
 import { createServiceSubscriptions, type MicroEndpoint, maxMessageBodyBytes } from './micro-service.ts';
@@ -87,7 +87,7 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
         `no such verb; available are ${operations.map(({ name }) => name).join(', ')}`,
       );
     }
-    if (inFlight.size >= OPERATIONS_IN_FLIGHT_MAX) {
+    if (inFlight.size >= NATS_OPERATIONS_IN_FLIGHT_MAX) {
       const detail = `${inFlight.size} operations are in progress on this node`;
       return { ok: false, error: { code: 'overloaded', detail, retryAfterMs: OVERLOADED_RETRY_MS } };
     }

@@ -21,7 +21,7 @@ import {
  * the operation was audited.
  */
 
-const strict = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const nodeIdField = {
   node_id: Type.Optional(
     Type.String({
@@ -54,14 +54,14 @@ function defineNodeOperation({
   operation,
   execute,
 }: NodeOperationSpec): AdminOperation {
-  const inputSchema: TObject = Type.Object({ ...nodeIdField, ...input }, strict);
+  const inputSchema: TObject = Type.Object({ ...nodeIdField, ...input }, noAdditionalProperties);
   return {
     name,
     access: 'admin',
     scope: 'node',
     summary,
     input: inputSchema,
-    output: Type.Object({ ...auditFields, ...output }, strict),
+    output: Type.Object({ ...auditFields, ...output }, noAdditionalProperties),
     errors: ['other_node', ...errors],
     async run(params, context) {
       const { nodeId, members } = context.node.status();

@@ -9,8 +9,8 @@ import { type AdminOperation, adminSuccess, type HostControls } from './operatio
 
 /** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
-const strict = { additionalProperties: false } as const;
-const emptyInput = Type.Object({}, strict);
+const noAdditionalProperties = { additionalProperties: false } as const;
+const emptyInput = Type.Object({}, noAdditionalProperties);
 const nullable = (type: 'string' | 'number' | 'integer', description?: string) =>
   Type.Unsafe<unknown>({ type: [type, 'null'], ...(description === undefined ? {} : { description }) });
 
@@ -26,7 +26,7 @@ export const memberSchema = Type.Object(
     lag_ms: nullable('number', 'How long ago it was last heard, in milliseconds.'),
     alive: Type.Boolean({ description: 'Whether it was heard lately.' }),
   },
-  strict,
+  noAdditionalProperties,
 );
 
 export const clusterStatusSchema = Type.Object(
@@ -61,7 +61,7 @@ export const clusterStatusSchema = Type.Object(
       'Starts another node of this cluster; credentials are left out. Null if this node runs without NATS.',
     ),
   },
-  strict,
+  noAdditionalProperties,
 );
 
 export function toClusterStatusJson(node: SchedulerNode, host: HostControls): Readonly<Record<string, unknown>> {
@@ -115,7 +115,7 @@ const membersOperation: AdminOperation = {
   scope: 'cluster',
   summary: 'List the members; only the leader knows how far each one is',
   input: emptyInput,
-  output: Type.Object({ items: Type.Array(memberSchema) }, strict),
+  output: Type.Object({ items: Type.Array(memberSchema) }, noAdditionalProperties),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.status().members.map(toMemberJson) }),
 };
@@ -148,11 +148,11 @@ const auditOperation: AdminOperation = {
             reason: nullable('string', 'Why it was refused.'),
             ended_at: nullable('string', 'When its outcome was recorded.'),
           },
-          strict,
+          noAdditionalProperties,
         ),
       ),
     },
-    strict,
+    noAdditionalProperties,
   ),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.operations().map(toAuditRecordJson).toReversed() }),
@@ -213,7 +213,7 @@ const readTraceOperation: AdminOperation = {
         }),
       ),
     },
-    strict,
+    noAdditionalProperties,
   ),
   output: Type.Object(
     {
@@ -226,7 +226,7 @@ const readTraceOperation: AdminOperation = {
       header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
       items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The lines.' }),
     },
-    strict,
+    noAdditionalProperties,
   ),
   errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {

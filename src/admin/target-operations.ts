@@ -5,7 +5,7 @@ import { type AdminOperation, adminSuccess, adminUnavailable } from './operation
 
 /** Admin operations that list targets with their backlogs, and retry a target that is down. */
 
-const strict = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const nullable = <T extends string | number>(type: 'string' | 'integer', description: string) =>
   Type.Unsafe<T | null>({ type: [type, 'null'], description });
 
@@ -29,7 +29,7 @@ const queueSchema = Type.Object(
         'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
     }),
   },
-  strict,
+  noAdditionalProperties,
 );
 const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
 
@@ -59,7 +59,10 @@ const targetSchema = Type.Object(
           places: Type.Integer({ description: 'How many callbacks they take at a time.' }),
           since: Type.String({ format: 'date-time', description: 'Since when one of them is connected.' }),
         },
-        { ...strict, description: 'The connected programs of `xcron://NAME`. Absent if there are none.' },
+        {
+          ...noAdditionalProperties,
+          description: 'The connected programs of `xcron://NAME`. Absent if there are none.',
+        },
       ),
     ),
     queued: Type.Optional(
@@ -71,7 +74,7 @@ const targetSchema = Type.Object(
     ),
     queues: Type.Optional(queuesSchema),
   },
-  strict,
+  noAdditionalProperties,
 );
 const healthChecksSchema = Type.Array(
   Type.Object(
@@ -79,7 +82,7 @@ const healthChecksSchema = Type.Array(
       prefix: Type.String({ description: 'An origin, or an origin and path. The check covers all URLs below it.' }),
       url: Type.String({ description: 'The URL of the health check.' }),
     },
-    strict,
+    noAdditionalProperties,
   ),
   {
     description:
@@ -98,7 +101,7 @@ const listSchema = Type.Object(
           queues: queuesSchema,
         },
         {
-          ...strict,
+          ...noAdditionalProperties,
           description:
             'The queues that targets share once the number of queues has reached its limit. Absent if they are empty.',
         },
@@ -107,7 +110,7 @@ const listSchema = Type.Object(
     health_checks: Type.Optional(healthChecksSchema),
     more: Type.Boolean({ description: 'Whether there are more than these.' }),
   },
-  strict,
+  noAdditionalProperties,
 );
 
 const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
@@ -150,7 +153,7 @@ export const listTargetsOperation: AdminOperation = {
   scope: 'cluster',
   summary:
     'List the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
-  input: Type.Object({}, strict),
+  input: Type.Object({}, noAdditionalProperties),
   output: listSchema,
   errors: [],
   async run(_input, { node }) {
@@ -179,7 +182,7 @@ export const retryTargetOperation: AdminOperation = {
           'The URL of a task, a URL prefix, or a target as it is listed. A retry still waits for a custom backoff or a `Retry-After`, and the last of the default number of attempts waits for its deadline.',
       }),
     },
-    strict,
+    noAdditionalProperties,
   ),
   output: listSchema,
   errors: [],

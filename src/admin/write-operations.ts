@@ -23,8 +23,8 @@ import {
  * records them.
  */
 
-const strict = { additionalProperties: false } as const;
-const strictObject = <P extends TProperties>(properties: P): TObject => Type.Object(properties, strict);
+const noAdditionalProperties = { additionalProperties: false } as const;
+const strictObject = <P extends TProperties>(properties: P): TObject => Type.Object(properties, noAdditionalProperties);
 
 const NODE_ID_PATTERN = '^[a-z0-9-]{1,32}$';
 const nodeId = Type.String({ pattern: NODE_ID_PATTERN, description: 'a node id: 1 to 32 of a-z, 0-9 and -' });
@@ -43,7 +43,7 @@ const changedSchema = Type.Object(
       }),
     ),
   },
-  strict,
+  noAdditionalProperties,
 );
 
 interface WriteOperationSpec {
@@ -94,7 +94,7 @@ function toAdminOutcome(outcome: OperationOutcome): AdminOutcome {
   }
 }
 
-const text = (value: unknown): string => String(value);
+const toText = (value: unknown): string => String(value);
 
 const runTaskOperation: AdminOperation = {
   name: 'run-task',
@@ -113,11 +113,11 @@ const runTaskOperation: AdminOperation = {
       task_id: Type.String({ description: 'The id of the task.' }),
       run_count: Type.Integer({ description: 'Number of runs that were started, with this one.' }),
     },
-    strict,
+    noAdditionalProperties,
   ),
   errors: ['task_not_found', 'task_finished', 'key_taken', 'task_paused', 'task_busy', 'outcome_unknown'],
   async run(input, { node, requestContext, requestId }) {
-    const name = parseTaskName(text(input.task_id));
+    const name = parseTaskName(toText(input.task_id));
     const read = name === null || typeof name === 'string' ? null : await node.readTask(name);
     if (read?.ok === false) return adminUnavailable(read);
     const taskId = typeof name === 'string' ? name : read?.value?.taskId;
@@ -173,9 +173,9 @@ export const setTargetOperation: AdminOperation = {
   async run({ url, concurrency, health_check: checkUrl }, context) {
     if (concurrency === undefined && checkUrl === undefined)
       return adminFailure('validation_failed', 'there is nothing to set: give concurrency, health_check, or both');
-    const healthCheck = checkUrl === undefined ? undefined : parseHealthCheck(text(url), checkUrl, context);
+    const healthCheck = checkUrl === undefined ? undefined : parseHealthCheck(toText(url), checkUrl, context);
     if (healthCheck?.ok === false) return healthCheck;
-    const parsed = URL.parse(healthCheck?.value.prefix ?? text(url));
+    const parsed = URL.parse(healthCheck?.value.prefix ?? toText(url));
     if (parsed === null)
       return adminFailure('validation_failed', 'the URL is malformed: use one such as https://api.example');
     const { origin: target, pathname, search } = parsed;
@@ -200,7 +200,7 @@ function parseHealthCheck(
 ): Result<HealthCheckChange, AdminError> {
   const prefix = parseHealthCheckPrefix(prefixText);
   if (!prefix.ok) return refused({ code: 'validation_failed', detail: `the URL prefix is refused: ${prefix.error}` });
-  const url = checkUrl === null ? ok(null) : parseHealthCheckUrl(text(checkUrl), prefix.value, rules);
+  const url = checkUrl === null ? ok(null) : parseHealthCheckUrl(toText(checkUrl), prefix.value, rules);
   if (!url.ok) return refused({ code: 'callback_url_refused', detail: `the health check is refused: ${url.error}` });
   return ok({ prefix: prefix.value, url: url.value });
 }
@@ -221,8 +221,8 @@ export const writeOperations: readonly AdminOperation[] = [
     }),
     operation: (input) => ({
       type: 'add-member',
-      nodeId: text(input.node_id),
-      instance: text(input.instance),
+      nodeId: toText(input.node_id),
+      instance: toText(input.instance),
       kind: input.kind === 'worker' ? 'worker' : 'learner',
     }),
   }),
@@ -231,7 +231,7 @@ export const writeOperations: readonly AdminOperation[] = [
     summary: 'Make a learner a voter now, if it has caught up',
     input: strictObject({ node_id: nodeId }),
     errors: ['member_not_found'],
-    operation: (input) => ({ type: 'promote-member', nodeId: text(input.node_id) }),
+    operation: (input) => ({ type: 'promote-member', nodeId: toText(input.node_id) }),
   }),
   defineWriteOperation({
     name: 'remove',
@@ -245,7 +245,7 @@ export const writeOperations: readonly AdminOperation[] = [
     errors: ['member_not_found', 'would_lose_majority', 'would_leave_no_sender'],
     operation: (input) => ({
       type: 'remove-member',
-      nodeId: text(input.node_id),
+      nodeId: toText(input.node_id),
       acceptLostMajority: input.accept_lost_majority === true,
     }),
   }),
@@ -256,7 +256,7 @@ export const writeOperations: readonly AdminOperation[] = [
     errors: ['member_not_found'],
     operation: (input) => ({
       type: 'transfer-leadership',
-      to: input.node_id === undefined ? null : text(input.node_id),
+      to: input.node_id === undefined ? null : toText(input.node_id),
     }),
   }),
   defineWriteOperation({
@@ -271,7 +271,7 @@ export const writeOperations: readonly AdminOperation[] = [
     errors: ['member_not_found', 'would_leave_no_sender'],
     operation: (input) => ({
       type: 'drain-node',
-      nodeId: text(input.node_id),
+      nodeId: toText(input.node_id),
       acceptNoSender: input.accept_no_sender === true,
     }),
   }),
@@ -280,7 +280,7 @@ export const writeOperations: readonly AdminOperation[] = [
     summary: 'Let a drained node send callbacks again',
     input: strictObject({ node_id: nodeId }),
     errors: ['member_not_found'],
-    operation: (input) => ({ type: 'undrain-node', nodeId: text(input.node_id) }),
+    operation: (input) => ({ type: 'undrain-node', nodeId: toText(input.node_id) }),
   }),
   defineWriteOperation({
     name: 'pause',
@@ -314,10 +314,10 @@ export const writeOperations: readonly AdminOperation[] = [
     }),
     operation: (input) => ({
       type: 'set-limit',
-      name: text(input.name),
+      name: toText(input.name),
       limit: {
         ...(input.concurrency === undefined ? {} : { concurrency: Number(input.concurrency) }),
-        ...(input.rate === undefined ? {} : { rate: parseRate(text(input.rate)) as NonNullable<NamedLimit['rate']> }),
+        ...(input.rate === undefined ? {} : { rate: parseRate(toText(input.rate)) as NonNullable<NamedLimit['rate']> }),
       },
     }),
   }),
@@ -325,7 +325,7 @@ export const writeOperations: readonly AdminOperation[] = [
     name: 'remove-limit',
     summary: 'Remove a limit; tasks that name it then run without it',
     input: strictObject({ name: limitName }),
-    operation: (input) => ({ type: 'remove-limit', name: text(input.name) }),
+    operation: (input) => ({ type: 'remove-limit', name: toText(input.name) }),
   }),
   setTargetOperation,
   runTaskOperation,

@@ -102,7 +102,7 @@ export function normalizeToml(text: string): string {
 
 /**
  * Returns a hint about the likely mistake in an invalid TOML line, or an empty string. The hint never quotes the line,
- * which may contain a secret (I11).
+ * which may contain a secret (invariant I11).
  */
 export function tomlErrorHint(line: string): string {
   if (/^\s*[\w-]+\s*:/.test(line)) return '; TOML uses an equals sign: key = value';

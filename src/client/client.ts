@@ -53,7 +53,7 @@ export interface ConnectOptions {
    * namespace.
    */
   readonly namespace?: string | undefined;
-  /** The timeout of a call, including all retries. The default is 30,000. */
+  /** The timeout of a call in milliseconds, including all retries. The default is 30,000. */
   readonly timeoutMs?: number;
   /**
    * A signal for graceful shutdown. Once it aborts, new calls and retries fail with the signal's reason. Requests
@@ -78,7 +78,7 @@ export interface Xcron {
   create(task: NewTask, options?: CallOptions): Promise<Task>;
   /**
    * Creates the task with this key, or updates it to match `task` exactly (upsert). Safe to call every time your
-   * program starts.
+   * application starts.
    */
   put(key: string, task: Omit<NewTask, 'key'>, options?: CallOptions): Promise<PutResult>;
   /**
@@ -127,17 +127,17 @@ export interface Xcron {
   /** Immediately retries the runs of all matching tasks that are waiting for their next attempt or for their target. */
   retryAll(tasks: TaskSelection, options?: DryRunOptions): Promise<BulkActionResult>;
 
-  /** The executions of the task, newest first. */
+  /** Iterates over the runs of the task, newest first. */
   executions(task: TaskName, options?: ReadOptions): AsyncGenerator<Execution, void, undefined>;
-  /** Returns one execution by run number, or null if it does not exist or was purged. */
+  /** Returns one run by its number, or null if it does not exist or was purged. */
   execution(task: TaskName, run: number, options?: ReadOptions): Promise<Execution | null>;
   /** Returns the events of the task itself, oldest first. The newest 50 events are retained. */
   history(task: TaskName, options?: ReadOptions): Promise<readonly TaskRecord[]>;
   /** Lists the runs in progress across all tasks, longest-running first. */
   running(options?: ReadOptions): Promise<Truncated<RunOfTask>>;
   /**
-   * Reports the progress or result of a run that this program has accepted. An error with the code `report_late` means
-   * that the run has ended, and the work can be stopped.
+   * Reports the progress or result of a run that your application has accepted. An error with the code `report_late`
+   * means that the run has ended, and the work can be stopped.
    */
   report(run: AcceptedRun, report: Report, options?: CallOptions): Promise<Reported>;
 
@@ -171,7 +171,7 @@ export interface Xcron {
   /** Removes a limit. Tasks that reference it then run without it. */
   removeLimit(name: string, options?: CallOptions): Promise<Changed>;
 
-  /** Lists the calendars of excluded days that tasks can reference. */
+  /** Lists the holiday calendars (named sets of excluded days) that tasks can reference. */
   calendars(options?: CallOptions): Promise<readonly Calendar[]>;
   /** Returns the calendar, or null if it does not exist. */
   calendar(name: string, options?: CallOptions): Promise<Calendar | null>;
@@ -193,11 +193,11 @@ export interface Xcron {
 }
 
 const DEFAULT_URL = 'http://127.0.0.1:8000';
-const TIMEOUT_MS = 30_000;
+const DEFAULT_TIMEOUT_MS = 30_000;
 const NAMESPACE = /^[a-z0-9][\w.-]{0,63}$/i;
 
 export function connect(options: ConnectOptions = {}): Xcron {
-  const { url = DEFAULT_URL, token, namespace, timeoutMs = TIMEOUT_MS, closing } = options;
+  const { url = DEFAULT_URL, token, namespace, timeoutMs = DEFAULT_TIMEOUT_MS, closing } = options;
   const urls = parseNodeUrls(url);
   const unusable = urls.find((one) => !/^https?:\/\/[^/]/i.test(one));
   if (unusable !== undefined)
@@ -325,7 +325,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
     list: (filter, options) => paginate(tasks, options, filter),
     update(task, changes, expected, options) {
       const headers: Readonly<Record<string, string>> =
-        expected === undefined ? {} : { 'if-match': etagOf(task, expected) };
+        expected === undefined ? {} : { 'if-match': buildIfMatch(task, expected) };
       // A conditional update is not idempotent: a retry would conflict with the version that the first attempt created.
       return request('PATCH', pathOf(task), options, { body: changes, headers, isIdempotent: expected === undefined });
     },
@@ -448,7 +448,7 @@ function serializeBody(body: unknown): string {
  * Builds an If-Match value. It includes the task ID where known, because a bare version also matches a later task with
  * the same key.
  */
-function etagOf(task: TaskName, expected: number | Pick<Task, 'id' | 'version'>): string {
+function buildIfMatch(task: TaskName, expected: number | Pick<Task, 'id' | 'version'>): string {
   if (typeof expected !== 'number') return `"${expected.id}-${expected.version}"`;
   return typeof task === 'string' && /^\d+$/.test(task) ? `"${task}-${expected}"` : `"${expected}"`;
 }

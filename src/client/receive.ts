@@ -4,13 +4,15 @@ import { tryParseJson } from '../try-parse-json.ts';
 import type { AcceptedRun } from './types.ts';
 
 /**
- * Receivers are workers without a public URL. A receiver opens connections to the nodes, which send the callbacks for
- * `xcron://NAME/…` over them. Each connection carries one callback at a time.
+ * Options for a worker, which needs no public URL. A worker opens connections to the nodes, which send the callbacks
+ * for `xcron://NAME/…` over them. Each connection carries one callback at a time.
  */
 export interface ReceiveOptions {
   /** The URLs of the nodes. Connections are spread across them, and fail over when a node stops. */
   readonly url?: string | readonly string[] | undefined;
-  /** The receiver name in the tasks' callback URL. Several processes can share a name. */
+  /**
+   * The worker name: the `NAME` in the callback URL `xcron://NAME/…` of its tasks. Several processes can share a name.
+   */
   readonly name: string;
   /** A token of the role `receiver` for this name. */
   readonly token?: string | undefined;
@@ -21,8 +23,8 @@ export interface ReceiveOptions {
   /** @deprecated Use `concurrency`, which takes precedence. */
   readonly atOnce?: number;
   /**
-   * Called when a node is unreachable or rejects the connection; `status` is the HTTP status, if any. The receiver
-   * keeps reconnecting. By default, the message is written to stderr.
+   * Called when a node is unreachable or rejects the connection; `status` is the HTTP status, if any. The worker keeps
+   * reconnecting. By default, the message is written to stderr.
    */
   readonly onError?: (message: string, status: number | null) => void;
   /** @deprecated Use `onError`, which takes precedence. */
@@ -77,7 +79,9 @@ const PROCESSING_INTERVAL_MS = 10_000;
  * after a laptop has slept.
  */
 const IDLE_TIMEOUT_MS = 60_000;
-/** The response that signals that a callback was not started. The node immediately sends it to another receiver. */
+/**
+ * The response that signals that a callback was not started. The node immediately sends the callback to another worker.
+ */
 const NOT_STARTED_RESPONSE =
   'HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n';
 /** How long a connection stays open after shutdown, in case a callback is already in transit. */
@@ -107,8 +111,8 @@ export function receive(options: ReceiveOptions, handler: Handler | RequestListe
   const callbackServer = createCallbackServer(handler);
 
   /**
-   * Keeps one connection open until the receiver stops, and reconnects with backoff. `at` is the index of the first
-   * node to try.
+   * Keeps one connection open until the worker stops, and reconnects with backoff. `at` is the index of the first node
+   * to try.
    */
   async function maintainConnection(at: number): Promise<void> {
     let backoffMs = RECONNECT_BACKOFF_MS;
@@ -132,7 +136,7 @@ export function receive(options: ReceiveOptions, handler: Handler | RequestListe
     }
   }
 
-  /** Sleeps for `ms`, or until the receiver stops. */
+  /** Sleeps for `ms`, or until the worker stops. */
   function sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {

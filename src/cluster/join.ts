@@ -130,8 +130,8 @@ export class JoinHandler {
     }
     // The joining node's next request will contain the challenge from this response.
     if (request.answers[nodeId] !== this.#challenge) return;
-    // A request may be delayed by a stalled NATS server (I2), and another node may have taken the name since. A live
-    // member is never replaced.
+    // A stalled NATS server may delay a request (invariant I2), and another node may have taken the node id since. A
+    // live member is never replaced.
     if (this.#isAlive(request.nodeId)) {
       events.joinRejected(request.nodeId, 'a member with the same name is still running');
       return;
@@ -152,7 +152,7 @@ interface IncarnationAnnouncerOptions {
   readonly nextRpcId: () => CommandId;
 }
 
-/** Registers this node's incarnation with the leader, so that the node can be assigned claims (I6). */
+/** Registers this node's incarnation with the leader, so that the node can be assigned claims (invariant I6). */
 export class IncarnationAnnouncer {
   readonly #options: IncarnationAnnouncerOptions;
   #isInFlight = false;

@@ -1,4 +1,4 @@
-/** Limits and timings of discovery, membership and draining (I10). */
+/** Limits and timings of discovery, membership and draining (invariant I10). */
 
 /** How long `add-member` waits to hear from the new member before it returns a warning, and how often it polls. */
 export const NEW_MEMBER_CONTACT_TIMEOUT_MS = 2_000;

@@ -79,7 +79,7 @@ export class Peers {
     // An unreachable peer may get no batch for hours, so only one non-urgent message is buffered.
     if (!isUrgent && this.#outbox.has(to)) return;
     const queue = this.#outbox.get(to) ?? { waiting: [], bytes: 0 };
-    // A request that is dropped here will be retried (I2).
+    // The sender retries a request that is dropped here (invariant I2).
     if (queue.waiting.length >= RPC_OUTBOX_MESSAGES_MAX || queue.bytes + rpcMessage.bytes > RPC_OUTBOX_BYTES_MAX)
       return;
     queue.waiting.push(rpcMessage);
@@ -166,7 +166,8 @@ export class FailureDetector {
   readonly #options: FailureDetectorOptions;
   readonly #lastContact = new Map<MemberId, { readonly atMs: number; readonly incarnation: number | undefined }>();
   /**
-   * The counts of dropped messages when the last message was accepted. An increase since then explains why none arrive.
+   * The counts of forged and foreign-cluster messages that had been dropped when the last valid message arrived. An
+   * increase since then explains why no valid messages arrive.
    */
   #forged: number;
   #foreign: number;
@@ -231,7 +232,7 @@ export class FailureDetector {
     if (alive.length > 0) return `${needed}; only these answer: ${alive.map(nodeIdOf).join(', ')}`;
     return this.#options.clock.monotonicMs() < this.#graceUntilMs
       ? needed
-      : `${needed}, and ${NO_PEER_RESPONDS_MESSAGE}`;
+      : `${needed}, and ${NO_PEER_REACHABLE_MESSAGE}`;
   }
 
   /** Whether a message from this member has arrived recently. */
@@ -245,7 +246,7 @@ const WRONG_SECRET_MESSAGE =
   'messages from other nodes are refused, because they are signed with a different secret: XCRON_CLUSTER_SECRET must be the same on all nodes';
 const OTHER_CLUSTER_MESSAGE =
   'other nodes use the same cluster name, but belong to a different cluster. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
-const NO_PEER_RESPONDS_MESSAGE =
+const NO_PEER_REACHABLE_MESSAGE =
   'none of the others answers: they may be down, unreachable, or connected to another NATS server. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 
 export const nodeIdOf = (member: MemberId): string => member.split('/')[0] ?? '';
@@ -267,7 +268,8 @@ function mayWait(event: TaskEvent, atMs: number): boolean {
     case 'IdempotencyKeysExpired':
       return true;
     case 'ExecutionClaimed':
-      // Every node gets several messages from the leader before such a run is due.
+      // A preclaim this far ahead is not urgent: every node gets several messages from the leader before the run is
+      // due.
       return event.scheduledAtMs - atMs > NODE_LOST_TIMEOUT_MS;
     default:
       return false;

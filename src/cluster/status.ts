@@ -83,8 +83,11 @@ interface PeerStatusesOptions {
 
 /** Older versions advertise their listen address. A wildcard address would point each client at its own machine. */
 const WILDCARD_URL = /^http:\/\/(?:0\.0\.0\.0|\[::\])(?=[:/]|$)/;
-/** Sent by a node that has a limit to advertise but no URL. Every version requires a URL, and ignores this one. */
-const NO_URL = 'http://0.0.0.0';
+/**
+ * The placeholder URL of a node that has an in-flight limit to advertise but no HTTP URL. Every version requires a URL
+ * in the message, and ignores this one.
+ */
+const PLACEHOLDER_URL = 'http://0.0.0.0';
 
 /**
  * Tracks the status of every member, so that any node can report it. Only the leader is in contact with all members:
@@ -118,7 +121,7 @@ export class PeerStatuses {
     if (remoteLeader !== null) {
       this.#advertisedTerm = term;
       if (inFlight !== undefined)
-        send(remoteLeader, withSize({ kind: 'here', httpUrl: url ?? NO_URL, inFlight }), isUrgent);
+        send(remoteLeader, withSize({ kind: 'here', httpUrl: url ?? PLACEHOLDER_URL, inFlight }), isUrgent);
       else if (url !== null) send(remoteLeader, withSize({ kind: 'here', httpUrl: url }), false);
     } else if (core.leading !== null) {
       const members = allMemberIds(core.configuration).map((member) => this.get(member));

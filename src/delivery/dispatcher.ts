@@ -276,8 +276,8 @@ export class Dispatcher {
       case 'TaskCancelled':
         for (const entry of this.#inFlight.ofTask(event.taskId)) {
           this.#finish(entry);
-          // The request may have ended before the current term, whose leader counted it as open. No result will follow
-          // to correct that.
+          // The request may have ended before the current term, whose leader still counts it as in flight. No result
+          // will follow to free its slot.
           if (entry.isEnded) this.#options.onRequestEnded(entry.taskId, entry.run, false);
         }
         return;

@@ -166,7 +166,11 @@ export class Preclaims {
 
   #releaseDue(): void {
     const nowMs = this.#clock.nowMs();
-    for (let first = this.#heap.first; first !== undefined && shouldPop(first, nowMs); first = this.#heap.first) {
+    for (
+      let first = this.#heap.first;
+      first !== undefined && isCancelledOrDue(first, nowMs);
+      first = this.#heap.first
+    ) {
       this.#heap.pop();
       if (this.#remove(first)) first.onDue();
     }
@@ -184,4 +188,4 @@ export class Preclaims {
   }
 }
 
-const shouldPop = ({ isWaiting, dueAtMs }: Preclaim, nowMs: number): boolean => !isWaiting || dueAtMs <= nowMs;
+const isCancelledOrDue = ({ isWaiting, dueAtMs }: Preclaim, nowMs: number): boolean => !isWaiting || dueAtMs <= nowMs;

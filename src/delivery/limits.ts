@@ -1,8 +1,8 @@
-/** Limits and timings of dispatching claims and reporting their results (I10). */
+/** Limits and timings of dispatching claims and reporting their results (invariant I10). */
 
 /**
- * How long a node may send callbacks after confirming the leader, measured from its request. It renews the lease much
- * earlier.
+ * How long a node may send callbacks after it has confirmed the leader, measured from when it requested the
+ * confirmation, and how soon it renews that lease.
  */
 export const SEND_LEASE_MS = 3_000;
 export const SEND_LEASE_RENEW_MS = 1_000;
@@ -11,7 +11,9 @@ export const SEND_LEASE_RENEW_MS = 1_000;
  * have this limit, and their leaders assume it for every node.
  */
 export const BASE_IN_FLIGHT = 512;
-/** How long results are batched if the previous one was reported just before. */
+/**
+ * How long attempt results are batched. A result is reported immediately if no other was reported within this window.
+ */
 export const RESULT_BATCH_WINDOW_MS = 20;
 /** How long a node that is shutting down waits for a leader to accept its released claims. */
 export const CLAIM_RELEASE_TIMEOUT_MS = 1_000;

@@ -38,7 +38,10 @@ export type OutcomeDecider = (
 /** Adds a notification about a finished run to a decision, if a notification is configured. */
 export type NotificationAppender = (pair: LogDecision, task: Task, run: EndedRun) => LogDecision;
 
-/** The id range that a new leader skips. It covers more ids than any leader has in flight. */
+/**
+ * The range of task ids, in milliseconds of their timestamp part, that a new leader skips. It covers more ids than any
+ * leader has in flight.
+ */
 const SKIPPED_ID_RANGE_MS = 1_000;
 
 /**

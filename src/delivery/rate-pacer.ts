@@ -157,7 +157,10 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
   };
 }
 
-/** Smaller than the leader's margin, so that no queue builds up here. */
+/**
+ * The safety margin that a sender adds to a rate limit's period. It is smaller than the leader's margin, so that no
+ * queue builds up here.
+ */
 const SAFETY_MARGIN_MS = 150;
 /**
  * How early a callback may be written when the previous one took longer to connect. The rest of `SAFETY_MARGIN_MS`

@@ -183,8 +183,8 @@ export class ResultHandler {
       return wasAccepted;
     }
     const { kind } = await leaderClient.call(nextRpcId(), { type: 'report', report }, REPORT_RETRY_MS);
-    // An overloaded leader does not count for a job report: the target would get an acknowledgement and might not
-    // retry.
+    // For a job report, an `overloaded` response is not an acceptance: the target would get an acknowledgement and
+    // might not retry.
     return kind === 'answered' || (kind === 'overloaded' && report.outcome.kind !== 'job');
   }
 
@@ -323,7 +323,7 @@ export class ResultBatcher {
 }
 
 /**
- * Reasons for which a withheld run is retried without delay. For example, a worker at another node may be able to take
- * it.
+ * The reasons for which a withheld run is retried without delay. For example, a worker connected to another node may be
+ * able to take the run.
  */
 const IMMEDIATE_RETRY_REASONS: ReadonlySet<WithheldReason> = new Set(['may_not_send', 'given_back', 'no_receiver']);

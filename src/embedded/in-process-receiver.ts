@@ -2,7 +2,7 @@ import { duplexPair } from 'node:stream';
 import { createCallbackServer, type Handler } from '../client/receive.ts';
 import { qualifyReceiverName, type Receivers } from '../node/startup/start-node.ts';
 
-/** The concurrency of an in-process receiver, which equals the default for an HTTP target. */
+/** The concurrency of an in-process worker, which equals the default for an HTTP target. */
 const RECEIVER_SLOTS = 64;
 
 /**

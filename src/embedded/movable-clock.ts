@@ -1,7 +1,7 @@
 import { type Clock, systemClock } from '../clock.ts';
 import { parseDuration } from '../duration.ts';
 import { parseRfc3339 } from '../http/requests/task-draft.ts';
-import { CLOCK_MS_MAX, CLOCK_MS_MIN } from '../replication/limits.ts';
+import { PLAUSIBLE_CLOCK_MAX_MS, PLAUSIBLE_CLOCK_MIN_MS } from '../replication/limits.ts';
 import type { MovableClock } from './types.ts';
 
 /** The part of a node that a movable clock drives. */
@@ -23,11 +23,11 @@ const INTERNALS = new WeakMap<MovableClock, MovableClockInternals>();
 /** Returns the internals of a clock, or undefined if `movableClock` did not create the object. */
 export const getClockInternals = (clock: MovableClock): MovableClockInternals | undefined => INTERNALS.get(clock);
 
-const RANGE_DESCRIPTION = `from ${new Date(CLOCK_MS_MIN).toISOString()} to ${new Date(CLOCK_MS_MAX).toISOString()}`;
+const RANGE_DESCRIPTION = `from ${new Date(PLAUSIBLE_CLOCK_MIN_MS).toISOString()} to ${new Date(PLAUSIBLE_CLOCK_MAX_MS).toISOString()}`;
 
 export function createMovableClock(start: string | Date = new Date()): MovableClock {
   const startMs = parseInstant(start);
-  if (startMs === null || startMs < CLOCK_MS_MIN || startMs > CLOCK_MS_MAX)
+  if (startMs === null || startMs < PLAUSIBLE_CLOCK_MIN_MS || startMs > PLAUSIBLE_CLOCK_MAX_MS)
     throw new TypeError(`a clock can begin at any instant ${RANGE_DESCRIPTION}, such as '2027-01-01T00:00:00Z'`);
   let nowMs = startMs;
   const moveTo = (ms: number): void => {
@@ -73,7 +73,7 @@ function resolveTargetMs(by: string | Date, nowMs: number): number {
     );
   if (untilMs < nowMs)
     throw new RangeError(`this clock only moves forward, and it is ${new Date(nowMs).toISOString()}`);
-  if (untilMs > CLOCK_MS_MAX) throw new RangeError(`a clock can show any instant ${RANGE_DESCRIPTION}`);
+  if (untilMs > PLAUSIBLE_CLOCK_MAX_MS) throw new RangeError(`a clock can show any instant ${RANGE_DESCRIPTION}`);
   return untilMs;
 }
 

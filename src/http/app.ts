@@ -219,7 +219,7 @@ export function createApp(options: AppOptions): App {
     const compiled = scope.validatorCompiler?.({ schema: body, method, url: basePath + path, httpPart: 'body' });
     invariant(compiled !== undefined, 'I10', `the body of ${path} has no check`);
     const isValid = (value: unknown): boolean => compiled(value) === true;
-    fastRoutes.set(basePath + path, { route, parse: parserOf(route), isValid });
+    fastRoutes.set(basePath + path, { route, parse: selectBodyParser(route), isValid });
   };
 
   /** Authenticates and authorizes the request. Calls `then` on success, and sends an error response otherwise. */
@@ -423,7 +423,7 @@ class ApiFailure extends Error {
   }
 }
 
-const parserOf = ({ path, isBulk }: ApiRoute): FastRoute['parse'] =>
+const selectBodyParser = ({ path, isBulk }: ApiRoute): FastRoute['parse'] =>
   path.startsWith(ORIGINAL_API_PREFIX) ? parseOriginalBody : (bytes) => parseJsonBody(bytes, isBulk === true);
 
 /**
@@ -444,7 +444,7 @@ function registerJsonParser(app: FastifyInstance): void {
       // Each route decides whether its body is optional.
       if (bytes.length === 0) return done(null, undefined);
       const { route } = request.routeOptions.config;
-      const parsed = route === undefined ? parseJsonBody(bytes) : parserOf(route)(bytes);
+      const parsed = route === undefined ? parseJsonBody(bytes) : selectBodyParser(route)(bytes);
       if (!parsed.ok) return done(new ApiFailure(parsed.error));
       request.json = parsed.value;
       done(null, parsed.value.value);
@@ -465,9 +465,9 @@ function registerFileParser(app: FastifyInstance): void {
 }
 
 /**
- * Treats the body as JSON whatever its content type, as the first xcron did (`curl -d` declares a form). Browser
- * requests are excluded, because a page on another site can submit a form. Browsers always add one of these two headers
- * to a POST.
+ * Treats the body as JSON whatever its content type, as the legacy xcron did (`curl -d` declares a form). Browser
+ * requests are excluded, because a page on another site can submit a form. Browsers always add `Origin` or
+ * `Sec-Fetch-Site` to a POST.
  */
 function forceJsonContentType(headers: IncomingHttpHeaders): void {
   const isBrowser = headers.origin !== undefined || headers['sec-fetch-site'] !== undefined;

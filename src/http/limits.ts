@@ -1,14 +1,14 @@
 import { invariant } from '../invariant.ts';
 import { EXCEPT_ITEMS_MAX } from '../tasks/limits.ts';
 
-/** Limits of the HTTP layer (I10). The error catalogue documents what happens when a limit is exceeded. */
+/** Limits of the HTTP layer (invariant I10). The error catalogue documents what happens when a limit is exceeded. */
 
 /**
  * Maximum size of a request body. A larger body gets 413 `body_too_large`. The largest callback body fits even if
  * escapes such as `\u0434` triple its size.
  */
 export const REQUEST_BODY_BYTES_MAX = 512 * 1_024;
-/** Maximum body size of a bulk request. Parsing such a body blocks the event loop for some ten milliseconds. */
+/** Maximum body size of a bulk request. Parsing such a body blocks the event loop for roughly ten milliseconds. */
 export const BULK_BODY_BYTES_MAX = 2 * 1_024 * 1_024;
 export const BULK_TASKS_MAX = 1_000;
 /**
@@ -33,7 +33,10 @@ export const JSON_MEMBERS_MAX = 64;
 /** Maximum combined size of the request line and headers. node:http enforces it, and the response is a 431. */
 export const HEAD_BYTES_MAX = 16 * 1_024;
 export const HEADERS_MAX = 100;
-/** Maximum size of a request head on the fast path (`fast-path.ts`). Longer heads go to node:http. */
+/**
+ * Maximum combined size of the request line and headers on the fast path (`fast-path.ts`). Larger requests go to
+ * node:http.
+ */
 export const FAST_PATH_HEAD_BYTES_MAX = 2_048;
 export const URL_CHARS_MAX = 4_096;
 

@@ -30,7 +30,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   TaskPage: taskPageSchema,
   Execution: executionSchema,
   ExecutionPage: pageSchema(executionSchema),
-  Attempt: itemOf(executionSchema.properties.attempts),
+  Attempt: getItemSchema(executionSchema.properties.attempts),
   CreateTask: createTaskBody,
   NewCallback: createTaskBody.properties.callback,
   NewRetry: createTaskBody.properties.retry,
@@ -91,7 +91,7 @@ export function buildNamedSchemas(routes: readonly ApiRoute[]): NamedSchemas {
   };
 }
 
-function itemOf(list: TSchema): TSchema {
+function getItemSchema(list: TSchema): TSchema {
   return (list as TSchema & { readonly items: TSchema }).items;
 }
 

@@ -22,8 +22,8 @@ export type BoltScanItem =
 const MAGIC = 0xed0cdaed;
 const FORMAT = 2;
 const PAGE_HEADER_BYTES = 16;
-const CHECKED_BYTES = 56;
-const META_BYTES = PAGE_HEADER_BYTES + CHECKED_BYTES + 8;
+const META_CHECKSUMMED_BYTES = 56;
+const META_BYTES = PAGE_HEADER_BYTES + META_CHECKSUMMED_BYTES + 8;
 /** There are two meta pages, the first and the second page. The position of the second depends on the page size. */
 const META_POSITIONS = [0, 1_024, 2_048, 4_096, 8_192, 16_384, 32_768, 65_536];
 
@@ -43,8 +43,8 @@ export function openBolt(read: ReadAt): BoltFile {
     const meta = page.subarray(PAGE_HEADER_BYTES);
     const pageBytes = meta.readUInt32LE(8);
     if (meta.readUInt32LE(0) !== MAGIC || (position !== 0 && position !== pageBytes)) continue;
-    const checksum = meta.readBigUInt64LE(CHECKED_BYTES);
-    if (checksum !== fnv64(meta.subarray(0, CHECKED_BYTES))) continue;
+    const checksum = meta.readBigUInt64LE(META_CHECKSUMMED_BYTES);
+    if (checksum !== fnv64(meta.subarray(0, META_CHECKSUMMED_BYTES))) continue;
     if (meta.readUInt32LE(4) !== FORMAT) throw new LegacyFormatError(`it has format ${meta.readUInt32LE(4)} of BoltDB`);
     const transaction = meta.readBigUInt64LE(48);
     if (newest !== null && newest.transaction > transaction) continue;

@@ -48,7 +48,7 @@ function readLinkOrEmpty(link: string): string {
  * Returns a version that changes whenever the original xcron writes to its log. Throws `LegacyFormatError` if there is
  * no valid log.
  */
-export const readLogVersion = (directory: string): string =>
+export const readLegacyLogVersion = (directory: string): string =>
   withFile(legacyLogPath(directory), (read) => openBolt(read).version);
 
 /**

@@ -7,7 +7,7 @@ import { writeFileDurably } from '../store/durable-file.ts';
 import { migratedTasksPath } from '../store/store-layout.ts';
 import type { TaskDraft } from '../tasks/command.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../tasks/limits.ts';
-import { findLockingProcess, readLegacyRecords, readLogVersion } from './legacy-directory.ts';
+import { findLockingProcess, readLegacyLogVersion, readLegacyRecords } from './legacy-directory.ts';
 import { type LegacyTask, parseLegacyTask } from './legacy-task.ts';
 import { classifyLegacyTask, createLegacyScan, type LegacyScan, type MigrationStatus, scanRecord } from './scan.ts';
 
@@ -36,7 +36,10 @@ export interface MigrationEvents {
   onDirectoryInUse(processId: number | null): void;
   onMigrated(report: MigrationReport): void;
   onError(reason: string): void;
-  /** This node predates the migration feature, so nothing is migrated unless the given file is created with `{}`. */
+  /**
+   * Called if this node was first started before the migration feature existed. Nothing is migrated unless the report
+   * file at the path `list` is created with the content `{}`.
+   */
   onMigrationSkipped(list: string): void;
 }
 
@@ -47,7 +50,7 @@ export interface MigrationReport {
   /** The number of tasks that were ignored because their due time passed too long ago. */
   readonly old: number;
   readonly left: number;
-  /** The first of the skipped tasks, with the reason for each. */
+  /** The first of the `left` tasks, which were not migrated, with the reason for each. */
   readonly leftFirst: readonly SkippedLegacyTask[];
   /** If not null, part of the log was corrupt and could not be read. */
   readonly damage: string | null;
@@ -64,7 +67,7 @@ export interface SkippedLegacyTask {
 const ORIGINAL_TAG = 'original-xcron';
 const LOCK_POLL_INTERVAL_MS = 2_000;
 const CREATE_RETRY_MS = 1_000;
-const SLICE_MS = 10;
+const YIELD_INTERVAL_MS = 10;
 const CREATE_CONCURRENCY = 64;
 const REPORTED_SKIPS_MAX = 1_000;
 
@@ -95,11 +98,11 @@ async function runMigration(options: MigrationOptions, signal: AbortSignal): Pro
   const reportPath = migratedTasksPath(directory);
   if (!existsSync(reportPath)) return events.onMigrationSkipped(reportPath);
   for (let hasReportedInUse = false; ; hasReportedInUse = true) {
-    const version = readLogVersion(directory);
+    const version = readLegacyLogVersion(directory);
     if (readFileSync(reportPath, 'utf8').includes(`"${version}"`)) return;
     const lockHolder = findLockingProcess(directory);
     const scan = lockHolder === null ? await scanLegacyData(directory, signal) : null;
-    if (scan !== null && version === readLogVersion(directory)) {
+    if (scan !== null && version === readLegacyLogVersion(directory)) {
       const report = await migrateTasks(scan, options, signal);
       writeFileDurably(reportPath, formatReport(version, report));
       return events.onMigrated(report);
@@ -116,7 +119,7 @@ function formatReport(version: string, { created, existing, old, left, leftFirst
 
 async function scanLegacyData(directory: string, signal: AbortSignal): Promise<LegacyScan> {
   const scan = createLegacyScan();
-  const yieldToEventLoop = createPeriodicYield(SLICE_MS);
+  const yieldToEventLoop = createPeriodicYield(YIELD_INTERVAL_MS);
   for (const record of readLegacyRecords(directory)) {
     scanRecord(scan, record);
     await yieldToEventLoop();
@@ -132,7 +135,7 @@ async function migrateTasks(
   signal: AbortSignal,
 ): Promise<MigrationReport> {
   const { directory, clock } = options;
-  const yieldToEventLoop = createPeriodicYield(SLICE_MS);
+  const yieldToEventLoop = createPeriodicYield(YIELD_INTERVAL_MS);
   const counts = { created: 0, existing: 0, old: 0, left: 0 };
   const leftFirst: SkippedLegacyTask[] = [];
   const recordSkipped = ({ taskId, dueAtMs }: LegacyTask, reason: string): void => {

@@ -31,11 +31,15 @@ export function scanRecord(scan: LegacyScan, record: LegacyRecord): void {
   scan.lastSeenMs = Math.max(scan.lastSeenMs, seenMs);
 }
 
-/** How the migration treats a task. Null if the task has finished. */
+/**
+ * The migration status of a legacy task. `waits`: it is pending, and is migrated. `begun`: its callback had started.
+ * `missed`: the original xcron may have dropped it. `old`: it was due before the retention period. Null: it has
+ * finished.
+ */
 export type MigrationStatus = 'waits' | 'begun' | 'missed' | 'old' | null;
 
 /** The original xcron fires a task at most this late. */
-const LATE_MS = 60_000;
+const LEGACY_LATENESS_MAX_MS = 60_000;
 
 /**
  * Classifies a task for migration. Tasks that became due while nothing was running are fired late, as after a node's
@@ -53,6 +57,6 @@ export function classifyLegacyTask(
   if (state >= LEGACY_STATE_DONE) return null;
   if (task.dueAtMs < nowMs - retentionMs) return 'old';
   if (state === LEGACY_STATE_STARTED) return 'begun';
-  const mayHaveBeenDropped = corruption !== null || task.dueAtMs < lastSeenMs - LATE_MS;
+  const mayHaveBeenDropped = corruption !== null || task.dueAtMs < lastSeenMs - LEGACY_LATENESS_MAX_MS;
   return task.dueAtMs < nowMs && mayHaveBeenDropped ? 'missed' : 'waits';
 }

@@ -6,7 +6,7 @@ import type { SuccessMonitor } from '../leader/success-monitor.ts';
 import type { Leadership } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import { endOfInstant, type Projection } from '../store/state/projection.ts';
+import { lastDuePositionAt, type Projection } from '../store/state/projection.ts';
 
 /** Waits until a node is idle. Used with a manually advanced clock, as in an application's tests. */
 interface IdleWaiterOptions {
@@ -57,7 +57,7 @@ export class IdleWaiter {
       if (!leadership.mayDecide) return null;
       wasBusy ||= await this.#waitForJobReports();
     }
-    const [next] = await projection.scanDue(endOfInstant(clock.nowMs()), untilMs, 1);
+    const [next] = await projection.scanDue(lastDuePositionAt(clock.nowMs()), untilMs, 1);
     const nextAtMs = Math.min(
       ...[next?.dueAtMs, scheduler.nextUnblockAtMs, notifier.nextAtMs, successMonitor.nextAtMs].map(
         (atMs) => atMs ?? Number.POSITIVE_INFINITY,

@@ -1,9 +1,9 @@
-/** Limits and timings of the event feed and traces (I10). */
+/** Limits and timings of the event feed and traces (invariant I10). */
 
 /** The maximum number and total size of buffered trace records, and how many dropped records are trimmed at a time. */
 export const TRACE_RECORDS_MAX = 10_000;
 export const TRACE_BYTES_MAX = 32 * 1_024 * 1_024;
-export const TRACE_TRIM_RECORDS = 4_096;
+export const TRACE_TRIM_BATCH_SIZE = 4_096;
 /** Limits of the Raft history that is recorded while tracing is off. One record costs about 20 µs of CPU time. */
 export const TRACE_HISTORY_BYTES_MAX = 9 * 1_024 * 1_024;
 export const ELECTION_HISTORY_BYTES_MAX = 1_024 * 1_024;
@@ -25,7 +25,7 @@ export const TRACE_WATCH_MS_MAX = 10_000;
 export const SUBSCRIBERS_MAX = 128;
 /** How often events are published to subscribers, and how much event loop time each round may take. */
 export const FEED_INTERVAL_MS = 10;
-export const FEED_SLICE_MS = 3;
+export const FEED_TIME_SLICE_MS = 3;
 /** The maximum number of events in one batch for a subscriber, and how many are scanned to fill the batch. */
 export const FEED_BATCH_EVENTS_MAX = 128;
 export const FEED_SCAN_MAX = 512;

@@ -6,10 +6,13 @@ export interface SlowTarget {
   readonly maxMs: number;
 }
 
-/** Faster responses are not counted, so they cost nothing and do not dilute the slow ones. */
+/**
+ * A response that takes at least this long counts as slow. Faster responses are not counted, so they cost nothing and
+ * do not dilute the statistics.
+ */
 export const SLOW_RESPONSE_THRESHOLD_MS = 1_000;
 const TARGETS_MAX = 50;
-const REPORTED_MAX = 5;
+const REPORTED_TARGETS_MAX = 5;
 
 /** Counts slow responses by target. If there are too many targets, the slowest are kept. */
 export class SlowResponseCounter {
@@ -27,7 +30,7 @@ export class SlowResponseCounter {
   targets(): readonly SlowTarget[] {
     return [...this.#byTarget.values()]
       .sort((one, other) => totalWaitMs(other) - totalWaitMs(one))
-      .slice(0, REPORTED_MAX);
+      .slice(0, REPORTED_TARGETS_MAX);
   }
 
   #mergeTarget({ target, answers, meanMs, maxMs }: SlowTarget): void {

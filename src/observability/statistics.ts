@@ -166,7 +166,8 @@ export class Statistics {
   }
 
   /**
-   * A timeout counts as a response. Jobs are excluded, because their end time measures the work and not the response.
+   * Returns the target and duration of a slow response, or null. A timeout counts as a response. Jobs that report their
+   * completion later are excluded, because their end time measures the work and not the response.
    */
   #slowResponseOf(event: TaskEvent): { readonly target: string; readonly tookMs: number } | null {
     if (!('startedAtMs' in event) || event.startedAtMs === null) return null;

@@ -6,7 +6,7 @@ import {
   TRACE_HISTORY_BYTES_MAX,
   TRACE_HISTORY_DATA_CHARS_MAX,
   TRACE_HISTORY_RECORDS_PER_SECOND,
-  TRACE_TRIM_RECORDS,
+  TRACE_TRIM_BATCH_SIZE,
 } from './limits.ts';
 
 export type TraceHistoryRecord = StepLine | TransitionLine;
@@ -50,7 +50,7 @@ export class TraceHistory {
   #correctTimestamps(clockOffsetMs: number): void {
     if (this.#clockOffsetMs === null) return;
     const byMs = clockOffsetMs - this.#clockOffsetMs;
-    if (Math.abs(byMs) < CORRECTION_THRESHOLD_MS) return;
+    if (Math.abs(byMs) < TIMESTAMP_CORRECTION_THRESHOLD_MS) return;
     this.#clockOffsetMs = clockOffsetMs;
     if (Number.isNaN(byMs)) return;
     for (const lines of [this.#elections, this.#others]) lines.shiftTimestamps(Math.round(byMs));
@@ -76,7 +76,7 @@ interface TraceHistoryPage {
   readonly skipped: number;
 }
 
-const CORRECTION_THRESHOLD_MS = 50;
+const TIMESTAMP_CORRECTION_THRESHOLD_MS = 50;
 
 /** A buffer of the newest records, bounded by size. The array is trimmed lazily, many records at a time. */
 class RecordBuffer {
@@ -112,7 +112,7 @@ class RecordBuffer {
     if (line === undefined) return;
     this.#bytes -= estimateBytes(line);
     this.#first += 1;
-    if (this.#first < TRACE_TRIM_RECORDS && this.#first < this.#lines.length) return;
+    if (this.#first < TRACE_TRIM_BATCH_SIZE && this.#first < this.#lines.length) return;
     this.#lines = this.#lines.slice(this.#first);
     this.#first = 0;
   }

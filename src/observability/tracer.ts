@@ -10,7 +10,7 @@ import type { RejectedDecision, StepLine, TransitionLine } from '../trace/format
 import { sanitizeTraceLine } from '../trace/sanitize-line.ts';
 import { estimateLineBytes, isIdleStep, type ObservedStep, toStepLine } from '../trace/step-line.ts';
 import type { TracePage, TraceSpan } from '../trace/trace-page.ts';
-import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_RECORDS } from './limits.ts';
+import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_BATCH_SIZE } from './limits.ts';
 import { TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
 
 /**
@@ -155,7 +155,7 @@ export class Tracer {
       this.#lines[this.#first] = line;
       this.#first += 1;
     }
-    if (this.#first >= TRACE_TRIM_RECORDS) this.#trim();
+    if (this.#first >= TRACE_TRIM_BATCH_SIZE) this.#trim();
     this.onRecord?.(line);
   }
 

@@ -20,7 +20,10 @@ export type DiscoveryMessage =
       readonly instance: InstanceId;
       readonly sees: SeenInstances;
       readonly wants: JoinIntent;
-      /** The greetings that members have sent to this node. Absent in messages from versions that predate greetings. */
+      /**
+       * The freshness tokens (`Greetings`) that members have sent to this node. Absent in messages from versions that
+       * predate these tokens.
+       */
       readonly answers?: Greetings;
     }
   /** Discovery reply from a node that already belongs to a cluster. */
@@ -33,9 +36,9 @@ export type DiscoveryMessage =
     };
 
 /**
- * Replay protection (I2): the greeting, a freshness token, of each member that has replied to this node. A joining node
- * echoes the greetings to prove that its request is recent. A replayed request lacks the greeting of any member that
- * has restarted since, and the other members treat it as stale.
+ * The freshness token (greeting) of each member that has replied to this node, for replay protection (invariant I2). A
+ * joining node echoes the tokens to prove that its request is recent. A replayed request lacks the token of any member
+ * that has restarted since, and the other members treat it as stale.
  */
 export type Greetings = Readonly<Record<string, string>>;
 

@@ -41,7 +41,7 @@ export interface RaftCore {
     readonly term: Term;
     readonly sinceMs: number;
   }[];
-  /** Outgoing messages that are held back until the write with `persistId` is durable (I1, I8). */
+  /** Outgoing messages that are held back until the write with `persistId` is durable (invariants I1 and I8). */
   readonly heldMessages: { readonly persistId: number; readonly message: Message }[];
 
   /**
@@ -49,7 +49,10 @@ export interface RaftCore {
    * voter.
    */
   electionDueAtMs: number | null;
-  /** The core has no clock before the first tick, so the timestamps of earlier messages are meaningless. */
+  /**
+   * Whether the first tick has arrived. The core has no clock before that, so the timestamps of earlier messages are
+   * meaningless.
+   */
   hasTicked: boolean;
   monotonicMs: number;
   /**

@@ -54,8 +54,8 @@ export class StepEffects {
   }
 
   /**
-   * Sends an event to the role machine, which is the only way to change role, term or vote (I8). Returns whether the
-   * transition produced any action.
+   * Sends an event to the role machine, which is the only way to change role, term or vote (invariant I8). Returns
+   * whether the transition produced any action.
    */
   transition(event: RaftRoleEvent): boolean {
     const { core } = this;
@@ -82,14 +82,14 @@ export class StepEffects {
 
   /**
    * Sends a message once all writes so far are durable. Votes, acknowledgements and all other messages that depend on
-   * the current term are sent this way (I1, I8).
+   * the current term are sent this way (invariants I1 and I8).
    */
   sendWhenDurable(to: MemberId, body: MessageBody): void {
     const { core } = this;
     const persistId = core.lastPersistId + (this.#hasWrites ? 1 : 0);
     if (!this.#hasWrites && core.pendingWrites.length === 0) this.send(to, body);
     else if (core.heldMessages.length < HELD_MESSAGES_MAX) {
-      // If the buffer is full, the message is dropped. Raft tolerates message loss (I2).
+      // If the buffer is full, the message is dropped. Raft tolerates message loss (invariant I2).
       core.heldMessages.push({ persistId, message: { from: core.self, to, term: this.term, ...body } });
     }
   }
@@ -114,8 +114,8 @@ export class StepEffects {
     const { log, leading, monotonicMs, timings } = this.core;
     const index = log.lastIndex + 1;
     if (leading !== null) {
-      // Some client responses wait for heartbeat responses, which report each peer's applied index (0007). So the next
-      // heartbeat must not use the longer interval of an idle leader.
+      // Some client responses wait for heartbeat responses, which report each peer's applied index (decision 0007). So
+      // the next heartbeat must not use the longer interval of an idle leader.
       leading.appendedAtMs = monotonicMs;
       leading.heartbeatDueAtMs = Math.min(leading.heartbeatDueAtMs, monotonicMs + timings.heartbeatMs);
     }

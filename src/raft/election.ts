@@ -50,7 +50,7 @@ export function requestPreVotes(ctx: StepEffects, forTerm: Term): void {
   countPreVotes(ctx);
 }
 
-/** Sends vote requests once this node's own vote and the new term are durable (I8, known bug 2). */
+/** Sends vote requests once this node's own vote and the new term are durable (invariant I8, known bug 2). */
 export function requestVotes(ctx: StepEffects): void {
   const { core } = ctx;
   core.votes.clear();

@@ -34,7 +34,7 @@ import type { LogIndex, MemberId, Term } from './types.ts';
 
 /**
  * Initializes the leader state and appends the term's first entry. The leader makes no decisions until that entry is
- * committed and applied (I5, thesis §6.4).
+ * committed and applied (invariant I5, thesis §6.4).
  */
 export function startLeaderTerm(ctx: StepEffects): void {
   const { core } = ctx;

@@ -1,4 +1,4 @@
-/** All limits of the Raft core (I10). */
+/** All size, count and time limits of the Raft core (invariant I10). */
 
 /** Maximum entry data per append message. With framing, a message stays well below the NATS `max_payload` of 1 MiB. */
 export const APPEND_BYTES_MAX = 256 * 1_024;

@@ -78,7 +78,7 @@ function membersAfter(members: readonly Member[], change: MembershipChange): Res
         return refused(`${memberIdOf(voter)} is a voter: remove it before its node comes back as a worker`);
       }
       // An older non-voting instance of the node is replaced immediately. A voter stays until the new instance has
-      // caught up (I8).
+      // caught up (invariant I8).
       return ok([...members.filter(({ nodeId, kind }) => nodeId !== member.nodeId || kind === 'voter'), member]);
     }
     case 'promote': {

@@ -51,7 +51,10 @@ export interface Append {
   readonly prevTerm: Term;
   readonly entries: readonly Entry[];
   readonly commitIndex: LogIndex;
-  /** The message only sends the commit index to a peer whose log matches, and needs no response. */
+  /**
+   * Set if the message only carries the commit index to a peer whose log already matches. Such a message needs no
+   * response.
+   */
   readonly quiet?: boolean;
 }
 /** AppendEntries success: the sender's log is durable and matches the leader's through `matchIndex`. */

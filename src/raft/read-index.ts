@@ -14,7 +14,10 @@ export function requestReadIndex(ctx: StepEffects, readIds: readonly number[]): 
   if (!ctx.transition({ type: 'READ_ASKED' })) forward(ctx, readIds);
 }
 
-/** Without a leader the reads are queued, because an election finishes sooner than a rejected client would retry. */
+/**
+ * Forwards reads to the leader. Without a leader the reads are queued, because an election finishes sooner than a
+ * rejected client would retry.
+ */
 function forward(ctx: StepEffects, readIds: readonly number[]): void {
   const { leader, term, core } = ctx;
   if (core.forwardedReads.size + readIds.length > READS_WAITING_MAX) {
@@ -81,9 +84,9 @@ export function confirmReads(ctx: StepEffects, leading: LeaderState): void {
   const { reads } = leading;
   if (reads.confirming !== null && isConfirmed(ctx, leading, reads.confirming.round)) {
     for (const { from, readIds } of reads.confirming.batches) {
-      // A read from another node renews that node's send lease (I6), so it gets the latest commit index. While the node
-      // had no lease, a cancellation may have been acknowledged without waiting for it, and the node must apply that
-      // cancellation before it sends again.
+      // A read from another node renews that node's send lease (invariant I6), so it gets the latest commit index.
+      // While the node had no lease, a cancellation may have been acknowledged without waiting for it, and the node
+      // must apply that cancellation before it sends again.
       respond(ctx, from, readIds, from === null ? reads.confirming.index : core.commitIndex);
     }
     reads.confirming = null;

@@ -10,7 +10,7 @@ export type LogIndex = number;
 export type NodeId = Brand<string, 'NodeId'>;
 /**
  * A random id that is generated with the data directory. A node whose disk was wiped gets a new one, which makes it a
- * different member with the same node id (I8).
+ * different member with the same node id (invariant I8).
  */
 export type InstanceId = Brand<string, 'InstanceId'>;
 /** Counts how often the process has started on its data directory. */

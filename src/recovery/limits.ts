@@ -1,4 +1,4 @@
-/** Limits and timings of backups, repair and state transfer (I10). */
+/** Limits and timings of backups, repair and state transfer (invariant I10). */
 
 /** The chunk size of a state transfer. Chunks share the connection with Raft messages and must not delay them. */
 export const STATE_CHUNK_BYTES = 64 * 1_024;

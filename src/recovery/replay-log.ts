@@ -1,6 +1,6 @@
 import { createPeriodicYield } from '../clock.ts';
 import type { LogIndex } from '../raft/types.ts';
-import { APPLY_SLICE_MS, REPLAY_READ_BYTES } from '../replication/limits.ts';
+import { APPLY_TIME_SLICE_MS, REPLAY_READ_BYTES } from '../replication/limits.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { NewerDataError } from '../store/store-format.ts';
@@ -17,7 +17,7 @@ export async function replayLog(
   through: LogIndex,
   progress: (text: string) => void,
 ): Promise<void> {
-  const yieldIfNeeded = createPeriodicYield(APPLY_SLICE_MS);
+  const yieldIfNeeded = createPeriodicYield(APPLY_TIME_SLICE_MS);
   while (projection.appliedIndex < through) {
     for (const entry of log.read(projection.appliedIndex + 1, REPLAY_READ_BYTES)) {
       if (entry.index > through) break;

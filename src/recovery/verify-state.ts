@@ -17,8 +17,8 @@ import { replayLog } from './replay-log.ts';
 
 /**
  * `xcron verify-state`: rebuilds the state from the log in a temporary directory, and compares its hash with the state
- * file's at the same entry (I4). It also rehashes the file's rows, to distinguish rows corrupted on disk from rows that
- * were written incorrectly.
+ * file's at the same entry (invariant I4). It also rehashes the file's rows, to distinguish rows corrupted on disk from
+ * rows that were written incorrectly.
  */
 export type VerifyReport =
   | {

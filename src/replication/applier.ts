@@ -21,14 +21,14 @@ import {
   APPLY_PREFETCH_CHARS_MAX,
   APPLY_PREFETCH_ENTRIES_MAX,
   APPLY_PREFETCH_REFS_MAX,
-  APPLY_SLICE_MS,
+  APPLY_TIME_SLICE_MS,
   REPLAY_READ_BYTES,
 } from './limits.ts';
 import { type ProposalQueue, type ProposedEntry, toProposeOutcome } from './proposal-queue.ts';
 
 /**
- * Applies committed entries to the state, in log order and exactly once (I4). The applier blocks only while it loads
- * the rows that an entry needs, or while the overlay is full.
+ * Applies committed entries to the state, in log order and exactly once (invariant I4). The applier blocks only while
+ * it loads the rows that an entry needs, or while the overlay (the in-memory changes that are not flushed yet) is full.
  */
 interface ApplierOptions {
   readonly core: RaftCore;
@@ -62,7 +62,10 @@ export class Applier {
   readonly #entries: CommittedEntryReader;
   #lastLogTimeMs: number;
   #loading = false;
-  /** Backpressure: entries are applied faster than flushes write them, so the overlay is full (I10). */
+  /**
+   * Backpressure: entries are applied faster than they are flushed to disk, so the in-memory overlay is full (invariant
+   * I10).
+   */
   #isOverlayFull = false;
   /** Applying is paused while the state file is being replaced. */
   #isPaused = false;
@@ -112,7 +115,7 @@ export class Applier {
     if (this.isBlocked || !this.isBehind) return;
     const { clock } = this.#options;
     const startedAtMs = clock.monotonicMs();
-    this.#applyUntil(() => clock.monotonicMs() - startedAtMs > APPLY_SLICE_MS, applied);
+    this.#applyUntil(() => clock.monotonicMs() - startedAtMs > APPLY_TIME_SLICE_MS, applied);
     this.#waitForCapacity();
   }
 

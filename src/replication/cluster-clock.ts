@@ -3,18 +3,18 @@ import type { RaftCore } from '../raft/core.ts';
 import { allVoters, isSoleVoter } from '../raft/quorum.ts';
 import type { MemberId } from '../raft/types.ts';
 import {
-  CLOCK_MS_MAX,
-  CLOCK_MS_MIN,
   CLOCK_SAMPLE_TTL_MS,
   CLOCK_SAMPLE_WINDOW_MS,
   MESSAGE_DELAY_MS_MAX,
+  PLAUSIBLE_CLOCK_MAX_MS,
+  PLAUSIBLE_CLOCK_MIN_MS,
 } from './limits.ts';
 
 /**
  * The cluster clock. Cluster time is the median of the voters' clocks, so one wrong clock out of three has no effect.
  * The leader computes it from its peers' samples, and followers adopt the leader's time. Between samples, it advances
- * with the monotonic clock. A single node uses its own clock unless that shows an implausible time (0028). At startup,
- * time resumes from the end of the log.
+ * with the monotonic clock. A single node uses its own clock unless that shows an implausible time (decision 0028). At
+ * startup, time resumes from the end of the log.
  */
 export interface ClusterClock extends Clock {
   /**
@@ -31,10 +31,14 @@ export interface ClusterClock extends Clock {
 }
 
 /** Whether the value is a valid time. A peer may send something that is not even a number. */
-const isValidTime = (wallMs: number): boolean => Number.isFinite(wallMs) && wallMs >= 0 && wallMs <= CLOCK_MS_MAX;
+const isValidTime = (wallMs: number): boolean =>
+  Number.isFinite(wallMs) && wallMs >= 0 && wallMs <= PLAUSIBLE_CLOCK_MAX_MS;
 
-/** Machines that have lost the time start in 1970, or at their firmware's build date. */
-const isPlausible = (wallMs: number): boolean => wallMs >= CLOCK_MS_MIN && wallMs <= CLOCK_MS_MAX;
+/**
+ * Whether a wall clock time is plausible. Machines that have lost the time start in 1970, or at their firmware's build
+ * date.
+ */
+const isPlausible = (wallMs: number): boolean => wallMs >= PLAUSIBLE_CLOCK_MIN_MS && wallMs <= PLAUSIBLE_CLOCK_MAX_MS;
 
 /** `logTimeMs` is the time of the last entry in the log, or 0 if there is none. */
 export function createClusterClock(clock: Clock, core: () => RaftCore | null, logTimeMs = 0): ClusterClock {

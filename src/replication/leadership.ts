@@ -153,7 +153,7 @@ export class ReadinessMonitor {
   poll(): void {
     const { clock, leadership, isReady, isSingleNode, onLeaderLost } = this.#options;
     const nowMs = clock.monotonicMs();
-    // After such a stall, even a response that was just read may be stale.
+    // After a stall this long, even a response that was just read may be stale.
     const hasStalled = nowMs - this.#polledAtMs >= LEADER_CONTACT_TIMEOUT_MS;
     this.#polledAtMs = nowMs;
     if (leadership.mayDecide) leadership.recordContact();

@@ -1,4 +1,4 @@
-/** Limits and timings of the Raft driver: proposals, turns, applying and the cluster clock (I10). */
+/** Limits and timings of the Raft driver: proposals, turns, applying and the cluster clock (invariant I10). */
 
 /** The maximum number and total size of decisions waiting for a turn. Further writes are refused as `overloaded`. */
 export const PROPOSALS_PENDING_MAX = 20_000;
@@ -9,18 +9,19 @@ export const PROPOSALS_PENDING_CHARS_MAX = 64 * 1_024 * 1_024;
  * task.
  */
 export const DECISION_CHARS_MAX = 292 * 1_024;
-/** The maximum size of one log entry. An entry must fit in a message between nodes. */
+/** The maximum number of decisions and bytes in one log entry. An entry must fit in a message between nodes. */
 export const ENTRY_DECISIONS_MAX = 1_024;
 export const ENTRY_BYTES_MAX = 256 * 1_024;
 /**
- * The maximum that one turn writes. The rest waits for the next turn, so that no turn blocks the event loop for 50 ms.
+ * The maximum number of decisions and bytes that one turn writes. The rest waits for the next turn, so that no turn
+ * blocks the event loop for 50 ms.
  */
 export const TURN_DECISIONS_MAX = 2_048;
 export const TURN_BYTES_MAX = 2 * 1_024 * 1_024;
 /** How long a turn waits to batch more decisions. This equals the duration of a commit on a busy disk. */
 export const BATCH_WAIT_MS_MAX = 5;
 /** The applier yields to the event loop after this time. */
-export const APPLY_SLICE_MS = 10;
+export const APPLY_TIME_SLICE_MS = 10;
 /** The size of one log read during a replay. */
 export const REPLAY_READ_BYTES = 1_024 * 1_024;
 /**
@@ -50,8 +51,8 @@ export const RAFT_HEARTBEAT_INTERVAL_MS = 80;
 export const LEADER_CONTACT_TIMEOUT_MS = 5_000;
 export const LEADER_PROBE_AFTER_MS = 2_000;
 /** The range of plausible clock values. Task ids cover the years 2026 to 2095. */
-export const CLOCK_MS_MIN = Date.UTC(2026, 0, 1);
-export const CLOCK_MS_MAX = Date.UTC(2095, 0, 1);
+export const PLAUSIBLE_CLOCK_MIN_MS = Date.UTC(2026, 0, 1);
+export const PLAUSIBLE_CLOCK_MAX_MS = Date.UTC(2095, 0, 1);
 /** A peer's clock is ignored when its last sample is older than this. */
 export const CLOCK_SAMPLE_TTL_MS = 2_000;
 /** The window over which the highest sample of a peer's clock is used. */

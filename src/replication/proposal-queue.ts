@@ -32,7 +32,10 @@ export type ProposeOutcome =
 
 export type ProposalCallback = (outcome: ProposeOutcome) => void;
 
-/** The promise form of `propose`. Task creations and claims are too frequent to use it. */
+/**
+ * The promise form of `propose`. Task creations and claims use the callback form, because a promise for each would cost
+ * too much.
+ */
 export const proposeAsync = (
   replica: { propose(pair: LogDecision, settle: ProposalCallback): void },
   pair: LogDecision,

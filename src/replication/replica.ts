@@ -440,7 +440,7 @@ export class Replica {
 /**
  * Decides when a turn starts (group commit). Requests that arrive together share one fsync. As long as each poll of the
  * sockets brings more requests, the turn waits for another poll; otherwise those requests would wait for this fsync and
- * then for their own (0022).
+ * then for their own (decision 0022).
  */
 export class TurnScheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>;
@@ -486,7 +486,7 @@ interface TickerOptions {
 
 const LAG_BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
-/** Sends ticks to the Raft core when it needs them, and few beyond that. */
+/** Sends ticks to the Raft core when it needs them, and at least every TICK_INTERVAL_MS_MAX. */
 export class Ticker {
   /**
    * Event loop lag, measured as the lateness of ticks. A dedicated timer would account for a sixth of an idle node's
@@ -546,7 +546,10 @@ export class Ticker {
  */
 type ReadCallback = (ready: boolean) => void;
 
-/** The product of these two is a safe integer, which JSON represents exactly. */
+/**
+ * A read id combines the incarnation and a counter. The product of these two ranges is a safe integer, which JSON
+ * represents exactly.
+ */
 const INCARNATION_RANGE = 2 ** 13;
 const READ_IDS_PER_INCARNATION = 2 ** 40;
 

@@ -1,4 +1,4 @@
-/** Limits and timings of requests to the leader (I10). */
+/** Limits and timings of requests to the leader (invariant I10). */
 
 /** How often members exchange their status, and how long a received status stays valid. */
 export const PEER_STATUS_INTERVAL_MS = 1_000;

@@ -81,7 +81,7 @@ export type RpcMessage =
   | { readonly kind: 'seen'; readonly members: readonly PeerStatus[] }
   | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: RpcRequest; readonly term: Term }
   | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: RpcResponse; readonly term: Term }
-  /** The receivers that are connected to the sender's current incarnation. */
+  /** The workers that are connected to the sender's current incarnation. */
   | { readonly kind: 'receiving'; readonly programs: ConnectedWorkers; readonly incarnation: number }
   /** Announces that this incarnation of the sender is shutting down. */
   | { readonly kind: 'retiring'; readonly incarnation: number }
@@ -222,9 +222,9 @@ const hasTypeIn = (body: unknown, types: ReadonlySet<unknown>): boolean =>
   typeof body === 'object' && body !== null && types.has((body as Readonly<Record<string, unknown>>).type);
 
 /**
- * Batch sizes are upper bounds (I10), because encoding everything twice to measure it would cost more than sending it.
- * The payload is JSON, which has no control characters, so one character takes at most three bytes when it is embedded
- * in another JSON text.
+ * The worst-case size of one character, for estimating batch sizes (invariant I10). Sizes are upper bounds, because
+ * encoding everything twice to measure it would cost more than sending it. The payload is JSON, which has no control
+ * characters, so one character takes at most three bytes when it is embedded in another JSON text.
  */
 const BYTES_PER_CHAR_MAX = 3;
 /** The overhead of field names and numbers around an entry's data, and around the rest of a message. */

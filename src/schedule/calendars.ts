@@ -35,10 +35,10 @@ export const stripCalendarNamespace = (name: string): string => name.slice(name.
 export const findCalendar = (name: string, calendars: Calendars = NONE): string | undefined =>
   [name, stripCalendarNamespace(name)].flatMap((one) => (Object.hasOwn(calendars, one) ? [calendars[one]] : []))[0];
 
-/** Tasks are repeatedly reloaded from the state with the same days off, so the merged result is cached. */
+/** Tasks are repeatedly reloaded from the state with the same excluded days, so the merged result is cached. */
 const mergedDaysCache = new WeakMap<Calendars, ReturnType<typeof createLruMap<string, readonly DaySpan[]>>>();
 
-function mergeDaysOff({ days, calendars: names = [] }: DaysOff, calendars: Calendars): readonly DaySpan[] {
+function mergeExcludedDays({ days, calendars: names = [] }: DaysOff, calendars: Calendars): readonly DaySpan[] {
   const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, readonly DaySpan[]>(MERGED_CALENDARS_MAX);
   mergedDaysCache.set(calendars, cache);
   const key = `${names.join()} ${JSON.stringify(days)}`;
@@ -58,5 +58,8 @@ export function inlineCalendars(schedule: Schedule, calendars: Calendars = NONE)
   const except = schedule.kind === 'once' ? undefined : schedule.within?.except;
   if (schedule.kind === 'once' || except?.calendars === undefined) return schedule;
   const { timezone } = except;
-  return { ...schedule, within: { ...schedule.within, except: { timezone, days: mergeDaysOff(except, calendars) } } };
+  return {
+    ...schedule,
+    within: { ...schedule.within, except: { timezone, days: mergeExcludedDays(except, calendars) } },
+  };
 }

@@ -10,7 +10,7 @@ import {
 } from './cron-fields.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseFailure, type ScheduleParseResult } from './errors.ts';
 import { maxDaysInMonth } from './gregorian.ts';
-import { hashSlot } from './hash-slot.ts';
+import { hashToIndex } from './hash-slot.ts';
 import type { TextReplacement } from './types.ts';
 
 /** A whitespace-separated token of the schedule, and its position in the original text. */
@@ -199,7 +199,7 @@ function parseStepped(field: FieldContext, base: string, start: number, step: nu
     if (!hash.ok) return hash;
     const { first, last, explicit } = hash.value;
     const end = explicit ? last : rule.cycleMax;
-    const from = first + hashSlot(field.seed, rule.name, Math.min(step, end - first + 1));
+    const from = first + hashToIndex(field.seed, rule.name, Math.min(step, end - first + 1));
     return ok(explicit ? steppedRange(from, end, step) : openStep(rule, from, step));
   }
   if (isRange(base)) return parseRangeItem(rule, base, start, step);
@@ -339,7 +339,7 @@ function parseAscendingRange(rule: CronFieldRule, text: string, start: number): 
 }
 
 function hashValue(field: FieldContext, range: HashRange): number {
-  return range.first + hashSlot(field.seed, field.rule.name, range.last - range.first + 1);
+  return range.first + hashToIndex(field.seed, field.rule.name, range.last - range.first + 1);
 }
 
 /** Parses a range. In a wrapping range, `first` is larger than `last`. */

@@ -1,5 +1,5 @@
 import { CronExpressionParser } from 'cron-parser';
-import { EXPANDED_ITEMS_MAX } from './limits.ts';
+import { CACHED_FIELD_ITEMS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 
 /** The rules for one of the six cron fields. A five-field expression starts with the minute and fires at second 0. */
@@ -95,7 +95,7 @@ export function expandCronField(rule: CronFieldRule, text: string): readonly Cro
     .flatMap((item): readonly CronValue[] => (/[LW#]/.test(item) ? [item] : expandItem(rule, item)));
 }
 
-const expandedItems = createLruMap<string, readonly number[]>(EXPANDED_ITEMS_MAX);
+const expandedItems = createLruMap<string, readonly number[]>(CACHED_FIELD_ITEMS_MAX);
 
 function expandItem(rule: CronFieldRule, item: string): readonly number[] {
   const key = `${rule.name} ${item}`;

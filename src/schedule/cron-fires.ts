@@ -1,6 +1,6 @@
 import type { CompiledCron } from './compiled-cron.ts';
 import { daysInMonth } from './gregorian.ts';
-import { CONSECUTIVE_DST_GAPS_MAX, FIRES_THROUGH_MS, REAL_TIME_WINDOWS_MAX } from './limits.ts';
+import { CONSECUTIVE_DST_GAPS_MAX, FIRES_THROUGH_MS, WALL_CLOCK_SEARCH_WINDOWS_MAX } from './limits.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
 import type { DstPolicy } from './types.ts';
 
@@ -21,33 +21,33 @@ const OFFSET_MAX_SEC = 16 * 3_600;
 const BACKWARD_SHIFT_MAX_SEC = DAY_SEC;
 const WINDOW_SEC = 2 * DAY_SEC;
 
-export function nextFireSec(line: CompiledCron, zone: Zone, afterSec: number, dst: DstPolicy): number | null {
-  if (line.isWildcard) return nextWallClockMatchSec(line, zone, afterSec);
+export function nextFireSec(cron: CompiledCron, zone: Zone, afterSec: number, dst: DstPolicy): number | null {
+  if (cron.isWildcard) return nextWallClockMatchSec(cron, zone, afterSec);
   switch (dst) {
     case 'once':
-      return nextFixedSec(line, zone, afterSec);
+      return nextFixedSec(cron, zone, afterSec);
     case 'skip':
-      return nextExistingFixedSec(line, zone, afterSec);
+      return nextExistingFixedSec(cron, zone, afterSec);
     case 'both': {
-      const fixedSec = nextFixedSec(line, zone, afterSec);
-      const wallClockSec = nextWallClockMatchSec(line, zone, afterSec);
+      const fixedSec = nextFixedSec(cron, zone, afterSec);
+      const wallClockSec = nextWallClockMatchSec(cron, zone, afterSec);
       return fixedSec === null || wallClockSec === null ? (fixedSec ?? wallClockSec) : Math.min(fixedSec, wallClockSec);
     }
   }
 }
 
 /** Returns the next fixed time that exists on the wall clock. Times inside a DST gap are skipped. */
-function nextExistingFixedSec(line: CompiledCron, zone: Zone, afterSec: number): number | null {
-  let fireSec = nextFixedSec(line, zone, afterSec);
+function nextExistingFixedSec(cron: CompiledCron, zone: Zone, afterSec: number): number | null {
+  let fireSec = nextFixedSec(cron, zone, afterSec);
   for (let gaps = 0; fireSec !== null && gaps < CONSECUTIVE_DST_GAPS_MAX; gaps += 1) {
-    if (matchesLocalTime(line, fireSec + zone.offsetSecAt(fireSec))) return fireSec;
-    fireSec = nextFixedSec(line, zone, fireSec);
+    if (matchesLocalTime(cron, fireSec + zone.offsetSecAt(fireSec))) return fireSec;
+    fireSec = nextFixedSec(cron, zone, fireSec);
   }
   return null;
 }
 
-function nextFixedSec(line: CompiledCron, zone: Zone, afterSec: number): number | null {
-  const localSec = nextLocalSec(line, reachedLocalSec(zone, afterSec) + 1);
+function nextFixedSec(cron: CompiledCron, zone: Zone, afterSec: number): number | null {
+  const localSec = nextLocalSec(cron, reachedLocalSec(zone, afterSec) + 1);
   return localSec === null ? null : localToInstantSec(zone, localSec);
 }
 
@@ -69,16 +69,16 @@ export function localToInstantSec(zone: Zone, localSec: number): number {
   return throughSec;
 }
 
-function nextWallClockMatchSec(line: CompiledCron, zone: Zone, afterSec: number): number | null {
+function nextWallClockMatchSec(cron: CompiledCron, zone: Zone, afterSec: number): number | null {
   let fromSec = afterSec + 1;
-  for (let windows = 0; windows < REAL_TIME_WINDOWS_MAX; windows += 1) {
+  for (let windows = 0; windows < WALL_CLOCK_SEARCH_WINDOWS_MAX; windows += 1) {
     const throughSec = fromSec + WINDOW_SEC;
     for (const { startSec, endSec, offsetSec } of zone.offsetPeriods(fromSec, throughSec)) {
-      const localSec = nextLocalSec(line, startSec + offsetSec);
+      const localSec = nextLocalSec(cron, startSec + offsetSec);
       if (localSec !== null && localSec - offsetSec < endSec) return localSec - offsetSec;
     }
     // With any possible offset, the clock shows no matching time before this one, so the search can skip ahead.
-    const laterSec = nextLocalSec(line, throughSec + 1 - OFFSET_MAX_SEC);
+    const laterSec = nextLocalSec(cron, throughSec + 1 - OFFSET_MAX_SEC);
     if (laterSec === null) return null;
     fromSec = Math.max(throughSec + 1, laterSec - OFFSET_MAX_SEC);
   }
@@ -96,7 +96,7 @@ const LAST_LOCAL_YEAR = new Date(FIRES_THROUGH_MS).getUTCFullYear();
  * Returns the first local time at or after `fromLocalSec` that the expression matches, or null if that is after the
  * year 9999.
  */
-export function nextLocalSec(line: CompiledCron, fromLocalSec: number): number | null {
+export function nextLocalSec(cron: CompiledCron, fromLocalSec: number): number | null {
   const fromDay = Math.floor(fromLocalSec / DAY_SEC);
   const date = new Date(fromDay * DAY_SEC * 1_000);
   let year = date.getUTCFullYear();
@@ -104,9 +104,9 @@ export function nextLocalSec(line: CompiledCron, fromLocalSec: number): number |
   const dayOfMonth = date.getUTCDate();
   let firstDay = fromDay - dayOfMonth + 1;
 
-  let days = allowedDaysOf(line, year, month, firstDay);
+  let days = allowedDaysOf(cron, year, month, firstDay);
   if (((days >>> dayOfMonth) & 1) === 1) {
-    const secondOfDay = nextSecondOfDay(line, fromLocalSec - fromDay * DAY_SEC);
+    const secondOfDay = nextSecondOfDay(cron, fromLocalSec - fromDay * DAY_SEC);
     if (secondOfDay !== null) return fromDay * DAY_SEC + secondOfDay;
   }
   // Keeps only the days after this one. Day 31 is handled separately, because JavaScript treats
@@ -120,25 +120,25 @@ export function nextLocalSec(line: CompiledCron, fromLocalSec: number): number |
       year += 1;
       if (year > LAST_LOCAL_YEAR) return null;
     }
-    days = allowedDaysOf(line, year, month, firstDay);
+    days = allowedDaysOf(cron, year, month, firstDay);
   }
   const day = firstDay + lowestBit(days) - 1;
-  return day * DAY_SEC + firstSecondOfDay(line);
+  return day * DAY_SEC + firstSecondOfDay(cron);
 }
 
 /** Whether the expression matches exactly this local time. */
-export function matchesLocalTime(line: CompiledCron, localSec: number): boolean {
-  return nextLocalSec(line, localSec) === localSec;
+export function matchesLocalTime(cron: CompiledCron, localSec: number): boolean {
+  return nextLocalSec(cron, localSec) === localSec;
 }
 
-function allowedDaysOf(line: CompiledCron, year: number, month: number, firstDay: number): number {
-  if ((line.months & (1 << month)) === 0) return 0;
-  return line.daysOf(weekdayOf(firstDay), daysInMonth(year, month), firstDay);
+function allowedDaysOf(cron: CompiledCron, year: number, month: number, firstDay: number): number {
+  if ((cron.months & (1 << month)) === 0) return 0;
+  return cron.daysOf(weekdayOf(firstDay), daysInMonth(year, month), firstDay);
 }
 
 /** Whether the expression fires on this day, counted from 1970. */
-export const firesOnDay = (line: CompiledCron, day: number): boolean =>
-  (nextLocalSec(line, day * DAY_SEC) ?? Number.POSITIVE_INFINITY) < (day + 1) * DAY_SEC;
+export const firesOnDay = (cron: CompiledCron, day: number): boolean =>
+  (nextLocalSec(cron, day * DAY_SEC) ?? Number.POSITIVE_INFINITY) < (day + 1) * DAY_SEC;
 
 /** Returns the weekday of a day counted from 1970, where 0 is Sunday. 1970-01-01 was a Thursday. */
 export function weekdayOf(day: number): number {
@@ -149,23 +149,23 @@ function lowestBit(bits: number): number {
   return 31 - Math.clz32(bits & -bits);
 }
 
-function firstSecondOfDay(line: CompiledCron): number {
-  return timeOfDay(line.hours[0], line.minutes[0], line.seconds[0]);
+function firstSecondOfDay(cron: CompiledCron): number {
+  return timeOfDay(cron.hours[0], cron.minutes[0], cron.seconds[0]);
 }
 
-function nextSecondOfDay(line: CompiledCron, fromSec: number): number | null {
+function nextSecondOfDay(cron: CompiledCron, fromSec: number): number | null {
   const hour = Math.floor(fromSec / 3_600);
   const minute = Math.floor(fromSec / 60) % 60;
-  if (line.hours.includes(hour)) {
-    if (line.minutes.includes(minute)) {
-      const second = line.seconds.find((value) => value >= fromSec % 60);
+  if (cron.hours.includes(hour)) {
+    if (cron.minutes.includes(minute)) {
+      const second = cron.seconds.find((value) => value >= fromSec % 60);
       if (second !== undefined) return timeOfDay(hour, minute, second);
     }
-    const laterMinute = line.minutes.find((value) => value > minute);
-    if (laterMinute !== undefined) return timeOfDay(hour, laterMinute, line.seconds[0]);
+    const laterMinute = cron.minutes.find((value) => value > minute);
+    if (laterMinute !== undefined) return timeOfDay(hour, laterMinute, cron.seconds[0]);
   }
-  const laterHour = line.hours.find((value) => value > hour);
-  return laterHour === undefined ? null : timeOfDay(laterHour, line.minutes[0], line.seconds[0]);
+  const laterHour = cron.hours.find((value) => value > hour);
+  return laterHour === undefined ? null : timeOfDay(laterHour, cron.minutes[0], cron.seconds[0]);
 }
 
 function timeOfDay(hour = 0, minute = 0, second = 0): number {

@@ -1,6 +1,6 @@
 import type { CompiledCron } from './compiled-cron.ts';
 import { firesOnDay, localToInstantSec, weekdayOf } from './cron-fires.ts';
-import { MOVED_DAYS_MAX, MOVED_MONTHS_MAX } from './limits.ts';
+import { WORKDAY_MOVE_CACHE_MONTHS_MAX, WORKDAY_MOVE_DAYS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import { DAY_SEC, findZone, type Zone } from './time-zone.ts';
 import type { DaySpan, ScheduleRestrictions } from './types.ts';
@@ -84,26 +84,26 @@ export function nextDayOffMs(within: ScheduleRestrictions, atMs: number): number
 /** Returns the workday to which the runs of a day off move, or null if that workday is too far away. */
 export function replacementWorkdayOf(within: ScheduleRestrictions, dayOff: number): number | null {
   const step = within.otherwise === 'previous_workday' ? -1 : 1;
-  for (let moved = 1; moved <= MOVED_DAYS_MAX; moved += 1)
+  for (let moved = 1; moved <= WORKDAY_MOVE_DAYS_MAX; moved += 1)
     if (!isDayOff(within, dayOff + step * moved)) return dayOff + step * moved;
   return null;
 }
 
 /** Returns the days off whose runs move to this day. */
-export function daysMovedTo(line: CompiledCron, within: ScheduleRestrictions, day: number): readonly number[] {
+export function daysMovedTo(cron: CompiledCron, within: ScheduleRestrictions, day: number): readonly number[] {
   const from: number[] = [];
   const step = within.otherwise === 'previous_workday' ? 1 : -1;
-  for (let moved = 1; moved <= MOVED_DAYS_MAX && isDayOff(within, day + step * moved); moved += 1)
-    if (firesOnDay(line, day + step * moved)) from.push(day + step * moved);
+  for (let moved = 1; moved <= WORKDAY_MOVE_DAYS_MAX && isDayOff(within, day + step * moved); moved += 1)
+    if (firesOnDay(cron, day + step * moved)) from.push(day + step * moved);
   return from.sort((one, other) => one - other);
 }
 
 /** Returns the originally scheduled day of a run that fires on this day. */
-export function originalDayOf(line: CompiledCron, within: ScheduleRestrictions, day: number): number | null {
-  if (within.otherwise === undefined || firesOnDay(line, day)) return day;
+export function originalDayOf(cron: CompiledCron, within: ScheduleRestrictions, day: number): number | null {
+  if (within.otherwise === undefined || firesOnDay(cron, day)) return day;
   const step = within.otherwise === 'previous_workday' ? 1 : -1;
-  for (let moved = 1; moved <= MOVED_DAYS_MAX; moved += 1)
-    if (firesOnDay(line, day + step * moved)) return day + step * moved;
+  for (let moved = 1; moved <= WORKDAY_MOVE_DAYS_MAX; moved += 1)
+    if (firesOnDay(cron, day + step * moved)) return day + step * moved;
   return null;
 }
 
@@ -111,11 +111,11 @@ export function originalDayOf(line: CompiledCron, within: ScheduleRestrictions, 
  * Returns the expression with runs on days off moved to workdays. Its times and DST behaviour stay the same. A day that
  * has its own runs receives no additional ones.
  */
-export function applyWorkdayMoves(line: CompiledCron, within: ScheduleRestrictions): CompiledCron {
-  const months = createLruMap<number, number>(MOVED_MONTHS_MAX);
-  const hasRuns = (day: number): boolean => firesOnDay(line, day) || daysMovedTo(line, within, day).length > 0;
+export function applyWorkdayMoves(cron: CompiledCron, within: ScheduleRestrictions): CompiledCron {
+  const months = createLruMap<number, number>(WORKDAY_MOVE_CACHE_MONTHS_MAX);
+  const hasRuns = (day: number): boolean => firesOnDay(cron, day) || daysMovedTo(cron, within, day).length > 0;
   return {
-    ...line,
+    ...cron,
     months: ALL_MONTHS,
     daysOf(_, dayCount, firstDay) {
       const cached = months.get(firstDay);

@@ -3,12 +3,12 @@ import { weekdayOf } from './cron-fires.ts';
 import { type DayInterval, isDayInterval } from './day-interval.ts';
 import { localDayAt } from './days-off.ts';
 import {
-  evenStepOf,
+  findStride,
+  findUniformStep,
   formatList,
   formatOrdinal,
   formatRanges,
   padTwoDigits,
-  strideOf,
   toConsecutiveRanges,
   WEEKDAY_NAMES,
 } from './format-values.ts';
@@ -94,7 +94,7 @@ function describeDates({ dates, specialDates }: DaySets, months: readonly number
   const ofMonths = months === null || months.length === 12 ? 'of the month' : `of ${describeMonths(months)}`;
   const special = specialDates.map(describeSpecialDate);
   if (date === undefined) return `${formatList(special)} ${ofMonths}`;
-  const stride = special.length > 0 ? null : strideOf(dates);
+  const stride = special.length > 0 ? null : findStride(dates);
   if (stride !== null)
     return `every ${formatOrdinal(stride.step)} day from ${stride.first} to ${stride.last} ${ofMonths}`;
   const listed = `${others.length === 0 ? 'day' : 'days'} ${formatRanges(dates)}`;
@@ -109,7 +109,7 @@ function describeSpecialDate({ day, isFromEnd, isWorkday }: SpecialDate): string
 }
 
 function describeMonths(months: readonly number[]): string {
-  const step = evenStepOf(
+  const step = findUniformStep(
     months.map((month) => month - 1),
     12,
   );
@@ -152,23 +152,23 @@ function describeTimes(line: CompiledCron): string {
 }
 
 function describeHourly({ seconds: [second = 0], minutes: [minute = 0], hours }: CompiledCron): string {
-  const step = evenStepOf(hours, 24);
+  const step = findUniformStep(hours, 24);
   if (step !== null) {
     const parts = [minute === 0 ? '' : `minute ${minute}`, second === 0 ? '' : `second ${second}`].filter(Boolean);
     return `Every ${step === 1 ? 'hour' : `${step} hours`}${parts.length > 0 ? ` at ${parts.join(', ')}` : ''}`;
   }
   const [first = 0] = hours;
   const range = ` from ${formatClockTime(first, minute, second)} to ${formatClockTime(hours.at(-1) ?? 0, minute, second)}`;
-  const stride = strideOf(hours);
+  const stride = findStride(hours);
   if (stride !== null) return `Every ${stride.step} hours${range}`;
   if (toConsecutiveRanges(hours).length === 1) return `Every hour${range}`;
   return `At ${formatList(hours.map((hour) => formatClockTime(hour, minute, second)))}`;
 }
 
 function describeUnitValues(values: readonly number[], unit: 'second' | 'minute', suffix: string): string {
-  const step = evenStepOf(values, 60);
+  const step = findUniformStep(values, 60);
   if (step !== null) return step === 1 ? `Every ${unit}` : `Every ${step} ${unit}s`;
-  const stride = strideOf(values);
+  const stride = findStride(values);
   if (stride !== null) return `Every ${stride.step} ${unit}s from ${unit} ${stride.first} to ${stride.last} ${suffix}`;
   return `At ${unit}s ${formatRanges(values)} ${suffix}`;
 }
@@ -176,7 +176,7 @@ function describeUnitValues(values: readonly number[], unit: 'second' | 'minute'
 function describeMinutes(minutes: readonly number[]): string {
   if (minutes.length === 60) return '';
   if (minutes.length === 1) return `, in minute ${minutes[0]}`;
-  const stride = strideOf(minutes);
+  const stride = findStride(minutes);
   if (stride !== null) return `, in every ${formatOrdinal(stride.step)} minute from ${stride.first} to ${stride.last}`;
   return `, in minutes ${formatRanges(minutes)}`;
 }
@@ -189,7 +189,7 @@ function describeHours(hours: readonly number[], minutes: readonly number[]): st
   if (toConsecutiveRanges(hours).length === 1) {
     return ` from ${formatClockTime(first, minutes[0] ?? 0, 0)} to ${formatClockTime(hours.at(-1) ?? 0, minutes.at(-1) ?? 0, 0)}`;
   }
-  const stride = strideOf(hours);
+  const stride = findStride(hours);
   if (stride !== null) return `, in every ${formatOrdinal(stride.step)} hour from ${stride.first} to ${stride.last}`;
   return `, in hours ${formatRanges(hours)}`;
 }

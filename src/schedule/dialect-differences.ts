@@ -7,7 +7,7 @@ import type { DstPolicy, Schedule } from './types.ts';
 
 /** How another scheduler's interpretation of a cron expression differs from that of Linux cron and xcron. */
 interface DialectBehaviour {
-  /** The xcron DST policy that comes closest. */
+  /** The xcron DST policy that is closest to the other scheduler's behaviour on DST nights. */
   readonly dst: DstPolicy;
   /**
    * When a local time is due. `whenever`: each time the clock shows it, which is never or twice on DST nights. `first`:
@@ -138,8 +138,8 @@ function describeDifferenceAt(
 }
 
 const difference = (some: readonly number[], others: readonly number[]): readonly number[] => {
-  const cached = new Set(others);
-  return some.filter((one) => !cached.has(one));
+  const excluded = new Set(others);
+  return some.filter((one) => !excluded.has(one));
 };
 
 /** Returns the instants at which the other scheduler fires for a local time near a clock change. */

@@ -1,5 +1,5 @@
 import { type Result, refused } from '../result.ts';
-import { QUOTED_CHARS_MAX } from './limits.ts';
+import { ERROR_EXCERPT_CHARS_MAX } from './limits.ts';
 import type { ScheduleRefusal, ScheduleRefusalCode, TextReplacement } from './types.ts';
 
 export type ScheduleParseFailure = { readonly ok: false; readonly error: ScheduleRefusal };
@@ -19,9 +19,9 @@ export function refuseSchedule(
  * points.
  */
 export function quoteInput(text: string): string {
-  const characters = [...text.slice(0, QUOTED_CHARS_MAX + 1)];
-  const shown = characters.slice(0, QUOTED_CHARS_MAX).map(escapeCharacter).join('');
-  return characters.length > QUOTED_CHARS_MAX ? `"${shown}…"` : `"${shown}"`;
+  const characters = [...text.slice(0, ERROR_EXCERPT_CHARS_MAX + 1)];
+  const shown = characters.slice(0, ERROR_EXCERPT_CHARS_MAX).map(escapeCharacter).join('');
+  return characters.length > ERROR_EXCERPT_CHARS_MAX ? `"${shown}…"` : `"${shown}"`;
 }
 
 function escapeCharacter(character: string): string {

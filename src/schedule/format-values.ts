@@ -60,7 +60,7 @@ const STRIDE_VALUES_MIN = 5;
 /**
  * Detects evenly spaced values, such as those of a step. Returns null if the values are few, consecutive or irregular.
  */
-export function strideOf(values: readonly number[]): Stride | null {
+export function findStride(values: readonly number[]): Stride | null {
   const [first, second] = values;
   const last = values.at(-1);
   if (first === undefined || second === undefined || last === undefined) return null;
@@ -69,8 +69,11 @@ export function strideOf(values: readonly number[]): Stride | null {
   return values.every((value, index) => value === first + index * step) ? { first, last, step } : null;
 }
 
-/** Returns the step if the values fill the whole cycle evenly, else null. */
-export function evenStepOf(values: readonly number[], cycle: number): number | null {
+/**
+ * Returns the step if the values start at 0 and are evenly spaced over the whole cycle, such as minutes 0, 20 and 40 of
+ * 60. Otherwise returns null.
+ */
+export function findUniformStep(values: readonly number[], cycle: number): number | null {
   const step = cycle / values.length;
   return Number.isInteger(step) && values.every((value, index) => value === index * step) ? step : null;
 }

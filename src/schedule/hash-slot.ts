@@ -3,7 +3,7 @@
  * the seed and the field name, followed by the MurmurHash3 finaliser, because with FNV alone the low bits of similar
  * ids are too similar.
  */
-export function hashSlot(seed: string, fieldName: string, count: number): number {
+export function hashToIndex(seed: string, fieldName: string, count: number): number {
   const text = `${fieldName}\n${seed}`;
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at += 1) {

@@ -1,4 +1,6 @@
-/** All limits of the schedule module, in one file so that their relations can be reviewed and tested (I10). */
+/**
+ * All limits of the schedule module, in one file so that their relations can be reviewed and tested (invariant I10).
+ */
 
 /**
  * The maximum length of a schedule. Real expressions are far shorter; the limit bounds the work that any input can
@@ -6,7 +8,7 @@
  */
 export const SCHEDULE_CHARS_MAX = 512;
 /** How many characters of the input an error message repeats. */
-export const QUOTED_CHARS_MAX = 24;
+export const ERROR_EXCERPT_CHARS_MAX = 24;
 
 export const INTERVAL_MIN_MS = 1_000;
 /** 366 days. For longer intervals, a cron expression is clearer. */
@@ -26,13 +28,13 @@ export const CACHED_FIRES_PER_CRON_MAX = 4;
 /**
  * The size of the cache of expanded field items such as `1-5` or a star with a step. Few expressions have unique items.
  */
-export const EXPANDED_ITEMS_MAX = 1_024;
+export const CACHED_FIELD_ITEMS_MAX = 1_024;
 
 /**
  * The size of the time zone cache. Each zone has an Intl formatter, which takes about 80 µs to build, and samples of
  * its offsets. The tz database has some 600 names, but a cluster uses few of them.
  */
-export const ZONES_MAX = 128;
+export const CACHED_ZONES_MAX = 128;
 export const ZONE_SAMPLES_MAX = 2_048;
 export const UNKNOWN_ZONE_NAMES_MAX = 1_024;
 export const ZONE_NAME_CHARS_MAX = 64;
@@ -43,13 +45,14 @@ export const ZONE_NAME_CHARS_MAX = 64;
  */
 export const CONSECUTIVE_DST_GAPS_MAX = 50;
 /** The maximum number of days or day ranges that a schedule may exclude. */
-export const EXCEPT_MAX = 100;
+export const EXCLUDED_DAY_RANGES_MAX = 100;
 /** The maximum number of days by which a run may move to a workday. No user would expect a run beyond that. */
-export const MOVED_DAYS_MAX = 366;
-/** The number of months that are cached for an expression with moved days. */
-export const MOVED_MONTHS_MAX = 64;
+export const WORKDAY_MOVE_DAYS_MAX = 366;
+/** The number of months that are cached for a cron expression whose runs move from excluded days to workdays. */
+export const WORKDAY_MOVE_CACHE_MONTHS_MAX = 64;
 /**
- * The size of the cache of merged days off (a task's calendars plus its own days). Most tasks reference one calendar.
+ * The size of the cache of merged excluded days (a task's calendars plus its own days). Most tasks reference one
+ * calendar.
  */
 export const MERGED_CALENDARS_MAX = 1_024;
 export const JITTER_MAX_MS = 24 * 3_600_000;
@@ -57,6 +60,6 @@ export const JITTER_MAX_MS = 24 * 3_600_000;
  * The maximum number of clock changes that the search for the next fire crosses. There are two per year, so an
  * expression counts as never firing if clock changes have skipped all of its fires for sixteen years.
  */
-export const REAL_TIME_WINDOWS_MAX = 32;
+export const WALL_CLOCK_SEARCH_WINDOWS_MAX = 32;
 
 export const PREVIEW_COUNT_MAX = 1_000;

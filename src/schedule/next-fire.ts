@@ -13,8 +13,8 @@ const NO_DAYS: readonly DaySpan[] = [];
 
 /**
  * Returns the first fire after `afterMs`, or null if there is none. Never throws. For an accepted cron expression, the
- * result is null if the fire would be after the year 9999, or if this process's tz data lacks the time zone (nodes may
- * have different tz data, I3).
+ * result is null if the fire would be after the year 9999, or if this process's tz data lacks the time zone. Nodes may
+ * have different tz data (invariant I3).
  */
 export function nextFireMs(schedule: Schedule, afterMs: number): number | null {
   if (Number.isNaN(afterMs)) return null;
@@ -26,7 +26,7 @@ export function nextFireMs(schedule: Schedule, afterMs: number): number | null {
 }
 
 /** Maps a fire time of `before` to its time under `after`, which is the same schedule with different jitter or none. */
-export function movedFireMs(before: Schedule, after: Schedule, fireMs: number): number | null {
+export function remapJitteredFireMs(before: Schedule, after: Schedule, fireMs: number): number | null {
   if (before.kind === 'once' || after.kind === 'once') return null;
   const nextMs = (fromMs: number): number | null => nextPlannedMs(after, fromMs);
   const atMs = removeJitterMs(before.within ?? {}, fireMs, nextMs);
@@ -55,17 +55,20 @@ export function nextUnrestrictedMs(schedule: CronSchedule | IntervalSchedule, af
 /** Like `nextUnrestrictedMs`, but with runs on days off moved to workdays. */
 export function nextPlannedMs(schedule: CronSchedule | IntervalSchedule, afterMs: number): number | null {
   if (schedule.within?.otherwise === undefined) return nextUnrestrictedMs(schedule, afterMs);
-  return compileWithMoves(schedule)?.nextFireMs(afterMs) ?? null;
+  return compileWithWorkdayMoves(schedule)?.nextFireMs(afterMs) ?? null;
 }
 
-/** Caches expressions with moved days. Tasks tend to share calendars and expressions, so few entries are needed. */
+/**
+ * Caches expressions whose runs move from days off to workdays. Tasks tend to share calendars and expressions, so few
+ * entries are needed.
+ */
 let movedCrons = new WeakMap<readonly DaySpan[], Map<string, ZonedCron>>();
 
 /**
  * Returns a schedule's compiled expression with runs moved to workdays, or null for an interval that is not counted in
  * days.
  */
-export function compileWithMoves(schedule: CronSchedule | IntervalSchedule): ZonedCron | null {
+export function compileWithWorkdayMoves(schedule: CronSchedule | IntervalSchedule): ZonedCron | null {
   const base = schedule.kind === 'every' && !isDayInterval(schedule) ? null : getZonedCron(schedule);
   const { within } = schedule;
   if (base === null || within?.otherwise === undefined) return base;
@@ -147,7 +150,7 @@ function memoizeNextFire(line: CompiledCron, zone: Zone, dst: DstPolicy): (after
   return (afterMs) => {
     const cached = cachedFires.find((entry) => entry.fromMs <= afterMs && afterMs < entry.fireMs);
     if (cached !== undefined) return cached.fireMs;
-    const fireMs = computeNextMs(line, zone, afterMs, dst);
+    const fireMs = computeNextFireMs(line, zone, afterMs, dst);
     if (fireMs === null) return null;
     cachedFires[oldest] = { fromMs: afterMs, fireMs };
     oldest = (oldest + 1) % CACHED_FIRES_PER_CRON_MAX;
@@ -155,7 +158,12 @@ function memoizeNextFire(line: CompiledCron, zone: Zone, dst: DstPolicy): (after
   };
 }
 
-export function computeNextMs(line: CompiledCron, zone: Zone, afterMs: number, dst: DstPolicy = 'once'): number | null {
+export function computeNextFireMs(
+  line: CompiledCron,
+  zone: Zone,
+  afterMs: number,
+  dst: DstPolicy = 'once',
+): number | null {
   if (afterMs >= FIRES_THROUGH_MS) return null;
   const fromMs = Math.max(afterMs, FIRES_FROM_MS - 1);
   const fireSec = nextFireSec(line, zone, Math.floor(fromMs / 1_000), dst);
@@ -202,7 +210,8 @@ export function latestFireMs(schedule: Schedule, knownFireMs: number, throughMs:
   }
   const compiled = getZonedCron(schedule);
   if (compiled === null) return knownFireMs;
-  // Calls `computeNextMs` directly, so that the search does not evict upcoming fires from the expression's small cache.
+  // Calls `computeNextFireMs` directly, so that the search does not evict upcoming fires from the expression's small
+  // cache.
   const { line, zone, dst } = compiled;
-  return lastFireMs(knownFireMs, throughMs, (afterMs) => computeNextMs(line, zone, afterMs, dst));
+  return lastFireMs(knownFireMs, throughMs, (afterMs) => computeNextFireMs(line, zone, afterMs, dst));
 }

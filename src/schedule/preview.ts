@@ -6,7 +6,7 @@ import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './format-
 import { lastFireMs } from './last-fire.ts';
 import { PREVIEW_COUNT_MAX } from './limits.ts';
 import {
-  compileWithMoves,
+  compileWithWorkdayMoves,
   getZonedCron,
   nextFireMs,
   nextPlannedMs,
@@ -47,7 +47,7 @@ export function previewFires(
 
 /** Describes a fire in local time, with a note on how clock changes and restrictions affected it. */
 export function describeFire(schedule: Schedule, beforeMs: number, atMs: number, displayTimezone: string): PreviewFire {
-  const compiled = schedule.kind === 'once' ? null : compileWithMoves(schedule);
+  const compiled = schedule.kind === 'once' ? null : compileWithWorkdayMoves(schedule);
   const zone = compiled?.zone ?? findZone(displayTimezone);
   const local = formatLocalTime(atMs, zone?.offsetSecAt(Math.floor(atMs / 1_000)) ?? 0);
   const clock =
@@ -174,7 +174,7 @@ function movedNotes(
 /**
  * Describes the maximum jitter of this fire, for a task whose id is not known yet. Returns null if there is no jitter.
  */
-export function jitterNote(schedule: Schedule, fireMs: number): string | null {
+export function describeMaxJitter(schedule: Schedule, fireMs: number): string | null {
   if (schedule.kind === 'once' || schedule.within?.jitter === undefined) return null;
   const maxMs = jitterMaxMs(schedule.within, fireMs, (afterMs) => nextPlannedMs(schedule, afterMs));
   return maxMs === 0 ? null : `jitter: up to ${maxMs / 1_000} s later`;

@@ -3,7 +3,7 @@ import { findCalendar, inlineCalendars, stripCalendarNamespace } from './calenda
 import { isDayInterval } from './day-interval.ts';
 import { mergeDaySpans } from './days-off.ts';
 import type { ScheduleParseResult } from './errors.ts';
-import { EXCEPT_MAX, JITTER_MAX_MS } from './limits.ts';
+import { EXCLUDED_DAY_RANGES_MAX, JITTER_MAX_MS } from './limits.ts';
 import { nextFireMs } from './next-fire.ts';
 import { parseZoneName } from './parse-zone.ts';
 import type {
@@ -56,8 +56,8 @@ function validateRestrictions(
 ) {
   if (startsAtMs !== undefined && endsAtMs !== undefined && endsAtMs < startsAtMs)
     return refuse('ends_at', 'ends_at lies before starts_at.');
-  if (except.length > EXCEPT_MAX)
-    return refuse('except', `except has at most ${EXCEPT_MAX} days, stretches of days and calendars.`);
+  if (except.length > EXCLUDED_DAY_RANGES_MAX)
+    return refuse('except', `except has at most ${EXCLUDED_DAY_RANGES_MAX} days, stretches of days and calendars.`);
   // The command line does not know which calendars exist, so only the node checks the names.
   const isUnknown = (one: unknown): one is string =>
     typeof one === 'string' && calendars !== undefined && findCalendar(one, calendars) === undefined;

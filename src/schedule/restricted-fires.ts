@@ -1,5 +1,5 @@
 import { endOfDaysOffMs, nextDayOffMs } from './days-off.ts';
-import { hashSlot } from './hash-slot.ts';
+import { hashToIndex } from './hash-slot.ts';
 import { lastFireMs } from './last-fire.ts';
 import type { ScheduleRestrictions } from './types.ts';
 
@@ -59,7 +59,7 @@ const JITTER_RESOLUTION = 2 ** 32;
 export function addJitterMs(within: ScheduleRestrictions, atMs: number, nextMs: NextMs): number {
   if (within.jitter === undefined) return atMs;
   const seconds = jitterMaxMs(within, atMs, nextMs) / 1_000;
-  const fraction = hashSlot(within.jitter.seed, 'jitter', JITTER_RESOLUTION) / JITTER_RESOLUTION;
+  const fraction = hashToIndex(within.jitter.seed, 'jitter', JITTER_RESOLUTION) / JITTER_RESOLUTION;
   return atMs + Math.floor(fraction * (seconds + 1)) * 1_000;
 }
 

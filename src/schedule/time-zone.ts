@@ -1,10 +1,10 @@
-import { UNKNOWN_ZONE_NAMES_MAX, ZONE_NAME_CHARS_MAX, ZONE_SAMPLES_MAX, ZONES_MAX } from './limits.ts';
+import { CACHED_ZONES_MAX, UNKNOWN_ZONE_NAMES_MAX, ZONE_NAME_CHARS_MAX, ZONE_SAMPLES_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import type { OffsetSecAt } from './zone-file.ts';
 
 /**
  * Time zone rules that are newer than those of Intl. Nodes may have different versions, so the leader computes each
- * fire once and stores it in the event (I3).
+ * fire once and stores it in the event (invariant I3).
  */
 export interface ZoneData {
   /** The tz database version, such as `2027a`. */
@@ -42,7 +42,7 @@ const NOT_IANA = new Set(
 /** Area/Location, or an old single name. Intl would also accept offsets such as +05:30, which are not allowed here. */
 const ZONE_NAME = /^[A-Za-z][A-Za-z0-9_+-]*(?:\/[A-Za-z0-9_+-]+)*$/;
 
-let zones = createLruMap<string, Zone>(ZONES_MAX);
+let zones = createLruMap<string, Zone>(CACHED_ZONES_MAX);
 let unknownNames = createLruMap<string, 1>(UNKNOWN_ZONE_NAMES_MAX);
 let data: ZoneData | null = null;
 
@@ -52,7 +52,7 @@ let data: ZoneData | null = null;
  */
 export function useZoneData(newer: ZoneData | null): void {
   data = newer;
-  zones = createLruMap(ZONES_MAX);
+  zones = createLruMap(CACHED_ZONES_MAX);
   unknownNames = createLruMap(UNKNOWN_ZONE_NAMES_MAX);
 }
 

@@ -1,6 +1,6 @@
 /**
- * A schedule after parsing. It is parsed once, on the leader, and the result is stored in the event (I3). So applying
- * the event needs neither a parser nor tz data.
+ * A schedule after parsing. It is parsed once, on the leader, and the result is stored in the event (invariant I3). So
+ * applying the event needs neither a parser nor tz data.
  */
 
 /**
@@ -15,7 +15,10 @@ export interface CronSchedule {
   readonly kind: 'cron';
   /** The text that the client wrote, which the API returns. */
   readonly format: string;
-  /** Six fields, with macros expanded and `H` replaced. All computations use these. */
+  /**
+   * The six normalized cron fields, with macros expanded and `H` replaced. Fire times are computed from these, not from
+   * `format`.
+   */
   readonly fields: string;
   readonly timezone: string;
   readonly dst: DstPolicy;
@@ -29,8 +32,8 @@ export interface IntervalSchedule {
   /** The task fires at anchor + k × every, for k ≥ 1. */
   readonly anchorMs: number;
   /**
-   * Whole days are counted in this zone's calendar, and keep the anchor's local time. Since entry version 9. Absent for
-   * older intervals and for intervals of other lengths.
+   * The time zone in whose calendar an interval of whole days is counted, so that fires keep the local time of the
+   * anchor. Added in log entry version 9. Absent for older intervals and for intervals of other lengths.
    */
   readonly timezone?: string;
   readonly within?: ScheduleRestrictions;
@@ -48,8 +51,8 @@ export interface DaysOff {
   /** Sorted ranges that neither overlap nor touch. */
   readonly days: readonly DaySpan[];
   /**
-   * Names of calendars with further days off (calendars.ts), each prefixed with the task's namespace. Since entry
-   * version 9.
+   * Names of holiday calendars with further excluded days (calendars.ts), each prefixed with the task's namespace.
+   * Added in log entry version 9.
    */
   readonly calendars?: readonly string[];
 }
@@ -64,8 +67,8 @@ export interface ScheduleRestrictions {
   readonly endsAtMs?: number;
   readonly except?: DaysOff;
   /**
-   * The workday to which runs on a day off move. If absent, those runs are skipped. Since entry version 9, like the
-   * next field.
+   * The workday (next or previous) to which runs on a day off move. If absent, those runs are skipped. Added in log
+   * entry version 9, together with `workdays`.
    */
   readonly otherwise?: WorkdayMove;
   /** Weekdays from 0 (Sunday) to 6. With `otherwise`, all other weekdays are days off. Absent for Monday to Friday. */
@@ -78,7 +81,9 @@ export interface OnceSchedule {
   readonly kind: 'once';
   readonly format: string;
   readonly atMs: number;
-  /** The client's text if it was relative, such as `in 5 minutes`. Since entry version 9. */
+  /**
+   * The schedule text that the client sent, if it was relative, such as `in 5 minutes`. Added in log entry version 9.
+   */
   readonly asked?: string;
 }
 

@@ -37,9 +37,9 @@ import type { ConcurrencyLimiter, WorkerSlots } from './limits/concurrency-limit
 import { RateOwners, type RateOwnersOptions } from './limits/rate-limiter.ts';
 import {
   BACKLOG_EXPIRY_RETRY_MS,
-  CATCH_UP_MAX,
+  CATCH_UP_CLAIMS_MAX,
   LANE_REVIEW_INTERVAL_MS,
-  ON_TIME_MS,
+  ON_TIME_THRESHOLD_MS,
   SHUTDOWN_SLOW_REQUEST_MS,
 } from './limits.ts';
 import {
@@ -313,7 +313,7 @@ export class Claimer {
         ? decideSkipDueTimes(task, context)
         : (decideMissingReport(task, execution, context, this.#options) ??
           decideSkipMissedRun(task, execution, context));
-    // Members below this feature level cannot postpone a run until the end of a calendar's days off.
+    // Members below this feature level cannot postpone a run until the end of a calendar's excluded days.
     const untilMs = (context.level ?? 0) < FEATURE_LEVELS.calendars ? null : postponedUntilMs(task, execution, context);
     const expired = skipped === null ? decideExpiry(task, execution, context, untilMs) : null;
     const decision =
@@ -336,7 +336,8 @@ export class Claimer {
     const free = limiter.free(key, isReplacing ? taskId : null);
     const isFromSlotQueue = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
     if (freeForTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
-    // Q5: in its normal queue, a replacing run would wait for the slot that it is about to free.
+    // In its normal queue, a replacing run would wait for the slot that it is about to free (invariant Q5 in
+    // `scheduler.ts`).
     else if (free <= 0 && isReplacing && limiter.blockerOf(key) !== 'rate_limit')
       this.#block(due, toUncheckedKey(key), context.nowMs);
     else if (free <= 0) this.#block(due, key, context.nowMs);
@@ -351,7 +352,7 @@ export class Claimer {
       const assigned = this.#assignSender(key, context);
       // During an outage, each run passes the circuit breaker on its own.
       const claimsMax =
-        key.needsFreeSlot || context.awaySinceMs !== undefined ? 1 : Math.min(free, freeForTask, CATCH_UP_MAX);
+        key.needsFreeSlot || context.awaySinceMs !== undefined ? 1 : Math.min(free, freeForTask, CATCH_UP_CLAIMS_MAX);
       const claims =
         execution === undefined
           ? this.#decideDueTimes(task, claimsMax, assigned)
@@ -401,7 +402,7 @@ export class Claimer {
     if (blockerOf(to) === null) this.#postpone(due, to, nowMs);
   }
 
-  /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
+  /** Postpones a run whose queue would otherwise offer it again immediately (invariant Q6 in `scheduler.ts`). */
   #postpone({ position }: DueRun, key: QueueKey, nowMs: number): void {
     this.#options.queues.put(key, { ...position, dueAtMs: nowMs + BACKLOG_EXPIRY_RETRY_MS }, 'blocked');
   }
@@ -435,7 +436,7 @@ export class Claimer {
       limiter.freeForTask(key, task.taskId) > 0;
     const free = mayClaim ? limiter.freeForPreclaims(key) : 0;
     const assigned = this.#assignSender(key, context);
-    const claims = decideDueTimes(task, Math.min(free, CATCH_UP_MAX), assigned);
+    const claims = decideDueTimes(task, Math.min(free, CATCH_UP_CLAIMS_MAX), assigned);
     if (claims === 'not-due' || claims.length === 0) {
       const hasOwnLane = mayClaim && key.lane !== from.lane && from.target !== null;
       queues.put(hasOwnLane ? key : toUncheckedKey(key), position);
@@ -553,7 +554,7 @@ function requestDurationMsOf(event: TaskEvent, definition: TaskDefinition, atMs:
 
 /** Classifies a run as `bulk` (part of a backlog) if it is late or comes from an overflow queue. */
 const placementOf = ({ position, key }: DueRun, nowMs: number): QueuePlacement =>
-  key.target === null || nowMs - position.dueAtMs >= ON_TIME_MS ? 'bulk' : 'normal';
+  key.target === null || nowMs - position.dueAtMs >= ON_TIME_THRESHOLD_MS ? 'bulk' : 'normal';
 
 /**
  * Returns the queue position of a run. A withheld or lost attempt has already waited once, so it goes before runs that
@@ -566,7 +567,7 @@ function queuedPosition({ position, execution }: DueRun): DuePosition {
   return { ...position, dueAtMs: Math.min(position.dueAtMs, isFirst ? execution.scheduledAtMs : last.claimedAtMs) };
 }
 
-/** What the leader needs to decide the outcome of runs that end without a response. */
+/** The functions with which the leader decides the outcome of runs that end without a response. */
 export interface JobDeciders {
   readonly decideResult: OutcomeDecider;
   readonly appendNotifications: NotificationAppender;

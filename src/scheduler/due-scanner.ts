@@ -1,6 +1,6 @@
 import type { Clock } from '../clock.ts';
 import type { DuePosition, Projection, RoutedPosition } from '../store/state/projection.ts';
-import { endOfInstant } from '../store/state/projection.ts';
+import { lastDuePositionAt } from '../store/state/projection.ts';
 import { executionDueAtOf } from '../store/state/row-columns.ts';
 import { nextPollAtMs } from '../tasks/due-times.ts';
 import { type EntityRef, refsOfRun } from '../tasks/entry.ts';
@@ -9,16 +9,16 @@ import type { RetryQueues } from './breaker/retry-queues.ts';
 import {
   BULK_RANGES_MAX,
   CLOCK_JUMP_MS_MIN,
-  DUE_AHEAD_MS,
   PRELOADED_RUNS_MAX,
   RETRY_PAGE_SIZE,
+  SCAN_HORIZON_MS,
   SCAN_INTERVAL_MS,
 } from './limits.ts';
 import { type QueueKey, type QueueRouter, toUncheckedKey } from './queues/queue-key.ts';
 import type { RunQueues } from './queues/run-queues.ts';
 
 /**
- * Keeps the queues filled with every run that is due up to a horizon, `DUE_AHEAD_MS` from now. One forward scan of the
+ * Keeps the queues filled with every run that is due up to a horizon, `SCAN_HORIZON_MS` from now. One forward scan of the
  * state adds runs as the horizon moves; `refresh` applies changes behind it.
  *
  * A full page means that a backlog may follow. The scan then leaves a part of its range to a bulk cursor and skips past
@@ -55,10 +55,10 @@ interface Scan {
 }
 
 /**
- * The maximum number of bulk ranges that cover a single instant. The rest are reserved for halving, which reaches the
- * present from any distance.
+ * The maximum number of bulk ranges that cover a single instant. The remaining ranges are reserved for halving the
+ * distance to the present, so that the scan reaches the present however far behind it starts.
  */
-const CROWDED_RANGES_MAX = 4;
+const SINGLE_INSTANT_RANGES_MAX = 4;
 
 const refsOf = ({ taskId, run }: DuePosition): readonly EntityRef[] =>
   run === 0 ? [{ kind: 'task', taskId }] : refsOfRun(taskId, run);
@@ -78,10 +78,10 @@ export class DueScanner {
   }
 
   start(): void {
-    const horizonMs = this.#options.clock.nowMs() + DUE_AHEAD_MS;
+    const horizonMs = this.#options.clock.nowMs() + SCAN_HORIZON_MS;
     this.#scan = { horizonMs, main: { after: null, untilMs: horizonMs }, bulk: [], loads: 0 };
     this.#readMain(this.#scan);
-    this.#readRetries(this.#scan, endOfInstant(horizonMs - DUE_AHEAD_MS));
+    this.#readRetries(this.#scan, lastDuePositionAt(horizonMs - SCAN_HORIZON_MS));
   }
 
   /**
@@ -122,10 +122,10 @@ export class DueScanner {
   advance(nowMs: number): void {
     const scan = this.#scan;
     if (scan === null) return;
-    const horizonMs = nowMs + DUE_AHEAD_MS;
+    const horizonMs = nowMs + SCAN_HORIZON_MS;
     if (horizonMs < scan.horizonMs - CLOCK_JUMP_MS_MIN) this.restart();
     else if (scan.main === null && horizonMs >= scan.horizonMs + SCAN_INTERVAL_MS) {
-      scan.main = { after: endOfInstant(scan.horizonMs), untilMs: horizonMs };
+      scan.main = { after: lastDuePositionAt(scan.horizonMs), untilMs: horizonMs };
       scan.horizonMs = horizonMs;
       this.#readMain(scan);
     }
@@ -142,10 +142,10 @@ export class DueScanner {
       else {
         // Skip the rest of a crowded instant, or else half the distance to the present.
         const nowMs = Math.min(this.#options.clock.nowMs(), range.untilMs);
-        const isCrowded = middle?.dueAtMs === last.dueAtMs && scan.bulk.length < CROWDED_RANGES_MAX;
+        const isCrowded = middle?.dueAtMs === last.dueAtMs && scan.bulk.length < SINGLE_INSTANT_RANGES_MAX;
         const skippedMs = isCrowded ? 0 : Math.max(0, Math.floor((nowMs - last.dueAtMs) / 2));
         const untilMs = last.dueAtMs + skippedMs;
-        scan.main = { ...range, after: endOfInstant(untilMs) };
+        scan.main = { ...range, after: lastDuePositionAt(untilMs) };
         if (scan.bulk.push({ after: last, untilMs }) === 1) this.#readBulk(scan);
       }
       this.#readMain(scan);

@@ -1,12 +1,12 @@
 import { SEND_LEASE_MS } from '../delivery/limits.ts';
 
-/** Limits and timings of the scheduler: scans, queues, claims, circuit breakers and retry budgets (I10). */
+/** Limits and timings of the scheduler: scans, queues, claims, circuit breakers and retry budgets (invariant I10). */
 
 /** A node that is unresponsive for this long counts as lost. The leader reclaims its claims and assigns it no more. */
 export const NODE_LOST_TIMEOUT_MS = 500;
-/** A node that lags by more than this gets no claims, because it would learn of them too late. */
-export const CLAIM_LAG_MS_MAX = 1_000;
-export const LAG_SAMPLE_MS = 50;
+/** A node whose replication lag exceeds this gets no claims, because it would learn of them too late. */
+export const SENDER_REPLICATION_LAG_MAX_MS = 1_000;
+export const LAG_SAMPLE_INTERVAL_MS = 50;
 /**
  * How long a node waits after a stall before it treats other nodes as unresponsive. Also the retry delay of a leader
  * that cannot start its services yet.
@@ -17,14 +17,16 @@ export const FAILOVER_GRACE_MS = 100;
  * due times.
  */
 export const CLOCK_JUMP_MS_MIN = 10_000;
-/** The leader waits 10 % longer than the lease, to allow for clock drift. */
+/**
+ * How long the leader waits for a node's send lease to expire: 10 % longer than the lease, to allow for clock drift.
+ */
 export const SEND_LEASE_EXPIRY_WAIT_MS = SEND_LEASE_MS * 1.1;
 
 /** How far ahead due runs are queued. Scanning a million runs of one instant takes about ten seconds. */
-export const DUE_AHEAD_MS = 20_000;
+export const SCAN_HORIZON_MS = 20_000;
 /** The scan horizon advances in steps, because each step costs a query. */
 export const SCAN_INTERVAL_MS = 5_000;
-/** How many ranges of a backlog are read beside the main scan. */
+/** How many ranges of a backlog are read in addition to the main scan. */
 export const BULK_RANGES_MAX = 32;
 export interface QueueLimits {
   /** How many runs one query of the scan returns. */
@@ -33,18 +35,21 @@ export interface QueueLimits {
   readonly queuesMax: number;
 }
 export const QUEUE_LIMITS: QueueLimits = { pageSize: 1_000, queuesMax: 10_000 };
-/** The fraction of the queues that a backlog scan may open. */
+/** The fraction of `queuesMax` that the runs of a backlog scan may use. */
 export const BULK_QUEUES_SHARE = 1 / 2;
 /** While no more runs than this are queued, the scan loads their rows, which then fit into the cache. */
 export const PRELOADED_RUNS_MAX = 10_000;
-/** How many rows all queues together load behind their heads, and how many may be loading at a time. */
+/**
+ * How many rows all queues together prefetch for the runs behind their heads, and how many rows may be loading at a
+ * time.
+ */
 export const PREFETCH_ROWS = 4_096;
 export const ROW_LOADS_MAX = 512;
 /**
- * A queue may use reserved slots while its head is less than ON_TIME_MS late and its target holds fewer than
- * RESERVED_SLOTS_PER_TARGET.
+ * A queue may use reserved slots while its head is less than ON_TIME_THRESHOLD_MS late and its target holds fewer than
+ * RESERVED_SLOTS_PER_TARGET slots.
  */
-export const ON_TIME_MS = 500;
+export const ON_TIME_THRESHOLD_MS = 500;
 export const RESERVED_SLOTS_PER_TARGET = 4;
 /** The minimum interval between checks of claims for slow paths. Each check visits every open claim. */
 export const LANE_REVIEW_INTERVAL_MS = 250;
@@ -53,7 +58,7 @@ export const CLAIM_BATCH_SIZE = 128;
 /** The time that one turn may spend claiming due runs, so that heartbeats and requests are not delayed. */
 export const CLAIM_TIME_BUDGET_MS = 10;
 /** How many due times of one task are claimed in one entry while the task catches up. */
-export const CATCH_UP_MAX = 16;
+export const CATCH_UP_CLAIMS_MAX = 16;
 /** How many open claims a node may have per slot, so that a request is already queued when a slot becomes free. */
 export const CLAIMS_PER_SLOT = 2;
 /**
@@ -61,24 +66,27 @@ export const CLAIMS_PER_SLOT = 2;
  * node could send the callback without a leader.
  */
 export const LOOK_AHEAD_MAX_MS = 3_000;
-/** The send lease minus its renewal interval: a node always has at least this much of its lease left. */
+/**
+ * The default look-ahead: how long before its due time a run is preclaimed. It is the send lease minus its renewal
+ * interval, so a node always has at least this much of its lease left.
+ */
 export const LOOK_AHEAD_MS = 2_000;
 /** The look-ahead of a single-node cluster. If the node is killed in this window, it decides these runs again. */
 export const SINGLE_NODE_LOOK_AHEAD_MS = 500;
 /** Preclaims within this window are batched, because each would otherwise cost a turn. */
 export const PRECLAIM_BATCH_WINDOW_MS = 100;
 /** The cluster-wide limit of concurrent requests to one target (scheme, host and port). */
-export const TARGET_CLAIMS_MAX = 64;
+export const DEFAULT_TARGET_CONCURRENCY = 64;
 /**
  * How many additional claims for one target are queued at the nodes, so that the next request needs no round trip to
- * the leader (0023).
+ * the leader (decision 0023).
  */
 export const TARGET_QUEUE_MAX = 192;
 /** A target with low concurrency has a shorter queue: this many claims per slot. */
 export const TARGET_QUEUE_PER_SLOT = 4;
 /**
- * How many extra preclaims a fast target may get. Added to the limits above, this is what a sender accepts for the
- * target.
+ * How many extra preclaims a fast target may get. Together with the target's concurrency and TARGET_QUEUE_MAX, this
+ * equals the number of attempts that a sender accepts for one target.
  */
 export const PRECLAIM_BONUS_MAX = 768;
 /** A target queue longer than this is refilled only in turns that happen anyway, such as those that commit results. */
@@ -93,59 +101,71 @@ export const RECENT_FAILURE_WINDOW_MS = 1_000;
 /** The size of the cache of URL origins. */
 export const ORIGIN_CACHE_SIZE_MAX = 1_024;
 /**
- * A route is down after DOWN_FAILURES consecutive failures across at least two tasks, or after DOWN_SLOW_FAILURES that
- * span DOWN_SLOW_MS.
+ * A route is down after ROUTE_DOWN_FAILURES consecutive failures across at least two tasks, or after
+ * ROUTE_DOWN_SUSTAINED_FAILURES consecutive failures that span ROUTE_DOWN_SUSTAINED_MS.
  */
-export const DOWN_FAILURES = 10;
-export const DOWN_SLOW_FAILURES = 5;
-export const DOWN_SLOW_MS = 10_000;
+export const ROUTE_DOWN_FAILURES = 10;
+export const ROUTE_DOWN_SUSTAINED_FAILURES = 5;
+export const ROUTE_DOWN_SUSTAINED_MS = 10_000;
 /** The minimum rate of a retry budget. The window is longer than a second, because some requests travel faster than others. */
 export const RETRIES_PER_WINDOW = 10;
-export const BUDGET_WINDOW_MS = 1_100;
-export const BUDGET_CREDITS_MAX = 512;
-/** How long a half-open circuit breaker limits its releases. After that, only the target's concurrency does. */
+export const RETRY_BUDGET_WINDOW_MS = 1_100;
+export const RETRY_BUDGET_CREDITS_MAX = 512;
+/**
+ * How long a half-open circuit breaker limits the rate at which it releases runs (slow start). After that, only the
+ * target's concurrency limit applies.
+ */
 export const SLOW_START_MS = 10_000;
 export const SLOW_START_CAUTIOUS_MS = 60_000;
 /** A target that fails again within this time of its recovery gets a cautious slow start. */
-export const RELAPSE_MS = 60_000;
-/** How long after a success waiting retries are woken early. */
-export const WAKE_MS = 5_000;
-/** A success that ends failures of this duration wakes the retries of the whole origin, within its namespace. */
-export const WAKE_ORIGIN_AFTER_MS = 30_000;
-/** A circuit breaker that was open for less than this wakes no retries when it closes. */
-export const OUTAGE_MIN_MS = 3_000;
+export const FLAP_WINDOW_MS = 60_000;
+/** For this long after a success, the retries that wait on the same route are released before their scheduled time. */
+export const EARLY_RETRY_WINDOW_MS = 5_000;
 /**
- * A run that has failed this often while other runs succeeded is no longer woken: three quick retries, and three wakes.
+ * If a success ends a failure streak of at least this duration, the retries of the whole origin are released early,
+ * within its namespace.
  */
-export const OWN_FAILURES_MAX = 6;
+export const ORIGIN_EARLY_RETRY_AFTER_MS = 30_000;
+/** A circuit breaker that was open for less than this releases no retries early when it closes. */
+export const EARLY_RETRY_MIN_OUTAGE_MS = 3_000;
+/**
+ * A run that has failed this often while other runs succeeded is no longer retried early. This allows for three quick
+ * retries and three early retries.
+ */
+export const RUN_SPECIFIC_FAILURES_MAX = 6;
 /** If only one node of a cluster fails to connect, the circuit breaker opens after this long without a response. */
 export const NODE_UNREACHABLE_MS = 3_000;
 /** The time between two probes is a twentieth of the downtime, within these limits. */
 export const PROBE_INTERVAL_MIN_MS = 1_000;
 export const PROBE_INTERVAL_MAX_MS = 10_000;
 export const PROBES_IN_FLIGHT_MAX = 256;
-/** The limits of the time between two real runs that pass an open circuit breaker. */
+/** The minimum and maximum time between two trials, which are real runs that pass an open circuit breaker. */
 export const TRIAL_INTERVAL_MIN_MS = 30_000;
 export const TRIAL_INTERVAL_MAX_MS = 300_000;
 export const HEALTH_CHECK_TIMEOUT_MS = 5_000;
 /** A failed request triggers a health check, but not sooner than this after the last one. */
-export const HEALTH_CHECK_GAP_MS = 500;
+export const HEALTH_CHECK_MIN_INTERVAL_MS = 500;
 /** How often circuit breakers are visited while none of them has a timer, and how often idle targets are dropped. */
 export const SWEEP_INTERVAL_MS = 500;
 export const CLEANUP_INTERVAL_MS = 60_000;
 /**
- * A recovery ends this long after its last delivery: RECOVERY_QUIET_MS if no runs are queued, otherwise
- * RECOVERY_MAX_MS.
+ * A recovery ends this long after its last delivery: RECOVERY_IDLE_MS if no runs are queued, otherwise RECOVERY_MAX_MS.
  */
-export const RECOVERY_QUIET_MS = 2_000;
+export const RECOVERY_IDLE_MS = 2_000;
 export const RECOVERY_MAX_MS = 60_000;
 /** How long a target without queued runs is tracked after its last failure. */
 export const IDLE_TARGET_TTL_MS = 600_000;
-/** How many origins have a circuit breaker, how many routes are tracked per namespace in total, and how many tasks. */
+/**
+ * The maximum number of origins with a circuit breaker, of tracked routes (counted once per namespace), and of tracked
+ * failing tasks.
+ */
 export const BREAKERS_MAX = 10_000;
 export const ROUTES_MAX = 10_000;
 export const FAILING_TASKS_MAX = 100_000;
-/** How many queues circuit breakers and routes may have before the namespaces of a breaker share one. */
+/**
+ * The maximum number of queues that belong to circuit breakers and routes. Beyond it, all namespaces share one queue
+ * per circuit breaker.
+ */
 export const PINNED_QUEUES_MAX = 30_000;
 /** How many waiting retries a new leader reads at a time. */
 export const RETRY_PAGE_SIZE = 200;
@@ -154,7 +174,7 @@ export const BACKLOG_EXPIRY_RETRY_MS = 1_000;
 /**
  * The longest pause of a rate limit after another node takes it over. The previous owner may just have sent a request.
  */
-export const LIMIT_PAUSE_MAX_MS = 60_000;
+export const RATE_OWNER_CHANGE_PAUSE_MAX_MS = 60_000;
 /** If the node that owns a rate limit gets no response for this long, another node takes the limit over. */
 export const RATE_OWNER_FAILOVER_MS = 10_000;
 /**

@@ -1,5 +1,5 @@
 import { inlineCalendars } from '../schedule/calendars.ts';
-import { daysOffEndMs, isSameRun, latestFireMs, movedFireMs, nextFireMs } from '../schedule/next-fire.ts';
+import { daysOffEndMs, isSameRun, latestFireMs, nextFireMs, remapJitteredFireMs } from '../schedule/next-fire.ts';
 import { normalizeScheduleText } from '../schedule/normalize-text.ts';
 import { parseSchedule } from '../schedule/parse.ts';
 import { applyRestrictions } from '../schedule/restrict.ts';
@@ -49,7 +49,7 @@ export const schedulePlanner: SchedulePlanner = {
   },
   nextFireMs,
   latestFireMs,
-  movedFireMs,
+  movedFireMs: remapJitteredFireMs,
   offUntilMs: daysOffEndMs,
   isSameRun,
   resolveCalendars: (schedule) => schedule,

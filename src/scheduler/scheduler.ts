@@ -282,7 +282,10 @@ export class Scheduler {
     return [...this.#formerHolders.holdersOf(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
   }
 
-  /** See `ConcurrencyLimiter.claimsBetween`. Null until the claims of earlier leaders are counted. */
+  /**
+   * Returns the open claims that became due in this interval, by the monotonic clock. Null until the claims of earlier
+   * leaders are counted.
+   */
   claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] | null {
     return this.#isActive ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
   }
@@ -506,7 +509,7 @@ export class Scheduler {
     if (event.type === 'DueTimeHurried') this.#expedite(event.taskId, 0);
     if (event.type === 'ExecutionRevived' || (event.type === 'ExecutionRequested' && event.backfill === undefined))
       this.#expedite(event.taskId, event.run);
-    if (mayHaveLostItsNode(event))
+    if (mayBeFromLostNode(event))
       this.#formerHolders.recordLost(event.taskId, this.#limiter.holdersOf(event.taskId), this.#clock.monotonicMs());
     switch (event.type) {
       case 'TaskCreated':
@@ -637,7 +640,7 @@ const preclaimBatchAtMs = (dueAtMs: number, aheadMs: number): number =>
 const NO_RECEIVER_CAPACITY = { slotsAt: () => 0, workersAt: () => ({}) };
 
 /** Whether the event may come from a lost node, which can still send the attempt until its lease expires. */
-const mayHaveLostItsNode = (event: TaskEvent): event is AttemptLost | ExecutionDoubted | JobAwaited =>
+const mayBeFromLostNode = (event: TaskEvent): event is AttemptLost | ExecutionDoubted | JobAwaited =>
   event.type === 'AttemptLost' ||
   event.type === 'ExecutionDoubted' ||
   (event.type === 'JobAwaited' && event.accepted === undefined);

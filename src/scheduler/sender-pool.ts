@@ -7,12 +7,12 @@ import type { StateMeta } from '../tasks/entities.ts';
 import type { ClaimHolder } from '../tasks/event.ts';
 import type { TaskId } from '../tasks/task.ts';
 import {
-  CLAIM_LAG_MS_MAX,
   CLAIMS_PER_SLOT,
   FAILOVER_GRACE_MS,
-  LAG_SAMPLE_MS,
+  LAG_SAMPLE_INTERVAL_MS,
   NODE_LOST_TIMEOUT_MS,
   SEND_LEASE_EXPIRY_WAIT_MS,
+  SENDER_REPLICATION_LAG_MAX_MS,
 } from './limits.ts';
 
 interface SenderPoolOptions {
@@ -37,8 +37,8 @@ interface EligibleSender {
 }
 
 /**
- * Load balancing of claims across nodes. Eligible senders are the voters and workers that have responded recently and
- * whose current incarnation is recorded (I6). Only the leader has this information.
+ * Load balancing of claims across nodes. Eligible senders are the voters and worker nodes that have responded recently
+ * and whose current incarnation is recorded (invariant I6). Only the leader has this information.
  */
 export class SenderPool {
   readonly #options: SenderPoolOptions;
@@ -152,7 +152,7 @@ export class SenderPool {
   }
 
   /**
-   * The number of voters and workers, including unreachable and drained ones. They share the concurrency of each
+   * The number of voters and worker nodes, including unreachable and drained ones. They share the concurrency of each
    * target. The value is cached, because it is read several times per request.
    */
   get memberCount(): number {
@@ -238,7 +238,7 @@ export class SenderPool {
     return (
       progress !== undefined &&
       progress.state !== 'snapshot' &&
-      this.#lag.lagMsOf(progress.appliedIndex) <= CLAIM_LAG_MS_MAX
+      this.#lag.lagMsOf(progress.appliedIndex) <= SENDER_REPLICATION_LAG_MAX_MS
     );
   }
 }
@@ -260,13 +260,14 @@ class AppliedLag {
   sample(): void {
     const { appliedIndex: index, monotonicMs: atMs } = this.#core;
     const last = this.#samples.at(-1);
-    if (last !== undefined && (last.index === index || atMs - last.atMs < LAG_SAMPLE_MS)) return;
+    if (last !== undefined && (last.index === index || atMs - last.atMs < LAG_SAMPLE_INTERVAL_MS)) return;
     this.#samples.push({ index, atMs });
     // Keep one sample that is old enough to show that a node exceeds the maximum lag.
-    while (this.#samples[1] !== undefined && atMs - this.#samples[1].atMs > CLAIM_LAG_MS_MAX) this.#samples.shift();
+    while (this.#samples[1] !== undefined && atMs - this.#samples[1].atMs > SENDER_REPLICATION_LAG_MAX_MS)
+      this.#samples.shift();
   }
 
-  /** Returns the lag of an applied index. The result never exceeds `CLAIM_LAG_MS_MAX` plus one sample. */
+  /** Returns the lag of an applied index. The result never exceeds `SENDER_REPLICATION_LAG_MAX_MS` plus one sample. */
   lagMsOf(appliedIndex: LogIndex): number {
     const beyond = this.#samples.find(({ index }) => index > appliedIndex);
     return beyond === undefined ? 0 : this.#core.monotonicMs - beyond.atMs;

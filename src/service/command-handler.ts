@@ -45,7 +45,7 @@ import { DECISION_ATTEMPTS_MAX, RETRY_AFTER_MS } from './limits.ts';
 
 /**
  * Decides client commands on the leader, against the applied state, with optimistic concurrency: if the state changes
- * before a decision is applied, the decision is made again (I5).
+ * before a decision is applied, its precondition fails and the leader re-evaluates the command (invariant I5).
  */
 interface CommandHandlerOptions {
   readonly projection: Projection;
@@ -374,7 +374,7 @@ interface KeyedCreateOptions {
   readonly former: TaskId | null;
   /** The number of scheduled runs of a purged task with the same key and schedule. */
   readonly scheduledRuns: number;
-  /** Decides again. Called if another task has taken the key. */
+  /** Re-evaluates the command. Called if another task has taken the key. */
   readonly retry: () => Promise<SubmitOutcome>;
   /** The client's command, if the creation is only part of it. */
   readonly originalCommand: Command | null;
@@ -460,12 +460,11 @@ interface BulkCommandHandlerOptions {
 }
 
 /**
- * Decides, on the leader, a batch of tasks that another node sent in one RPC.
- *
- * Storing a result per task would cost more than the rest of its creation (0016), so simple creations share one result.
- * It is written before them and records the id that precedes their consecutive ids. If the RPC is retried after an
- * election, each task is looked up by id. A missing task was never created, because a new leader has applied everything
- * that an earlier one can have committed.
+ * Decides, on the leader, a batch of tasks that another node sent in one RPC. Storing a result per task would cost more
+ * than the rest of its creation (decision 0016), so simple creations share one result. It is written before them and
+ * records the id that precedes their consecutive ids. If the RPC is retried after an election, each task is looked up
+ * by id. A missing task was never created, because a new leader has applied everything that an earlier one can have
+ * committed.
  */
 export class BulkCommandHandler {
   readonly #options: BulkCommandHandlerOptions;

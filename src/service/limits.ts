@@ -1,4 +1,4 @@
-/** Limits and timings of client commands and queries (I10). */
+/** Limits and timings of client commands and queries (invariant I10). */
 
 /** How long an operation waits for the feature level of all members to be known, and how often it polls. */
 export const FEATURE_LEVEL_TIMEOUT_MS = 1_000;

@@ -107,7 +107,7 @@ const FORECAST_TTL_MIN_MS = 2_000;
 const FORECAST_TTL_FACTOR = 20;
 /** The maximum number of tasks whose schedules are expanded, and of minutes that are evaluated for them. */
 const EXPANDED_TASKS_MAX = 10_000;
-const STEPS_MAX = 200_000;
+const FORECAST_STEPS_MAX = 200_000;
 const TASK_PAGE_SIZE = 1_000;
 /** The forecast yields to the event loop after this time. */
 const TIME_SLICE_MS = 5;
@@ -164,7 +164,7 @@ export async function computeForecast(
   let [expanded, steps] = [0, 0];
   /** The number of expanded tasks that are due at the last instant read. */
   let tasksAtLastInstant = 0;
-  while (expanded < EXPANDED_TASKS_MAX && steps < STEPS_MAX) {
+  while (expanded < EXPANDED_TASKS_MAX && steps < FORECAST_STEPS_MAX) {
     const page: ProjectionPage<DueSchedule, DuePosition> = await projection.dueSchedules(
       after,
       untilMs - 1,

@@ -200,7 +200,10 @@ export class ReadQueue {
   }
 }
 
-/** Preclaimed runs are among the newest open runs. Only manually triggered runs can be newer. */
+/**
+ * How many of a task's newest open runs are scanned for preclaimed runs. Only manual runs can be newer than a
+ * preclaimed run.
+ */
 const OPEN_RUNS_SCAN_MAX = 10;
 
 /**

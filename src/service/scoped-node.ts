@@ -208,7 +208,10 @@ function keyOf(command: Command): string {
 
 /** The minimum size of one read, so that a small page does not cost one read per out-of-scope run. */
 const SCAN_BATCH_SIZE = 50;
-/** Out-of-scope runs are unbounded. After scanning this many rows, the page ends early and returns a cursor. */
+/**
+ * The maximum number of rows scanned for one page, because any number of runs may be out of scope. After that, the page
+ * ends early and returns a cursor.
+ */
 const SCAN_ROWS_MAX = 2_000;
 
 /** Reads until the page is full or SCAN_ROWS_MAX rows have been scanned. */

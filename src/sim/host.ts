@@ -24,7 +24,7 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
    * this node.
    */
   isOutdated = false;
-  /** Whether the node runs the released version. */
+  /** Whether the node runs the last released version of xcron instead of the current build. */
   isReleased = false;
   /** The number of times that the process has resumed after a pause. */
   resumeCount = 0;

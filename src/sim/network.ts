@@ -2,9 +2,9 @@ import type { EventQueue } from './event-queue.ts';
 import type { Random } from './random.ts';
 
 /**
- * Simulates NATS as the members see it (I2). Within one connection, messages between two nodes stay in order. They may
- * be lost, duplicated, or delayed and delivered in a burst, and a reconnect may reorder them. Addresses are node
- * numbers, because a NATS subject names a node, not an instance.
+ * Simulates NATS as the members see it (invariant I2). Within one connection, messages between two nodes stay in order.
+ * They may be lost, duplicated, or delayed and delivered in a burst, and a reconnect may reorder them. Addresses are
+ * node numbers, because a NATS subject names a node, not an instance.
  */
 export interface Network<Message> extends NetworkFaults {
   send(from: number, to: number, incarnation: number, message: Message): void;

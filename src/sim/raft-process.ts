@@ -91,7 +91,10 @@ export class RaftProcess implements SimulatedProcess {
     this.#configurations = this.#applied.configuration === null ? [] : [this.#applied.configuration];
   }
 
-  /** Separate from the constructor, because the host must reference the process before it schedules work. */
+  /**
+   * Starts the process's timers. This is separate from the constructor, because the host must reference the process
+   * before the process schedules work.
+   */
   start(): void {
     this.#tick();
     this.#scheduleFlush();

@@ -16,12 +16,12 @@ export interface Identity {
   readonly nodeId: NodeId;
   /**
    * A random id, generated when the directory is created. A node whose disk was wiped is therefore a different member
-   * (I8).
+   * (invariant I8).
    */
   readonly instance: InstanceId;
   /**
    * The number of times that the node has started, beginning with 1. It is persisted before use, so two starts never
-   * share a number (I6).
+   * share a number (invariant I6).
    */
   readonly incarnation: Incarnation;
   /**

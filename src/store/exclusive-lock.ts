@@ -10,9 +10,9 @@ interface DirectoryLock {
 }
 
 /**
- * Takes an exclusive lock on a data directory, because two processes would vote under the same identity (I8). The lock
- * is an open exclusive transaction on an empty SQLite database, so the operating system releases it when the process
- * exits for any reason. Throws immediately if the directory is in use.
+ * Takes an exclusive lock on a data directory, because two processes would vote under the same identity (invariant I8).
+ * The lock is an open exclusive transaction on an empty SQLite database, so the operating system releases it when the
+ * process exits for any reason. Throws immediately if the directory is in use.
  */
 export function lockDirectory(directory: string): DirectoryLock {
   const path = lockPath(directory);

@@ -82,8 +82,9 @@ export function recordBackfilledSpan(task: Task, span: DueSpan): Task {
 }
 
 /**
- * When the task's next due time was last moved by something other than its schedule or a client. After a clock steps
- * back, due times that were scanned for a backfill come up again, and the schedule may have sent them since.
+ * Returns when the task's next due time was last recomputed by xcron itself (`TaskReplanned`), or null if it never was.
+ * After a clock steps back, due times that were scanned for a backfill come up again, and the schedule may have sent
+ * them since.
  */
 export const replannedAtMs = ({ records }: Task): number | null =>
   records.findLast(({ type }) => type === 'TaskReplanned')?.atMs ?? null;

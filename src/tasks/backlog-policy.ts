@@ -27,7 +27,7 @@ export interface BacklogContext extends ClaimContext {
 }
 
 type BacklogVerdict =
-  /** The run keeps waiting, and must be decided again at `untilMs`. */
+  /** The run keeps waiting. The leader must re-evaluate it at `untilMs`. */
   | { readonly kind: 'waits'; readonly untilMs: number }
   /** The circuit breaker does not hold the run. */
   | { readonly kind: 'passes' }
@@ -61,8 +61,9 @@ function decideRun(task: Task, execution: Execution | undefined, context: Backlo
 }
 
 /**
- * Ends a retry whose successor is due, if its target keeps failing: the run is paced, or its route is down. A run that
- * must not overlap is only superseded when paced, because that cannot change between this decision and the next one.
+ * Ends a retry if the task's next run is due and the target keeps failing, which means that the run's retries are paced
+ * or its route is down. A run that must not overlap is only superseded when its retries are paced, because that cannot
+ * change between this decision and the next one.
  */
 export function decideSupersededRetry(
   task: Task,
@@ -152,7 +153,9 @@ function nextFailureMs(task: Task, dueAtMs: number, { planner, awaySinceMs }: Ba
   return nextDueMs(task, firstMs + (hoursSince(firstMs, dueAtMs) + 1) * OUTAGE_FAILS_RUN_AFTER_MS - 1, planner);
 }
 
-/** Due times that were missed before the outage do not count. */
+/**
+ * Returns the first due time that the task missed during the outage. Due times missed before the outage do not count.
+ */
 const firstMissedMs = (task: Task, dueAtMs: number, awaySinceMs: number): number =>
   Math.max(awaySinceMs, Math.min(findOutageSkipRecord(awaySinceMs, task)?.fromMs ?? dueAtMs, dueAtMs));
 

@@ -32,7 +32,9 @@ export interface ClaimContext {
    * When the target's outage began. Due times that were missed since then are recorded with the reason `target_down`.
    */
   readonly awaySinceMs?: number;
-  /** See `MisfireContext`. Absent if the time is unknown. */
+  /**
+   * Since when a leader has been scheduling without interruption (see `MisfireContext`). Absent if the time is unknown.
+   */
   readonly schedulingSinceMs?: number;
   /** The feature level: the newest entry version that every member can read. */
   readonly level?: number;
@@ -83,7 +85,9 @@ export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDeci
   };
 }
 
-/** Older members support neither skip reasons nor target outages. */
+/**
+ * Builds the reason fields of a `DueTimesSkipped` event. Older members support neither skip reasons nor target outages.
+ */
 function buildSkipCause(reason: SkipReason, { awaySinceMs, level = 0 }: Pick<ClaimContext, 'awaySinceMs' | 'level'>) {
   if (awaySinceMs !== undefined && reason === 'target_down') return { reason, awaySinceMs };
   return level < FEATURE_LEVELS.preclaimState ? {} : { reason };
@@ -102,8 +106,8 @@ const wasMissed = (dueAtMs: number, { nowMs, schedulingSinceMs, awaySinceMs }: M
   awaySinceMs === undefined && dueAtMs < Math.min(nowMs, schedulingSinceMs) - MISFIRE_AFTER_MS;
 
 /**
- * Whether a missed run could only be sent after its schedule has ended. A missed run is not sent until the days off are
- * over.
+ * Whether a missed run could only be sent after its schedule has ended. A missed run is never sent on an excluded day,
+ * so it may have to wait past the end.
  */
 function isPastScheduleEnd({ definition: { schedule } }: Task, dueAtMs: number, context: MisfireContext): boolean {
   const endsAtMs = schedule.kind === 'once' ? undefined : schedule.within?.endsAtMs;
@@ -112,9 +116,9 @@ function isPastScheduleEnd({ definition: { schedule } }: Task, dueAtMs: number, 
 }
 
 /**
- * Returns the end of the days off that a missed run has to wait for, or null if it need not wait. Days off also apply
- * to runs that were missed before them. A run that has started, or that is waiting for its target, belongs to its
- * original day and is not postponed. Without an execution, the function checks the task's next due time.
+ * Returns the end of the excluded days that a missed run has to wait for, or null if it need not wait. Excluded days
+ * also delay runs that were missed before them. A run that has started, or that is waiting for its target, belongs to
+ * its original day and is not postponed. Without an execution, the function checks the task's next due time.
  */
 export function postponedUntilMs(task: Task, execution: Execution | undefined, context: MisfireContext): number | null {
   const hasStarted =
@@ -148,7 +152,7 @@ function misfireSkipThroughMs(task: Task, dueAtMs: number, context: MisfireConte
   const { nowMs, schedulingSinceMs, awaySinceMs, planner } = context;
   const { misfire, schedule } = task.definition;
   const shouldSkip = misfire === 'skip' || isPastScheduleEnd(task, dueAtMs, context);
-  // The client scheduled the task for an instant that had just passed.
+  // A one-time task that the client scheduled for an instant in the recent past is never skipped.
   if (!shouldSkip || (schedule.kind === 'once' && dueAtMs <= task.updatedAtMs)) return null;
   // A due time that waits for a slot at its target, or for an earlier run, is never a misfire, however long it waits. A
   // due time that waits for a target that is down becomes a misfire when the next one is due, with or without a leader.
@@ -176,8 +180,9 @@ export function decidePreclaimDue({ taskId, run, state, scheduledAtMs }: Executi
 }
 
 /**
- * Whether a preclaimed run was missed together with as many later due times as the misfire policy (`latest` or `all`)
- * sends. A run that became due at its node was not missed. Older entry versions do not record that.
+ * Whether a missed preclaimed run is superseded: enough later due times were also missed to fill the quota of the
+ * misfire policy (one for `latest`, `misfireMax` for `all`). A run that became due at its node was not missed, but
+ * older entry versions do not record that.
  */
 function isSupersededByLaterMisfires(
   task: Task,
@@ -227,7 +232,8 @@ export function decideSkipMissedRun(task: Task, execution: Execution, context: M
 export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim, ClaimRejection> {
   const { nowMs, aheadMs, planner, sender } = context;
   const { taskId, definition, openRuns, nextAtMs: dueAtMs } = task;
-  // A run that is postponed until the days off end must not be preclaimed, because the node would send it immediately.
+  // A run that is postponed until the excluded days end must not be preclaimed, because the node would send it
+  // immediately.
   const dueByMs = nowMs + (mayBePreclaimed(definition) && task.putOff === undefined ? aheadMs : 0);
   if (task.state !== 'scheduled' || dueAtMs === null || (nextPollAtMs(task) ?? dueAtMs) > dueByMs)
     return refused('not-due');

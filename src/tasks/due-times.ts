@@ -124,7 +124,7 @@ export const nextDueExpiresAtMs = (
 
 /**
  * Returns the `sentEarly` spans that end after `ms`. The field is omitted if there are none, so that equal tasks have
- * the same form (I4).
+ * the same form (invariant I4).
  */
 export function pruneSentEarly(spans: readonly DueSpan[] | undefined, ms: number): Pick<Task, 'sentEarly'> {
   const remaining = spans?.filter(({ throughMs }) => throughMs > ms) ?? [];
@@ -147,7 +147,7 @@ export interface SchedulePlanner {
    * Maps a fire time of `before` to its time under `after`, which is the same schedule with different jitter or none.
    */
   movedFireMs(before: Schedule, after: Schedule, fireMs: number): number | null;
-  /** When the days off that include `atMs` end. Null if the schedule may fire on that day. */
+  /** Returns the end of the excluded days that contain `atMs`, or null if the schedule may fire on that day. */
   offUntilMs(schedule: Schedule, atMs: number): number | null;
   /** Whether the run at `nextMs` is the one already sent at `sentMs`, moved to another day by a calendar change. */
   isSameRun(schedule: Schedule, sentMs: number, nextMs: number): boolean;

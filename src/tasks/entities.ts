@@ -45,13 +45,12 @@ export interface StateMeta {
   /** Limits that tasks can share, sorted by name. Absent if there are none. */
   readonly limits?: Readonly<Record<string, NamedLimit>>;
   /**
-   * Calendars of days off that tasks can reference (src/schedule/calendars.ts), sorted by name. Absent if there are
-   * none.
+   * Holiday calendars that tasks can reference (src/schedule/calendars.ts), sorted by name. Absent if there are none.
    */
   readonly calendars?: Calendars;
   /**
-   * Changed calendars with the log time of the change. Tasks that reference them may still have due times based on the
-   * old days.
+   * The log time of each calendar's last change, by calendar name. Tasks that reference these calendars may still have
+   * due times that were computed before the change.
    */
   readonly calendarsChanged?: Readonly<Record<string, number>>;
   /** Per-target concurrency overrides, sorted by origin. Absent if there are none. */
@@ -97,7 +96,7 @@ export const EMPTY_META: StateMeta = { lastTaskId: '0' as TaskId, logTimeMs: 0, 
 /**
  * The state as seen by the code that applies entries: collections of immutable entities. `undefined` means that an
  * entity does not exist. An implementation must throw for an entity that it has not loaded, because guessing would make
- * the nodes diverge (I4).
+ * the nodes diverge (invariant I4).
  */
 export interface Entities {
   task(taskId: TaskId): Task | undefined;

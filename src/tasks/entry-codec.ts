@@ -9,8 +9,8 @@ import type { Callback, RetryPolicy, Task, TaskDefinition } from './task.ts';
 
 /**
  * Log entry codec. An entry is JSON, and each decision is encoded when it is made. Most of a log consists of simple
- * task creations and successful fires, so these have a compact encoding that speeds up the log, replication and
- * decoding (0020).
+ * task creations and successful runs, so these have a compact encoding that speeds up the log, replication and decoding
+ * (decision 0020).
  */
 type CompactDecision = CompactCreation | CompactClaim | CompactSuccess;
 
@@ -71,7 +71,7 @@ function expandDecision(decision: LogDecision | CompactDecision | null, version:
 
 /**
  * The compact form of a simple task creation. It holds only the non-default fields, and its only precondition is that
- * the id is new (0020).
+ * the id is new (decision 0020).
  */
 interface CompactCreation {
   readonly created: {

@@ -24,8 +24,8 @@ export interface LogDecision {
 export interface EntryContent {
   readonly v: number;
   /**
-   * The cluster time when the entry was written. Log time is the highest of these, unless clocks are known to have been
-   * wrong (0028).
+   * The cluster time when the entry was written. Log time is the highest `atMs` of all entries, unless clocks are known
+   * to have been wrong (decision 0028).
    */
   readonly atMs: number;
   readonly pairs: readonly LogDecision[];
@@ -60,12 +60,12 @@ export function applyEntry(state: Entities, content: EntryContent): readonly App
 }
 
 /**
- * A condition that a decision requires of the state, and no stricter than necessary (I5). The leader decides against
- * its applied state, and other decisions may have been written since. If a precondition fails, every node rejects the
- * decision.
+ * A condition that a decision requires of the state, and no stricter than necessary (invariant I5). The leader decides
+ * against its applied state, and other decisions may have been written since. If a precondition fails, every node
+ * rejects the decision.
  */
 export type Precondition =
-  /** Ids always increase, so this needs no lookup in the store. */
+  /** The task id has never been used. Ids always increase, so the check needs no lookup in the store. */
   | { readonly type: 'task-is-new'; readonly taskId: TaskId }
   | { readonly type: 'key-is-free'; readonly key: string }
   /** The task key is available. `former` is the finished task that last held it, or null if no task has held it. */
@@ -84,8 +84,8 @@ export type Precondition =
   /** The task is paused, and this is its next due time. Since entry version 8. */
   | { readonly type: 'paused-due'; readonly taskId: TaskId; readonly dueAtMs: number | null }
   /**
-   * Runs are numbered without gaps. A claim and a manual run that are decided at the same time must not get the same
-   * number.
+   * `run` is the task's next run number. Runs are numbered without gaps, and a claim and a manual run that are decided
+   * at the same time must not get the same number.
    */
   | { readonly type: 'run-is-next'; readonly taskId: TaskId; readonly run: number }
   /** The task is not paused, and this is the next attempt of a waiting execution. */

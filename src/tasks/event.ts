@@ -10,8 +10,8 @@ import type { BodyOverride, DueSpan, SkipReason, TaskDefinition, TaskId } from '
 
 /**
  * Events are facts and are named in the past tense. The leader has already computed everything that needs a clock,
- * randomness or time zone data, so the events contain the results (I3). The time of an event is the log time of its
- * entry.
+ * randomness or time zone data, so the events contain the results (invariant I3). The time of an event is the log time
+ * of its entry.
  */
 
 export interface TaskCreated {
@@ -23,7 +23,8 @@ export interface TaskCreated {
   /** The run count of an earlier task with the same key and schedule. Since entry version 9. */
   readonly scheduledRuns?: number;
   /**
-   * The request's `traceparent`, for a one-time task. Since entry version 9, in all three events that have this field.
+   * The request's `traceparent`, for a one-time task. Since entry version 9, as is `trace` in `TaskUpdated` and
+   * `ExecutionRequested`.
    */
   readonly trace?: string;
 }
@@ -95,8 +96,8 @@ export interface RunsRemembered {
   readonly scheduledRuns: number;
 }
 /**
- * A missed run is postponed until the task's days off are over. Without `run`, the event applies to the task's next due
- * time. Since entry version 9.
+ * A missed run is postponed until the task's excluded days are over. Without `run`, the event applies to the task's
+ * next due time. Since entry version 9.
  */
 export interface RunPutOff {
   readonly type: 'RunPutOff';
@@ -129,9 +130,12 @@ export interface DueTimesSkipped {
   readonly throughMs: number;
   /** The next due time, if no callback is sent instead of the skipped ones. Since entry version 8. */
   readonly nextAtMs?: number | null;
-  /** Since entry version 9, like the next field. */
+  /** Why the due times were skipped. Since entry version 9. */
   readonly reason?: SkipReason;
-  /** When the target's outage began. All due times missed in one outage share one record in the task's history. */
+  /**
+   * When the target's outage began. All due times missed in one outage share one record in the task's history. Since
+   * entry version 9.
+   */
   readonly awaySinceMs?: number;
 }
 /** The node incarnation (one run of its process) that holds a claim. */
@@ -148,7 +152,7 @@ interface Claim extends ClaimHolder {
 }
 /**
  * Sets when the task's success deadline is checked next, and through which due time it has been checked. `watch` is
- * null if no deadline remains. Since entry version 9, like the next event.
+ * null if no deadline remains. Since entry version 9.
  */
 export interface SuccessExpected {
   readonly type: 'SuccessExpected';
@@ -156,8 +160,8 @@ export interface SuccessExpected {
   readonly watch: { readonly sinceMs: number; readonly checkAtMs: number } | null;
 }
 /**
- * No run succeeded before the success deadline. The event names the run that should have, which may be in flight or may
- * never have started.
+ * No run succeeded before the success deadline. The event names the run that should have succeeded, which may be in
+ * flight or may never have started. Since entry version 9.
  */
 export interface SuccessMissed extends AttemptRef, NotifiedFlag {
   readonly type: 'SuccessMissed';
@@ -361,7 +365,7 @@ export interface ReportKeyChosen {
   readonly type: 'ReportKeyChosen';
   readonly reportKey: string;
 }
-/** This event and the next one exist since entry version 8. */
+/** Creates or replaces a named limit. Since entry version 8, as is `LimitRemoved`. */
 export interface LimitSet {
   readonly type: 'LimitSet';
   readonly name: string;
@@ -384,7 +388,10 @@ export interface TargetSet {
   /** Absent if no health check changes. Since entry version 10. */
   readonly healthCheck?: HealthCheckChange;
 }
-/** Sets the days off of a calendar, in their stored form. Since entry version 9, like the next two events. */
+/**
+ * Sets the excluded days of a holiday calendar, in their stored form. Since entry version 9, as are `CalendarRemoved`
+ * and `CalendarFollowed`.
+ */
 export interface CalendarSet {
   readonly type: 'CalendarSet';
   /** The calendar's name, prefixed with its namespace if it has one. */
@@ -401,7 +408,7 @@ export interface CalendarFollowed {
   readonly name: string;
   readonly changedAtMs: number;
 }
-/** This event and the next one exist since entry version 8. */
+/** Creates an API token. Since entry version 8, as is `TokenRevoked`. */
 export interface TokenCreated extends TokenGrant {
   readonly type: 'TokenCreated';
   readonly name: string;

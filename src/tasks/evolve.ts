@@ -60,7 +60,7 @@ import { setToken } from './tokens.ts';
 
 /**
  * Applies one event to the state. The result depends only on the arguments, not on a clock, randomness or time zones
- * (I3). It is called once per event, in log order (I4). `version` is the entry version.
+ * (invariant I3). It is called once per event, in log order (invariant I4). `version` is the entry version.
  */
 export function evolve(state: Entities, event: TaskEvent, by: string, atMs: number, version: number): void {
   switch (event.type) {
@@ -387,7 +387,10 @@ function storeCommandResult(
 export const resultVersionOf = ({ fingerprint }: IdempotencyRecord): number | null =>
   fingerprint === '' ? null : Number(fingerprint);
 
-/** The list is sorted, and omitted if empty, so that equal states have the same form and hash (I4). */
+/**
+ * Updates the list of drained nodes. The list is sorted, and omitted if empty, so that equal states have the same form
+ * and hash (invariant I4).
+ */
 function updateDrained(meta: StateMeta, change: (drained: readonly string[]) => readonly string[]): StateMeta {
   const { drained = [], ...rest } = meta;
   const changed = change(drained).toSorted();
@@ -435,8 +438,8 @@ function requireRun(state: Entities, taskId: TaskId, run: number): Execution {
 
 /**
  * State transitions of a single task. Every new state comes from the transition table of the task machine. Code that
- * runs on every fire, or for each task of a bulk change, copies objects directly: Immer costs 5 µs and 4 KB of garbage
- * per fire (0019), and much more for a task that was read from disk, because it deep-freezes the task.
+ * executes for every run, or for each task of a bulk change, copies objects directly: Immer costs 5 µs and 4 KB of
+ * garbage per run (decision 0019), and much more for a task that was read from disk, because it deep-freezes the task.
  */
 
 const createCompletionRecord = (atMs: number): TaskRecord => ({ atMs, type: 'TaskCompleted', by: 'schedule' });
@@ -492,7 +495,10 @@ export function applyTaskCommand(
   return { ...rest, nextAtMs: null, openRuns: [], finishedAtMs: atMs };
 }
 
-/** The history retains only the previous schedule, because other fields may be long or contain secrets. */
+/**
+ * Returns the previous schedule and time zone for a history record, if they changed. Other fields are not retained,
+ * because they may be long or contain secrets.
+ */
 function previousScheduleFields(old: Schedule, next: Schedule): Pick<TaskRecord, 'before'> {
   const schedule = old.format === next.format ? {} : { schedule: old.format };
   const isMoved = old.kind === 'cron' && !(next.kind === 'cron' && next.timezone === old.timezone);

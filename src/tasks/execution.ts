@@ -28,10 +28,11 @@ export interface Attempt {
   readonly number: number;
   readonly nodeId: string;
   readonly incarnation: number;
-  /** The instance that the claim names. Since entry version 3. */
+  /** The instance id of the node that holds the claim. Since entry version 3. */
   readonly instance?: string;
   /**
-   * The version of the task at the time of the claim. If the task has a later version, the request is not sent (I6).
+   * The version of the task at the time of the claim. If the task has a later version, the request is not sent
+   * (invariant I6).
    */
   readonly version: number;
   readonly claimedAtMs: number;

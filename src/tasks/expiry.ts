@@ -9,7 +9,7 @@ import { failUnsentRun, type RunEndDecision } from './unsent-runs.ts';
 
 /**
  * Fails a run that has expired, or returns null if it has not. Without an execution, checks the task's next due time.
- * If days off postpone the run until `postponedUntilMs` and it would expire before then, it fails immediately.
+ * If excluded days postpone the run until `postponedUntilMs` and it would expire before then, it fails immediately.
  */
 export function decideExpiry(
   task: Task,
@@ -19,7 +19,7 @@ export function decideExpiry(
 ): RunEndDecision | null {
   const { giveUpAfterMs } = task.definition;
   if (giveUpAfterMs === undefined) return null;
-  // Days off do not delay a run that is due exactly when they end.
+  // Excluded days do not delay a run that is due exactly when they end.
   const nowMs = postponedUntilMs === null ? context.nowMs : postponedUntilMs - 1;
   const atMs =
     execution === undefined ? nextDueExpiresAtMs(task, { ...context, nowMs }) : runExpiresAtMs(task, execution);

@@ -8,7 +8,8 @@ export const HEALTH_CHECK_URL_CHARS_MAX = 512;
 
 /**
  * Normalizes the URL prefix that a health check covers to its origin and path, without a trailing slash. A trailing
- * `/*` is dropped, because `xcron target list` prints targets in that form. Errors never repeat the input (I11).
+ * `/*` is dropped, because `xcron target list` prints targets in that form. Errors never repeat the input (invariant
+ * I11).
  */
 export function parseHealthCheckPrefix(text: string): Result<string, string> {
   const typed = normalizeUrl(text);

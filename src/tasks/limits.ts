@@ -1,4 +1,4 @@
-/** All limits of the tasks module (I10). */
+/** All limits of the tasks module (invariant I10). */
 
 /**
  * A due time that is later than this is a misfire, and is handled by the misfire policy. Due times that are less late
@@ -10,14 +10,14 @@ export const SLOT_WAIT_MAX_MS = 60_000;
 /** If a clock steps back and later forward by the same amount, within this tolerance, it was wrong in between. */
 export const CLOCK_CORRECTION_TOLERANCE_MS = 10_000;
 /**
- * How much longer the forward clock step may be than the backward step, because the machine restarted before either of
- * them.
+ * How much longer the forward clock step may be than the backward step that it corrects, to allow for a machine restart
+ * before either step.
  */
 export const CLOCK_RESTART_TOLERANCE_MS = 120_000;
 /** How many missed due times the misfire policy `all` sends by default. */
 export const MISFIRE_MAX_DEFAULT = 100;
-export const MISFIRE_MAX_MAX = 1_000;
-export const MAX_RUNS_MAX = 1_000_000_000;
+export const MISFIRE_MAX_UPPER_BOUND = 1_000;
+export const MAX_RUNS_UPPER_BOUND = 1_000_000_000;
 /** The maximum number of days or day ranges that a task may exclude. No array in a request may be longer. */
 export const EXCEPT_ITEMS_MAX = 64;
 /** A one-time task whose instant is at most this far in the past fires immediately. An older instant is rejected. */

@@ -144,7 +144,7 @@ function decideSkipRun(
       ],
     });
   }
-  // A run that is postponed until the days off end is skipped together with the run that is due at that time.
+  // A run that is postponed until the excluded days end is skipped together with the run that is due at that time.
   const shownMs = nextPollAtMs(task);
   if (nextAtMs === null || shownMs !== dueAtMs) {
     const next = shownMs === null ? 'there is none' : `that is the one of ${new Date(shownMs).toISOString()}`;

@@ -58,7 +58,7 @@ export function markCalendarReplanned(
 
 /**
  * Sets or deletes one entry. The result is sorted by name, or null if empty, so that equal states have the same form
- * (I4).
+ * (invariant I4).
  */
 function replaceEntry<T>(
   entries: Readonly<Record<string, T>> = {},

@@ -58,7 +58,7 @@ export function parseCallbackUrl(
 /**
  * Normalizes a typed or pasted URL. Invisible characters and typographic quotation marks are trimmed from both ends.
  * Inside the URL they are rejected by name, because the target would receive them as `%E2%80%8B`. Letters of all
- * languages are allowed. The error does not repeat the URL, which may contain a secret (I11).
+ * languages are allowed. The error does not repeat the URL, which may contain a secret (invariant I11).
  */
 export function normalizeUrl(text: string): Result<string, string> {
   const trimmed = SIMPLE_ASCII.test(text)

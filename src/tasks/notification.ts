@@ -107,7 +107,7 @@ function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwe
   const calls: readonly NotificationRequest[] = onSuccess === undefined ? [] : [onSuccess];
   if (onFailure?.recovered !== true || onFailure.url === null)
     return calls.length === 0 ? NO_NOTIFICATIONS : { calls, requires: [] };
-  // Another run may end concurrently. The precondition then fails, and this result is decided again.
+  // Another run may end concurrently. The precondition then fails, and the leader re-evaluates the result.
   if ((failureTold ?? recoveryOwed) !== true) return { calls, requires: [{ type: 'failure-untold', taskId }] };
   const recovery: NotificationRequest = { ...onFailure, url: onFailure.url, isRecovery: true };
   return { calls: [...calls, recovery], requires: [{ type: 'failure-told', taskId }] };

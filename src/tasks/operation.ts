@@ -41,7 +41,10 @@ export type ClusterOperation =
       /** Remove the member even if the remaining reachable voters do not form a majority. */
       readonly acceptLostMajority: boolean;
     }
-  /** Null if the leader should choose the best candidate. The committed operation then contains the choice. */
+  /**
+   * Transfers leadership. `to` is null if the leader should choose the best candidate. The committed operation then
+   * contains the choice.
+   */
   | { readonly type: 'transfer-leadership'; readonly to: string | null }
   /** The node gets no new claims and cannot be the leader until it is undrained. */
   | {
@@ -62,13 +65,13 @@ export type ClusterOperation =
       readonly target: string;
       /** Null restores the default. Always present before entry version 10. */
       readonly concurrency?: number | null;
-      /** Since entry version 10. */
+      /** The health check to set or remove. Since entry version 10. */
       readonly healthCheck?: HealthCheckChange;
     }
-  /** The audit log omits `days`. */
+  /** Creates or replaces a holiday calendar. The audit log omits `days`. */
   | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string }
   | { readonly type: 'remove-calendar'; readonly name: string }
-  /** The audit log omits `hash`. */
+  /** Creates an API token. The audit log omits `hash`. */
   | ({ readonly type: 'create-token'; readonly name: string; readonly hash?: string } & TokenGrant)
   | { readonly type: 'revoke-token'; readonly name: string }
   /** Only the named node can execute this operation. */

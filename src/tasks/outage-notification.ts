@@ -4,8 +4,8 @@ import type { Outage, TargetChanges, TargetRecovery } from './outage.ts';
 import type { TaskDefinition } from './task.ts';
 
 /** The maximum number of targets of each kind in a notification's lists, and in its text. */
-const LISTED_MAX = 100;
-const IN_TEXT_MAX = 5;
+const TARGETS_LISTED_MAX = 100;
+const TARGETS_IN_TEXT_MAX = 5;
 
 /** Builds one notification for all targets that have gone down or recovered. */
 export function buildOutageNotification(
@@ -16,8 +16,8 @@ export function buildOutageNotification(
   const body = {
     type: 'targets.changed',
     text,
-    down: down.slice(0, LISTED_MAX).map(toOutageJson),
-    back: back.slice(0, LISTED_MAX).map((one) => ({
+    down: down.slice(0, TARGETS_LISTED_MAX).map(toOutageJson),
+    back: back.slice(0, TARGETS_LISTED_MAX).map((one) => ({
       ...toOutageJson(one),
       back_at: toIsoString(one.backAtMs),
       delivered: one.delivered,
@@ -67,7 +67,7 @@ export const formatRecoveredTargets = (back: readonly TargetRecovery[]): readonl
   formatLines(back, 'answer again', formatRecovery);
 
 function formatLines<T>(targets: readonly T[], summary: string, formatLine: (one: T) => string): readonly string[] {
-  const lines = targets.slice(0, IN_TEXT_MAX).map(formatLine);
+  const lines = targets.slice(0, TARGETS_IN_TEXT_MAX).map(formatLine);
   const others = targets.length - lines.length;
   return others === 0 ? lines : [...lines, `${others} more ${summary}`];
 }

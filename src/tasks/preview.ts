@@ -2,7 +2,7 @@ import { startedOpenRuns } from './backfill.ts';
 import { decideClaim, decideSkipDueTimes } from './claim.ts';
 import { nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
 import { openRun, recordSkip } from './evolve.ts';
-import { MAX_RUNS_MAX } from './limits.ts';
+import { MAX_RUNS_UPPER_BOUND } from './limits.ts';
 import type { Task } from './task.ts';
 
 /** A placeholder claim holder, because a preview sends nothing. */
@@ -37,7 +37,7 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
       notes = [...notes, `this time has passed: it is sent ${when}`];
     }
     simulated = { ...openRun(simulated, claimed.run, claimed), openRuns: [] };
-    const { maxRuns = MAX_RUNS_MAX } = simulated.definition;
+    const { maxRuns = MAX_RUNS_UPPER_BOUND } = simulated.definition;
     if ((simulated.scheduledRuns ?? 0) >= maxRuns) notes = [...notes, 'max_runs: this is the last one'];
     yield { atMs: claimed.scheduledAtMs, notes };
     notes = [];

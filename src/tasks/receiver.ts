@@ -1,8 +1,8 @@
 import type { TaskDefinition } from './task.ts';
 
 /**
- * Receivers: a program that has no inbound address connects to a node under a name, and receives its callbacks over
- * that connection. The callback URL is `xcron://NAME/path`. Names are scoped to a namespace.
+ * Receivers: a worker connects to a node under a receiver name, and receives its callbacks over that connection, so it
+ * needs no inbound address. The callback URL is `xcron://NAME/path`. Names are scoped to a namespace.
  */
 const SCHEME = 'xcron://';
 const NAME = /^xcron:\/\/([a-z0-9-]+)/;

@@ -11,7 +11,7 @@ export const outageOf = ({ outages }: StateMeta, target: string): RecordedOutage
 
 /**
  * Applies target changes to the recorded outages. The list is sorted, and omitted if empty, so that equal states have
- * the same form and hash (I4).
+ * the same form and hash (invariant I4).
  */
 export function applyTargetChanges(meta: StateMeta, { down, back, forsaken = [] }: TargetsChanged): StateMeta {
   const { outages = [], ...rest } = meta;

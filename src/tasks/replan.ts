@@ -75,7 +75,7 @@ export function replanAfterBackwardStep(
     task.lastScheduledAtMs,
     task.lastSuccessMs,
   ];
-  // A postponed task is always replanned: by the correct time, the days off may no longer apply.
+  // A postponed task is always replanned: by the correct time, the excluded days may no longer apply.
   if (
     task.putOff === undefined &&
     nextAtMs === task.nextAtMs &&
@@ -137,12 +137,16 @@ function estimateChangeTimeMs(task: Task, leap: ClockJump, setBack: BackwardCloc
   // Outside this tolerance, the cluster was simply down for a while, and the due times of that period are sent as
   // usual.
   if (discrepancyMs < -CLOCK_CORRECTION_TOLERANCE_MS || discrepancyMs > CLOCK_RESTART_TOLERANCE_MS) return null;
-  // In that case no client changed the task. Only its timestamp was corrected, some time after the clock stepped back.
+  // If this record exists, no client changed the task. Only its timestamp was corrected, some time after the clock
+  // stepped back.
   const wasCorrected = records.some(({ type, atMs }) => type === 'TaskReplanned' && atMs === updatedAtMs);
   return wasCorrected ? sentThroughMs(task, setBack) : updatedAtMs + behindMs;
 }
 
-/** Runs that had just become due when the clock stepped back may not have been sent yet. */
+/**
+ * Returns the time through which the task's due times were sent before the clock stepped back. Runs that had just
+ * become due may not have been sent yet.
+ */
 function sentThroughMs({ sentEarly = [] }: Task, { fromMs }: BackwardClockStep): number {
   const last = sentEarly.findLast(({ throughMs }) => throughMs <= fromMs);
   return Math.max(fromMs - MISFIRE_AFTER_MS, last?.throughMs ?? fromMs);
@@ -207,7 +211,10 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
 /** No run moves further than a year. */
 const RUN_MOVE_MAX_MS = 366 * 86_400_000;
 
-/** The preconditions reject the decision if the task has changed in the meantime, and it is then decided again. */
+/**
+ * Creates the decision that sets a new next due time. If the task changes in the meantime, a precondition fails and the
+ * leader re-evaluates the task.
+ */
 function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: ClockCorrection): LogDecision {
   const { taskId, version, runCount } = task;
   const key = namespacedKeyOf(task.definition);

@@ -30,7 +30,7 @@ export function validateSuccessDeadline({ expect }: Pick<TaskDefinition, 'expect
 }
 
 /** Returns the time by which the run due at `dueAtMs` must have succeeded. */
-function deadlineMs(
+function successDeadlineMs(
   expected: SuccessDeadline,
   schedule: Schedule,
   dueAtMs: number,
@@ -65,7 +65,7 @@ export function nextDeadlineWatch(task: Task, sinceMs: number, planner: Schedule
   const { expect, schedule } = task.definition;
   if (expect === undefined || task.finishedAtMs !== null) return null;
   const dueAtMs = firstExpectedMs(task, sinceMs, planner);
-  const checkAtMs = dueAtMs === null ? null : deadlineMs(expect, schedule, dueAtMs, planner);
+  const checkAtMs = dueAtMs === null ? null : successDeadlineMs(expect, schedule, dueAtMs, planner);
   return checkAtMs === null || checkAtMs > DEADLINE_CHECK_MAX_MS ? null : { sinceMs, checkAtMs };
 }
 
@@ -77,7 +77,7 @@ export function decideDeadlineReplan(
   planner: SchedulePlanner,
 ): LogDecision | null {
   const recomputed = nextDeadlineWatch(task, Math.min(current?.sinceMs ?? nowMs, nowMs), planner);
-  // A past day that was a day off until now had no deadline.
+  // A past day that was excluded until now had no deadline.
   const watch =
     recomputed !== null && recomputed.checkAtMs <= nowMs ? nextDeadlineWatch(task, nowMs, planner) : recomputed;
   const isDue = current !== null && current.sinceMs <= nowMs && current.checkAtMs <= nowMs;
@@ -110,7 +110,8 @@ export function checkSuccessDeadline(
 ): DeadlineCheckResult {
   const { expect, schedule } = task.definition;
   const dueAtMs = firstExpectedMs(task, sinceMs, planner);
-  const untilMs = expect === undefined || dueAtMs === null ? null : deadlineMs(expect, schedule, dueAtMs, planner);
+  const untilMs =
+    expect === undefined || dueAtMs === null ? null : successDeadlineMs(expect, schedule, dueAtMs, planner);
   const next = (fromMs: number): DeadlineWatch | null => nextDeadlineWatch(task, fromMs, planner);
   // The schedule or calendar has changed since the check was scheduled.
   if (task.state === 'cancelled' || expect === undefined || dueAtMs === null || untilMs === null || untilMs > nowMs)

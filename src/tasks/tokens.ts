@@ -14,7 +14,7 @@ export const tokenOf = ({ tokens = {} }: StateMeta, name: string): StoredToken |
 
 /**
  * Sets or removes a token. Adding a token evicts all expired ones. Tokens are sorted by name, and the field is omitted
- * if there are none, so that equal states have the same form (I4).
+ * if there are none, so that equal states have the same form (invariant I4).
  */
 export function setToken({ tokens, ...meta }: StateMeta, name: string, token: StoredToken | null): StateMeta {
   const others = Object.entries(tokens ?? {}).filter(

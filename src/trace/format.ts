@@ -59,7 +59,7 @@ export interface TracedEntry {
   readonly data?: string;
 }
 
-/** A decision whose precondition failed when its entry was applied. It had no effect on any node (I5). */
+/** A decision whose precondition failed when its entry was applied. It had no effect on any node (invariant I5). */
 export interface RejectedDecision {
   readonly index: LogIndex;
   readonly pair: number;

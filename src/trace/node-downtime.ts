@@ -17,7 +17,7 @@ export interface NodeDowntime {
 const DOWN_NOTE_KINDS: ReadonlySet<string> = new Set(['does not answer', 'is not seen', 'stopped']);
 const UP_NOTE_KINDS: ReadonlySet<string> = new Set(['answers again', 'is seen again', 'started', 'was started again']);
 
-export function downtimesOf(trace: Pick<TraceIndex, 'notes' | 'line'>, node: string): readonly NodeDowntime[] {
+export function findNodeDowntimes(trace: Pick<TraceIndex, 'notes' | 'line'>, node: string): readonly NodeDowntime[] {
   const downtimes: NodeDowntime[] = [];
   let open: NodeDowntime | null = null;
   for (const lineIndex of trace.notes) {

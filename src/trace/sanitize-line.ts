@@ -1,8 +1,8 @@
 import type { StepLine, TracedEntry, TransitionLine } from './format.ts';
 
-/** Sanitizes a trace line before it leaves the node: limits its size and redacts callback secrets (I11). */
+/** Sanitizes a trace line before it leaves the node: limits its size and redacts callback secrets (invariant I11). */
 
-/** The data of a longer entry is omitted. */
+/** The maximum length of an entry's data in a trace line. Longer data is omitted. */
 const ENTRY_CHARS_MAX = 64 * 1_024;
 /** The limit for the data of all entries in one line, so that at least one line always fits in a response page. */
 export const LINE_ENTRY_CHARS_MAX = 128 * 1_024;
@@ -23,8 +23,8 @@ export function stripEntryData({ index, term, kind }: TracedEntry): TracedEntry 
   return { index, term, kind };
 }
 
-const HEADERS = '"headers":{"';
-const REPORT_KEY = '"reportKey":';
+const HEADERS_JSON_MARKER = '"headers":{"';
+const REPORT_KEY_JSON_MARKER = '"reportKey":';
 const REDACTED = 'hidden';
 
 /**
@@ -33,7 +33,8 @@ const REDACTED = 'hidden';
  */
 function redactSecrets(entry: TracedEntry): TracedEntry {
   const { data } = entry;
-  if (data === undefined || !(data.includes(HEADERS) || data.includes(REPORT_KEY))) return entry;
+  if (data === undefined || !(data.includes(HEADERS_JSON_MARKER) || data.includes(REPORT_KEY_JSON_MARKER)))
+    return entry;
   try {
     return { ...entry, data: JSON.stringify(JSON.parse(data, redactingReviver)) };
   } catch {

@@ -174,12 +174,15 @@ function toTracedPeers({ leading }: RaftCore): Readonly<Record<string, TracedPee
   return peers;
 }
 
-const LINE_BYTES = 320;
-const MESSAGE_BYTES = 160;
+const ESTIMATED_LINE_BYTES = 320;
+const ESTIMATED_MESSAGE_BYTES = 160;
 
 /** Estimates the size of a line in bytes, both in memory and as JSON. */
 export function estimateLineBytes(line: StepLine): number {
   const { got = [], sent = [], also = [], moves = [], wrote = [] } = line;
   const items = got.length + sent.length + also.length + moves.length;
-  return wrote.reduce((sum, { data }) => sum + MESSAGE_BYTES + (data?.length ?? 0), LINE_BYTES + items * MESSAGE_BYTES);
+  return wrote.reduce(
+    (sum, { data }) => sum + ESTIMATED_MESSAGE_BYTES + (data?.length ?? 0),
+    ESTIMATED_LINE_BYTES + items * ESTIMATED_MESSAGE_BYTES,
+  );
 }

@@ -28,7 +28,10 @@ interface UncommittedEntries {
   readonly dataByTerm: Map<number, string>;
 }
 
-/** Far more entries than a deposed leader appends before it detects that it has lost leadership. */
+/**
+ * The maximum number of uncommitted log indexes that are tracked. It is far more than a deposed leader appends before
+ * it detects that it has lost leadership.
+ */
 const UNCOMMITTED_MAX = 8_192;
 
 export interface TraceLimits {

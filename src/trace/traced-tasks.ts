@@ -17,7 +17,7 @@ import type { TracedEntry } from './format.ts';
 export interface FoldedEvent {
   readonly event: TaskEvent;
   readonly by: string;
-  /** The precondition that failed, so that the event had no effect (I5), or null. */
+  /** The precondition that failed, so that the event had no effect (invariant I5), or null. */
   readonly refused: Precondition | null;
   /** Whether the event belongs to a task that is older than the trace. */
   readonly older: boolean;

@@ -158,7 +158,7 @@ const isString: Check = (value) => typeof value === 'string';
 export const isRecord = (value: unknown): value is Fields => typeof value === 'object' && value !== null;
 const isNumbers: Check = (value) => Array.isArray(value) && value.every(isNumber);
 const isNumberOrNull: Check = (value) => value === null || isNumber(value);
-const KINDS: ReadonlySet<unknown> = new Set(['term-started', 'configuration', 'events']);
+const ENTRY_KINDS: ReadonlySet<unknown> = new Set(['term-started', 'configuration', 'events']);
 
 /** An entry as encoded in a frame header. Its data follows the header. */
 type EncodedEntry = readonly [index: number, term: number, kind: string, bytes: number];
@@ -167,7 +167,7 @@ const isEntry: Check = (value) =>
   value.length === 4 &&
   isNumber(value[0]) &&
   isNumber(value[1]) &&
-  KINDS.has(value[2]) &&
+  ENTRY_KINDS.has(value[2]) &&
   isLength(value[3]);
 const isLength: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 
@@ -179,7 +179,7 @@ const isSnapshotMetadata: Check = (value) =>
   isNumber(value.bytes) &&
   isRecord(value.configuration);
 
-const SHAPES: Readonly<Record<MessageType, Readonly<Record<string, Check>>>> = {
+const MESSAGE_SHAPES: Readonly<Record<MessageType, Readonly<Record<string, Check>>>> = {
   'pre-vote': { forTerm: isNumber, lastIndex: isNumber, lastTerm: isNumber },
   'pre-vote-answer': { forTerm: isNumber, granted: isBoolean },
   vote: { lastIndex: isNumber, lastTerm: isNumber, transfer: isBoolean },
@@ -218,8 +218,8 @@ const SHAPES: Readonly<Record<MessageType, Readonly<Record<string, Check>>>> = {
 /** Validates a message in its wire form, where `data` and `entries` hold lengths instead of bytes. */
 function isMessageShaped(value: unknown): value is Fields & { readonly type: MessageType; readonly term: number } {
   if (!isRecord(value) || !isNumber(value.term) || typeof value.type !== 'string') return false;
-  if (!Object.hasOwn(SHAPES, value.type)) return false;
-  return Object.entries(SHAPES[value.type as MessageType]).every(([field, check]) => check(value[field]));
+  if (!Object.hasOwn(MESSAGE_SHAPES, value.type)) return false;
+  return Object.entries(MESSAGE_SHAPES[value.type as MessageType]).every(([field, check]) => check(value[field]));
 }
 
 /**

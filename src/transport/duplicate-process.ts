@@ -55,7 +55,7 @@ export class DuplicateProcessDetector {
   onMessage(payload: unknown): void {
     if (!isRecord(payload)) return;
     const { asks, answers } = payload;
-    // A response to an earlier process of this node may arrive late (I2).
+    // A response to an earlier process of this node may arrive late (invariant I2).
     if (answers !== undefined && answers === this.#probe?.token) this.#probe.settle(true);
     if (typeof asks !== 'string') return;
     // If two processes probe at the same time, only the one with the lower token responds.

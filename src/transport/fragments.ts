@@ -33,7 +33,10 @@ interface PartialFrame {
   bytes: number;
 }
 
-/** Reassembles fragmented frames, one at a time per subject. If a fragment is lost, the whole frame is lost (I2). */
+/**
+ * Reassembles fragmented frames, one at a time per subject. If a fragment is lost, the whole frame is lost (invariant
+ * I2).
+ */
 export class FrameReassembler {
   /** Incomplete frames by subject, oldest first. */
   readonly #partial = new Map<string, PartialFrame>();

@@ -7,8 +7,8 @@ import { memberOf, type SubjectScope, senderOf } from './subjects.ts';
 import type { PeerBatch } from './transport.ts';
 
 /**
- * Validates every message that arrives on one connection before it is delivered (I2). The signature is verified first,
- * because only an authentic message may advance its sender's sequence number.
+ * Validates every message that arrives on one connection before it is delivered (invariant I2). The signature is
+ * verified first, because only an authentic message may advance its sender's sequence number.
  */
 export type IncomingMessage =
   | { readonly kind: 'batch'; readonly from: MemberId; readonly incarnation: number; readonly batch: PeerBatch }

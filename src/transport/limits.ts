@@ -1,4 +1,4 @@
-/** All limits of the transport (I10). */
+/** All limits of the transport (invariant I10). */
 
 /**
  * Larger frames are not sent. A smaller frame that exceeds the server's `max_payload` (1 MiB by default) is fragmented.

@@ -2,7 +2,8 @@ import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator, type Tls
 import { CONNECT_TIMEOUT_MS, MISSED_PINGS_MAX, PING_INTERVAL_MS } from './limits.ts';
 
 /**
- * The NATS server addresses and this node's credentials. The secrets are in plain text and must never be logged (I11).
+ * The NATS server addresses and this node's credentials. The secrets are in plain text and must never be logged
+ * (invariant I11).
  */
 export interface NatsAccess {
   readonly servers: readonly string[];

@@ -38,7 +38,7 @@ import type { PeerBatch, Transport, TransportListener } from './transport.ts';
 
 /**
  * The transport over core NATS. It uses two connections, one of them only for snapshot chunks. Every incoming message
- * is validated before it is delivered (I2).
+ * is validated before it is delivered (invariant I2).
  */
 export interface NatsTransportOptions {
   readonly access: NatsAccess;

@@ -22,7 +22,7 @@ interface ReconnectingOptions {
   readonly connected: (connection: NatsConnection, server: string) => void;
   /**
    * Called when no server is connected, with the reason for each server, and again only when a reason changes. The text
-   * contains no secrets (I11).
+   * contains no secrets (invariant I11).
    */
   readonly disconnected: (reason: string) => void;
   /** The server's permissions denied an operation: `subscription SUBJECT` or `publish SUBJECT`. */
@@ -283,7 +283,7 @@ const KNOWN_ERRORS: Readonly<Record<string, string>> = {
 
 /**
  * Converts a NATS client error to a message for operators. Errors are matched by name. An error's own message may
- * contain data that was sent to the server, so it is used only if it cannot contain secrets (I11).
+ * contain data that was sent to the server, so it is used only if it cannot contain secrets (invariant I11).
  */
 function describeNatsError(error: unknown): string {
   if (!(error instanceof Error)) return 'no connection';

@@ -5,8 +5,9 @@ import { createTransportCounts, type TransportCounts } from './counts.ts';
 
 /**
  * Messaging between the nodes of a Raft group. Messages may be lost, delayed or duplicated, or arrive in a burst from a
- * broker that hung (I2). Messages between two nodes stay in order for the lifetime of a connection. Implementations
- * handle framing, subjects and signatures, and drop messages from another cluster, group or incarnation.
+ * broker that hung (invariant I2). Messages between two nodes stay in order for the lifetime of a connection.
+ * Implementations handle framing, subjects and signatures, and drop messages from another cluster, group or
+ * incarnation.
  */
 export interface Transport {
   /** Sends the messages of one turn to one peer. A batch has at most BATCH_BYTES_MAX bytes when encoded as JSON. */

@@ -22,7 +22,7 @@ export type PageCursors = readonly string[];
  * The maximum number of cursors in a URL; each takes about 20 characters. Older cursors are dropped, so paging back
  * past the oldest one jumps to the first page.
  */
-export const CURSORS_MAX = 100;
+export const URL_CURSORS_MAX = 100;
 
 export interface TaskListFilter {
   readonly name: string;
@@ -85,7 +85,7 @@ export function parseRoute(hash: string): Route {
     return more === 'edit' ? { page: 'edit', taskId: id } : { page: 'nowhere' };
   }
   if (id !== '' || more !== undefined) return { page: 'nowhere' };
-  const cursors = params.getAll('cursor').slice(-CURSORS_MAX);
+  const cursors = params.getAll('cursor').slice(-URL_CURSORS_MAX);
   const text = (name: string): string => params.get(name) ?? '';
   const parseFilter = <Filter extends object>(all: Filter): Filter =>
     Object.fromEntries(Object.keys(all).map((name) => [name, text(name)])) as Filter;
@@ -112,6 +112,6 @@ function appendFilter(list: string, filter: Partial<TaskListFilter & FailureFilt
 export function paginatedUrl(list: string, cursors: PageCursors): string {
   const [path = '', query = ''] = list.split('?', 2);
   const params = new URLSearchParams(query);
-  for (const cursor of cursors.slice(-CURSORS_MAX)) params.append('cursor', cursor);
+  for (const cursor of cursors.slice(-URL_CURSORS_MAX)) params.append('cursor', cursor);
   return params.size === 0 ? path : `${path}?${params}`;
 }

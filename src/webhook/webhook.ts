@@ -53,21 +53,21 @@ export interface VerifyOptions {
   readonly body: string | Uint8Array;
   /** The signing secret in base64, with or without the prefix `whsec_`. Pass several secrets during key rotation. */
   readonly secret: string | readonly string[];
-  /** The maximum age of a callback. The default is 300, as in Standard Webhooks. */
+  /** The maximum age of a callback, in seconds. The default is 300, as in Standard Webhooks. */
   readonly toleranceSeconds?: number;
   /** Overrides the current time. */
   readonly now?: Date;
 }
 
-const TOLERANCE_SECONDS = 300;
+const DEFAULT_TOLERANCE_SECONDS = 300;
 
 /**
  * Verifies and parses a callback (https://www.standardwebhooks.com). Throws `CallbackRefused` if the request is not
  * signed with the secret, was modified, or is too old.
  */
 export function verifyCallback(options: VerifyOptions): ReceivedCallback {
-  const { body, secret, toleranceSeconds = TOLERANCE_SECONDS, now = new Date() } = options;
-  const header = (name: string): string => headerOf(options.headers, name);
+  const { body, secret, toleranceSeconds = DEFAULT_TOLERANCE_SECONDS, now = new Date() } = options;
+  const header = (name: string): string => getHeader(options.headers, name);
   const [id, timestamp, signature] = [header('webhook-id'), header('webhook-timestamp'), header('webhook-signature')];
   if (id === '' || timestamp === '' || signature === '')
     throw new CallbackRefused(
@@ -105,7 +105,7 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
   };
 }
 
-function headerOf(headers: GivenHeaders, name: string): string {
+function getHeader(headers: GivenHeaders, name: string): string {
   if (typeof headers.get === 'function') return headers.get(name) ?? '';
   const given = headers as Readonly<Record<string, HeaderValue>>;
   const value = given[name] ?? Object.entries(given).find(([one]) => one.toLowerCase() === name)?.[1];

@@ -13,7 +13,7 @@ function commandIdFor(operationName: string, message: object): string | null {
   return request.value.requestId;
 }
 
-test('the same request id with a different input or operation gives a different command id', () => {
+test('reusing a NATS request id with a different input or operation yields a different idempotency id', () => {
   const drained = commandIdFor('drain', { request_id: 'r-1', node_id: 'n1' });
   assert.notEqual(commandIdFor('drain', { request_id: 'r-1', node_id: 'n2' }), drained);
   assert.notEqual(
@@ -23,7 +23,7 @@ test('the same request id with a different input or operation gives a different 
   assert.notEqual(commandIdFor('undrain', { request_id: 'r-1', node_id: 'n1' }), drained);
 });
 
-test('the command id does not depend on the field order or the version field of the request', () => {
+test('the idempotency id of a NATS admin request does not depend on its field order or protocol version field', () => {
   const once = commandIdFor('drain', { v: 1, request_id: 'r-1', node_id: 'n1', accept_no_sender: true });
   assert.equal(commandIdFor('drain', { accept_no_sender: true, node_id: 'n1', request_id: 'r-1' }), once);
   assert.equal(commandIdFor('pause', { request_id: 'r-1' }), 'nats/pause/r-1');

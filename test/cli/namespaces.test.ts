@@ -91,7 +91,7 @@ tasks:
 `;
 const [SHORTER = ''] = FILE.split('  - key: report');
 
-test('apply --prune only cancels tasks of the set in the same namespace', async (t) => {
+test('apply --prune cancels only the tasks that are in both the file’s task set and its namespace', async (t) => {
   const { run, file, tasks } = await setUpCli(t);
   const [plain, mail] = [file('plain.yaml', FILE), file('mail.yaml', `namespace: mail\n${FILE}`)];
   assert.match((await run(['apply', plain])).out, /^2 created · 0 changed · 0 unchanged/m);
@@ -115,7 +115,7 @@ test('apply --prune only cancels tasks of the set in the same namespace', async 
   ]);
 });
 
-test('apply warns about the tasks left behind when a file moves to another namespace', async (t) => {
+test('apply warns about tasks left in the old namespace when a task file moves to another namespace', async (t) => {
   const { run, file } = await setUpCli(t);
   const expected = /go on running: cleanup \(\d+\), report \(\d+\)\. If the tasks have moved/;
   const texts = [FILE, `namespace: mail\n${FILE}`, `namespace: post\n${FILE}`];
@@ -174,7 +174,7 @@ test('export covers only one namespace, and applying its output changes nothing'
     }
 });
 
-test('task import creates a crontab’s tasks once per namespace, and --prune affects only its own', async (t) => {
+test('task import creates a crontab’s tasks once per namespace, and --prune affects only that namespace', async (t) => {
   const { run, file, tasks } = await setUpCli(t);
   const both = file('crontab', '0 3 * * * one\n0 4 * * * two\n');
   const options = ['--url', 'http://127.0.0.1:9000/', '--timezone', 'UTC'];

@@ -65,7 +65,7 @@ test('batched creates fall back to single requests on nodes without idempotency_
   assert.deepEqual([tasks[0]?.name, tasks[1]?.name], ['a', 'b']);
 });
 
-test('a batched create with an unknown outcome is retried under its own key, without a duplicate', async (t) => {
+test('a batched create with an unknown outcome is retried with its own idempotency key, without a duplicate', async (t) => {
   const { xcron, api, node } = await connectTestClient(t);
   const { submitMany } = api.node;
   api.node.submitMany = async (...args) => {

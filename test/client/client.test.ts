@@ -22,7 +22,7 @@ test('the client upserts, reschedules, pauses, resumes and cancels a task by its
   assert.equal(await xcron.get({ key: 'nobody' }), null);
 });
 
-test('client keys are scoped to a namespace, and a client without one lists all tasks', async (t) => {
+test('task keys are scoped to the client’s namespace, and a client without a namespace lists all tasks', async (t) => {
   const { xcron, node } = await connectTestClient(t);
   const mail = connect({ url: node.url, namespace: 'mail' });
   const task = { schedule: '@daily', callback: CALLBACK };

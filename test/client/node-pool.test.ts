@@ -35,7 +35,7 @@ function speedUpTimers(t: TestContext): void {
   t.mock.method(globalThis, 'setTimeout', fastSetTimeout as typeof setTimeout);
 }
 
-test('a frozen node delays only the first call, and later calls skip it', async (t) => {
+test('an unresponsive node delays only the client’s first call, and later calls skip that node', async (t) => {
   const frozen = await startFrozenNode(t);
   const healthy = await startFakeNode(t, taskResponse);
   const xcron = connect({ url: [frozen.url, healthy.url] });
@@ -69,7 +69,7 @@ test('a slow node’s response is still used after the request was hedged to the
   assert.equal(slow.requests.length, 1);
 });
 
-test('the client retries a node without a leader while a request to a frozen node is pending', async (t) => {
+test('the client retries a node that has no leader while its request to an unresponsive node is still pending', async (t) => {
   const frozen = await startFrozenNode(t);
   const voting = await startFakeNode(t, () =>
     voting.requests.length < 3 ? problemResponse(503, 'no_leader', 'nobody leads') : taskResponse(),

@@ -38,7 +38,7 @@ test('a task created on a follower is readable on every node and is sent exactly
     assert.equal(cluster.sent.length, 1);
   }));
 
-test('the leader distributes claims across all nodes', () =>
+test('the leader distributes due runs across all nodes for sending', () =>
   withCluster(async (cluster) => {
     const atMs = Date.now() + 400;
     for (let count = 0; count < 30; count += 1) await submitCreateTask(leaderOf(cluster), new Date(atMs).toISOString());
@@ -73,7 +73,7 @@ test('after a leader failover, committed tasks survive, writes succeed and no du
     await waitUntilClusterReady(cluster);
   }));
 
-test('a paused task sends no callback after the pause is acknowledged, whichever node holds its claims', () =>
+test('a paused task sends no callback after the pause is acknowledged, whichever node has claimed its runs', () =>
   withCluster(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '* * * * * *'));
     await until(
@@ -163,7 +163,7 @@ test('a member with a lost log tail does not vote until it has caught up (known 
     assert.ok(read.ok && read.value !== undefined);
   }));
 
-test('a restarted node does not send its old claims, and the leader reclaims them (known bug 33)', () =>
+test('a restarted node does not send runs that it claimed before the restart, and the leader reclaims them (known bug 33)', () =>
   withCluster(async (cluster) => {
     cluster.setTargetStatus(null);
     const atMs = Date.now() + 300;

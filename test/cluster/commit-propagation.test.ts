@@ -61,7 +61,7 @@ function createPeers() {
   return { own, sent, turn };
 }
 
-test('a commit-only message is sent alone only on demand, and only with the latest commit index', () => {
+test('an append that carries only a commit index is deferred until a flush, which sends only the latest one', () => {
   const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([append(5, true)]);
@@ -76,7 +76,7 @@ test('a commit-only message is sent alone only on demand, and only with the late
   assert.equal(sent.length, 1);
 });
 
-test('a pending commit-only message is dropped when an append carries the same commit index', () => {
+test('a deferred commit index update is dropped when a regular append carries the same commit index', () => {
   const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([append(4, false)]);
@@ -84,7 +84,7 @@ test('a pending commit-only message is dropped when an append carries the same c
   assert.deepEqual(sent, [[append(4, false)]]);
 });
 
-test('a pending commit-only message is piggybacked on a message that lacks its commit index', () => {
+test('a deferred commit index update is piggybacked on the next message that lacks that commit index', () => {
   const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([heartbeat]);

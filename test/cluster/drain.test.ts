@@ -50,7 +50,7 @@ test('a stopping leader transfers leadership before it waits for its callbacks, 
     });
   }));
 
-test('a stopping node gets no new claims, so no callback needs a second attempt', async (t) => {
+test('a stopping node is assigned no new runs, so no callback needs a second attempt', async (t) => {
   // Look-ahead is off: a stopping node releases its preclaims, which are then sent on time as second attempts
   // (look-ahead.test.ts). The clock is stepped, because a stalled process would lose its claims too.
   const { cluster, passUntil, waitUntilAllReady, stop } = startSteppedCluster(['n1', 'n2', 'n3'], 0);

@@ -41,7 +41,7 @@ function createMonitor(...duplicateRuns: boolean[]) {
   return { monitor, events, nodes, disk, poll };
 }
 
-test('a node restarts with a higher incarnation when the state records a later one of its directory', async () => {
+test('a node restarts with a higher incarnation if the cluster has recorded a later start of the same data directory', async () => {
   const { monitor, events, nodes, poll } = createMonitor();
   for (const [instance, incarnation] of [
     ['i', 3],
@@ -58,7 +58,7 @@ test('a node restarts with a higher incarnation when the state records a later o
   assert.deepEqual(events, ['above 4', 'start anew']);
 });
 
-test('a fenced node waits while the duplicate process is running, and reports why', async () => {
+test('a node that is fenced by a duplicate process waits while that process is running, and reports why', async () => {
   const { monitor, events, poll } = createMonitor(true, true, false);
   monitor.handleDuplicate(7);
   assert.deepEqual(events, ['above 7']);
@@ -70,7 +70,7 @@ test('a fenced node waits while the duplicate process is running, and reports wh
   assert.deepEqual(events, ['above 7', 'wait', 'start anew']);
 });
 
-test('a fenced node does not restart after it has been stopped', async () => {
+test('a node that is fenced by a duplicate process does not restart after it has been stopped', async () => {
   const { monitor, events, poll } = createMonitor(true, false);
   monitor.handleDuplicate(7);
   await poll();
@@ -79,7 +79,7 @@ test('a fenced node does not restart after it has been stopped', async () => {
   assert.deepEqual(events, ['above 7', 'wait']);
 });
 
-test('a fenced node does not restart if it cannot mark its log as stale', async () => {
+test('a node that is fenced by a duplicate process does not restart if it cannot mark its log as stale', async () => {
   const { monitor, events, disk, poll } = createMonitor();
   disk.isWritable = false;
   monitor.handleDuplicate(7);

@@ -55,7 +55,7 @@ test('a cluster with an older member writes no entries that the member cannot re
     }
   }));
 
-test('a follower rejects operations above the feature level without contacting the leader', () =>
+test('a follower rejects operations that need a higher cluster feature level, without contacting the leader', () =>
   withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
     const follower = followerOf(cluster);
     // An older leader would not respond to such requests. This leader does not even receive them.
@@ -81,7 +81,7 @@ test('a follower rejects operations above the feature level without contacting t
     cluster.network.heal();
   }));
 
-test('setting a target concurrency is rejected while a member runs version 8', () =>
+test('setting a target’s concurrency is rejected while a member supports only feature level 8', () =>
   withClusterOfLevel(FEATURE_LEVELS.runs, async (cluster) => {
     const operation = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
     const outcome = await leaderOf(cluster).node.operate(operation, by, null);
@@ -94,7 +94,7 @@ const SET_HEALTH_CHECK = {
   healthCheck: { prefix: 'http://a/b', url: 'http://a/up' },
 } as const;
 
-test('at feature level 9, health checks are rejected and the features of version 9 work', () =>
+test('at feature level 9, health checks are rejected, while target concurrency and namespaces work', () =>
   withClusterOfLevel(FEATURE_LEVELS.healthChecks - 1, async (cluster) => {
     for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
       const outcome = await node.operate(SET_HEALTH_CHECK, by, null);

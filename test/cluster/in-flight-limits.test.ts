@@ -15,7 +15,7 @@ const [n1, n2, outsider] = ['n1/i', 'n2/i', 'n9/i'] as [MemberId, MemberId, Memb
 const configuration = { members: ['n1', 'n2'].map((nodeId) => ({ nodeId, instance: 'i' })) };
 const inFlight = { max: 4_096, incarnation: 3 };
 
-test('an in-flight limit applies only to the member and incarnation that advertised it', () => {
+test('a member’s advertised in-flight limit applies only to that member, and only until it restarts', () => {
   const core = { self: n1, configuration };
   const limits = new InFlightLimits({ core, identity: { incarnation: 1 }, maxInFlight: 8 } as never);
   assert.deepEqual([limits.get(n1, 1), limits.get(n2, 3)], [8, 512]);

@@ -86,7 +86,7 @@ test('a replayed join request is not admitted by a leader that has restarted sin
   assert.deepEqual(later.memberAdmitted, []);
 });
 
-test('a join request of an older version, without a challenge, is refused with a reason', () => {
+test('a join request from an older version, which echoes no challenge, is rejected with a reason', () => {
   const leader = createNode('n1', 3);
   leader.handler.handleDiscovery({ state: 'empty', nodeId: 'w1', instance: 'i1', sees: {}, wants: 'worker' });
   assert.deepEqual(leader.memberAdmitted, []);
@@ -102,7 +102,7 @@ test('a node that was removed while running does not request to join again', () 
   assert.deepEqual(worker.sent, []);
 });
 
-test('a node requests to join again if its admission was lost before the commit', () => {
+test('a node requests to join again if the membership change that admitted it was lost before it committed', () => {
   const worker = createNode('w1', 1);
   worker.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }], false);
   worker.handler.start();

@@ -10,7 +10,7 @@ const configurationOf = (...names: readonly string[]): Configuration => ({
 /** The notifier only checks that this is not null. */
 const LEADING = {} as LeaderState;
 
-test('only the leader reports a membership change, once it is committed and no longer joint', () => {
+test('only the leader reports a membership change, once it is committed and joint consensus has ended', () => {
   const [first, second, third] = [configurationOf('n1'), configurationOf('n1', 'n2'), configurationOf('n1', 'n3')];
   const core = { configuration: first, configurations: [{ index: 1, configuration: first }], commitIndex: 1 };
   const reported: Configuration[] = [];

@@ -158,7 +158,7 @@ test('the largest accepted task fits in a log entry and in an RPC message', () =
   for (const batch of batches) assert.ok(wireBytes(batch) <= BATCH_BYTES_MAX);
 });
 
-test('a node refuses a write that fits in no message as task_too_large and keeps working', () =>
+test('a node rejects a write that exceeds the peer message size with task_too_large, and keeps working', () =>
   withNode(async (node) => {
     const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(DECISION_CHARS_MAX)) };
     const outcome = await node.submit(
@@ -202,7 +202,7 @@ const rpcsThatFit = Math.floor(RPCS_PENDING_BYTES_MAX / createLargeMessage().byt
 const large: RpcRequest = (createLargeMessage().note as Extract<RpcMessage, { kind: 'ask' }>).ask;
 const askId = (at: number): CommandId => `n1/i1/1/${at}` as CommandId;
 
-test('the leader client bounds its pending RPCs by bytes', async () => {
+test('the RPC client that calls the leader limits the total bytes of its pending requests', async () => {
   const leadership = new Leadership(systemClock, n1);
   const leaderClient = new LeaderClient(systemClock, leadership, () => {});
   const outcomes = Array.from({ length: rpcsThatFit + 1 }, (_, at) => leaderClient.call(askId(at), large, 60_000));
@@ -247,7 +247,7 @@ test('the leader RPC server bounds its deferred and in-flight requests by bytes'
   assert.equal(started, before + 1);
 });
 
-test('the proposal queue is full at its character limit until a batch is taken', () => {
+test('the proposal queue reports that it is full at its size limit, until a batch is dequeued', () => {
   const queue = new ProposalQueue(() => ENTRY_VERSION);
   const callback = { ...draft().callback, body: 'x'.repeat(250_000) };
   const decided = decideCreate({ type: 'CreateTask', draft: draft({ callback }), idempotency: null }, '1' as TaskId, {
@@ -268,7 +268,7 @@ test('the proposal queue is full at its character limit until a batch is taken',
   assert.ok(!queue.isFull);
 });
 
-test('the proposal queue re-encodes pending decisions when an election lowers the feature level', () => {
+test('the proposal queue re-encodes pending writes when an election lowers the cluster’s feature level', () => {
   let level = ENTRY_VERSION;
   const queue = new ProposalQueue(() => level);
   const context = { nowMs: 0, logTimeMs: 0, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };

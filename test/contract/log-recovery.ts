@@ -58,7 +58,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       store = disk.open({ onLostTail: 'recover', ...(state === undefined ? {} : { state }) });
     };
 
-    test('an intact log does not report a lost tail in either open mode', () => {
+    test('an intact log reports no lost tail, whether or not it is opened in recovery mode', () => {
       for (const onLostTail of ['refuse', 'recover'] as const) {
         store.close();
         store = disk.open({ onLostTail, state: { appliedIndex: 20, lastIncluded: null } });
@@ -110,7 +110,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
     });
 
     for (const guardToo of [false, true])
-      test(`log recovery keeps a state that is ahead and restarts the log after it${guardToo ? '; nothing else told of the loss' : ''}`, () => {
+      test(`if the state is ahead of a truncated log, recovery keeps the state and restarts the log after it${guardToo ? '; nothing else told of the loss' : ''}`, () => {
         loseEntries(5, guardToo);
         recover(stateAhead);
         for (const again of [false, true]) {
@@ -140,7 +140,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
         rollBack(guardToo);
       };
 
-      test(`a log rolled back to replaced entries does not match the state, whatever its length${suffix}`, () => {
+      test(`a log that rolled back to overwritten entries is detected as inconsistent with the state, at any length${suffix}`, () => {
         replaceAndRollBack(16);
         const state = { appliedIndex: 18, lastIncluded: { index: 18, term: 5, configuration: jointConfiguration } };
         if (guardToo) {
@@ -165,7 +165,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       });
     }
 
-    test('a log that has lost its configuration is rejected, because it may belong to a single node', () => {
+    test('a log that has lost its membership configuration is rejected as corrupt, because it may be a single node’s only copy', () => {
       loseEntries(20);
       assert.throws(() => disk.open({ onLostTail: 'recover' }), isCorruption);
       assert.throws(() => disk.open(), isCorruption);
@@ -173,7 +173,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       assert.deepEqual([store.base.index, store.lostTail], [18, true]);
     });
 
-    test('log recovery rejects a state whose last entry is not known exactly', () => {
+    test('log recovery fails if the state has no exact record of its last applied entry', () => {
       loseEntries(5);
       for (const lastIncluded of [null, { index: 17, term: 3, configuration: twoVoters }])
         assert.throws(

@@ -103,7 +103,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.deepEqual(store.read(1, EVERYTHING), logEntries(1, 1, 3, 'all of it'));
     });
 
-    test('lastOfKind finds the latest entry of a kind and ignores replaced entries', () => {
+    test('lastOfKind finds the latest log entry of a kind and ignores overwritten entries', () => {
       store.persist({
         entries: [
           logEntry(1, 1, '', 'term-started'),
@@ -192,7 +192,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.deepEqual(store.read(63, EVERYTHING), [logEntry(63, 2)]);
     });
 
-    test('a compacted configuration entry is available from the base instead of lastOfKind', () => {
+    test('after compaction, the membership configuration is read from the log’s base, and lastOfKind no longer finds it', () => {
       store.persist({ entries: [logEntry(1, 1, '{}', 'configuration'), logEntry(2), logEntry(3)] });
       while (store.compact(2, configuration, 1));
       reopen();
@@ -232,7 +232,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       }
     });
 
-    test('rows left by a reset are deleted in batches, independently of the size of the index gap', () => {
+    test('after resetTo, old log rows are deleted in a few batches, however far the index has jumped', () => {
       store.persist({ entries: logEntries(1, 20, 0) });
       store.resetTo({ index: 1_000_000_000, term: 0, configuration });
       let calls = 1;

@@ -88,7 +88,7 @@ export function projectionReplacementContract(name: string, create: () => Promis
       assert.deepEqual(await queryEverything(projection, state), await queryEverything(createReadOracle(state), state));
     });
 
-    test('a flush requested during a replacement writes nothing of the old state into the new one (I4)', async () => {
+    test('a flush requested while a snapshot replaces the state writes none of the old state into the new one (I4)', async () => {
       const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
       const localHistory = historyOf(steps(11)).slice(0, 20);
       const snapshotHistory = historyOf(steps(12)).slice(0, 60);
@@ -125,7 +125,7 @@ export function projectionReplacementContract(name: string, create: () => Promis
 
     const lastIncluded = (): LastIncluded | null => projection.lastIncluded;
 
-    test('each flush records its last included entry, and a copy carries that record', async () => {
+    test('each flush of the projection records its last included log entry, and a copy of the file keeps that record', async () => {
       const given = new Scenario().create();
       await replayEntries(projection, given.entries);
       await projection.flush();
@@ -172,7 +172,7 @@ export function projectionReplacementContract(name: string, create: () => Promis
       assert.equal((await projection.readTask(given.taskId))?.state, 'paused');
     });
 
-    test('a disk failure during a replacement is reported once and stops the projection', async () => {
+    test('a disk failure while a snapshot replaces the state is reported once and stops the projection', async () => {
       const given = new Scenario().create();
       await replayEntries(projection, given.entries);
       await projection.flush();

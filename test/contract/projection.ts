@@ -107,7 +107,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal((await projection.stateHash()).hash, await referenceHash([]));
     });
 
-    test('rejected decisions are recorded for every entry across flushes, crashes and replacements', async () => {
+    test('the projection records which conditional writes of each entry were rejected, across flushes, crashes and snapshots', async () => {
       const given = new Scenario().create();
       const created = given.entries[0] as EntryContent;
       // The task id is already taken, so one of the two decisions is rejected.
@@ -128,7 +128,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.deepEqual(projection.rejectedDecisions.at(2), []);
     });
 
-    test('queries and state hash match the reference for any history of flushes, reopens and crashes (I4)', async () => {
+    test('projection queries and state hash match a reference model for any sequence of flushes, reopens and crashes (I4)', async () => {
       const interruptedSteps = fc.array(
         fc.record<InterruptedStep>({
           step: historySteps(1).map(([only]) => only as HistoryStep),
@@ -253,7 +253,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.deepEqual(await projection.dueAfter(null, START_MS, 10), []);
     });
 
-    test('scanDue returns the routing of each run from memory and from the file, without loading its task', async () => {
+    test('scanDue returns each run’s queue routing fields from memory and from the file, without loading its task', async () => {
       const callback = { url: 'https://a.example/x?"\\', method: 'POST', headers: {}, body: null } as const;
       const routing = { namespace: 'shop', overlap: 'skip', delivery: 'at_most_once', completion: 'report' } as const;
       const given = new Scenario().create({ ...routing, callback });
@@ -272,7 +272,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.findMissing([{ kind: 'task', taskId: given.taskId }]).length, 1);
     });
 
-    test('scanDue for runs only omits the due times of tasks, across pages, memory and file', async () => {
+    test('scanDue in runs-only mode returns due runs but not due tasks, across pages, from memory and from the file', async () => {
       const ids = await createTasksDueAt(projection, 30, START_MS + 60_000);
       // The runs are due before, at and after the due time of all tasks.
       const expected = [1, 60_000, 90_000].flatMap((afterMs, group) =>
@@ -314,7 +314,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.entities.execution(given.taskId, 1)?.state, 'waiting');
     });
 
-    test('retention lists ended runs beyond the limit, keeps dead letters and does not pass an open run', async () => {
+    test('listPrunable returns finished runs beyond the retention limit, keeps dead letters, and stops its cursor at an open run', async () => {
       const given = new Scenario().create({
         schedule: '* * * * * *',
         retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 },
@@ -391,7 +391,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       ]);
     });
 
-    test('reading an entity that was not loaded throws instead of guessing (I4)', async () => {
+    test('reading a task or run that was not loaded into the projection’s memory throws (I4)', async () => {
       const given = new Scenario().create();
       await applyNewEntries(given);
       await reopen(true);
@@ -412,7 +412,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.entities.key('k'), undefined);
     });
 
-    test('an open-executions ref loads the task and all its open runs', async () => {
+    test('loading an open-executions reference loads the task and all its unfinished runs into memory', async () => {
       const given = new Scenario().create();
       for (let run = 1; run <= 3; run += 1) given.when({ type: 'RunTask', version: null });
       await applyNewEntries(given);
@@ -426,7 +426,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal((await projection.readExecution(given.taskId, 2))?.state, 'cancelled');
     });
 
-    test('applying an index twice or flushing in the middle of an entry violates I4', async () => {
+    test('applying a log index twice, or flushing a partly applied entry, throws an invariant error (I4)', async () => {
       const given = new Scenario().create();
       await applyNewEntries(given);
       assert.throws(() => projection.markApplied(1), InvariantBroken);

@@ -255,7 +255,7 @@ export function snapshotStoreContract(name: string, create: () => Promise<Snapsh
       assert.equal(receiver.projection.appliedIndex, SNAPSHOT_INDEX);
     });
 
-    test('installation rejects a snapshot that is behind the state (I4) or from an unknown term (I8)', async () => {
+    test('a snapshot that is older than the state (I4) or from an unknown term (I8) is not installed', async () => {
       const copy = await leader.snapshots.make();
       const content = await readAllChunks(leader, copy);
       await sendChunks(receiver, headerOf(copy), content);

@@ -37,7 +37,7 @@ function createNodeWithTwoPreclaims(lease?: Lease): PreclaimFixture {
 
 const timesOf = ({ sends }: PreclaimFixture): number[] => sends.map(({ request }) => request.scheduledAtMs - START_MS);
 
-test('the dispatcher passes a preclaim to the sender at its due time and not before', () => {
+test('the dispatcher passes a run that was claimed in advance to the sender at its due time, and not before', () => {
   const fixture = createNodeWithTwoPreclaims();
   fixture.clock.pass(999);
   assert.deepEqual(timesOf(fixture), []);
@@ -48,7 +48,7 @@ test('the dispatcher passes a preclaim to the sender at its due time and not bef
   assert.deepEqual(timesOf(fixture), [1_000, 2_000]);
 });
 
-test('the dispatcher acquires the send lease while a preclaim waits, and checks it when sending (I6)', async () => {
+test('the dispatcher acquires the send lease before a claimed run is due, and checks it again when sending (I6)', async () => {
   let acquisitions = 0;
   let isHeld = false;
   const acquire = async (): Promise<boolean> => {
@@ -69,7 +69,7 @@ test('the dispatcher acquires the send lease while a preclaim waits, and checks 
   assert.equal(fixture.sends[0]?.mayStillSend(), false, 'an unreachable leader may have cancelled the run');
 });
 
-test('a task change, a scheduling pause or a snapshot releases preclaims before their due time', async () => {
+test('a task change, a scheduling pause or a snapshot releases runs that were claimed before their due time', async () => {
   const triggers: readonly ((fixture: PreclaimFixture) => void)[] = [
     ({ scenario }) => scenario.when({ type: 'PauseTask', version: null }),
     ({ scenario }) => scenario.when({ type: 'UpdateTask', version: null, changes: { name: 'x' } }),
@@ -96,7 +96,7 @@ test('a task change, a scheduling pause or a snapshot releases preclaims before 
   }
 });
 
-test('a preclaim that is cancelled, rescheduled or reclaimed is dropped without a report', async () => {
+test('a run claimed in advance is dropped without a report if it is cancelled, rescheduled or reclaimed', async () => {
   const triggers: readonly ((scenario: Scenario) => void)[] = [
     (scenario) => scenario.when({ type: 'CancelTask', version: null }),
     (scenario) => scenario.when({ type: 'UpdateTask', version: null, changes: { schedule: '0 0 1 1 *' } }),
@@ -119,7 +119,7 @@ test('a preclaim that is cancelled, rescheduled or reclaimed is dropped without 
   }
 });
 
-test('after a backward clock step, a preclaim that was due by the old clock is sent immediately, once', async () => {
+test('after a backward clock step, a run claimed in advance that was due by the old clock is sent immediately, once', async () => {
   const fixture = createNodeWithTwoPreclaims();
   const { scenario, clock, sending } = fixture;
   // By the wrong clock, the first of the two runs is due and the second is not.
@@ -148,7 +148,7 @@ test('after a backward clock step, a preclaim that was due by the old clock is s
   assert.deepEqual(timesOf(fixture), [1_000]);
 });
 
-test('a stopping node releases queued callbacks after one second, unless it is the only sender', () => {
+test('a stopping node releases queued callbacks after one second, unless no other node can send them', () => {
   for (const isOnlySender of [false, true]) {
     const fixture = createNodeWithTwoPreclaims();
     fixture.clock.pass(1_000);
@@ -161,7 +161,7 @@ test('a stopping node releases queued callbacks after one second, unless it is t
   }
 });
 
-test('a stopping node also releases preclaims that arrive later', async () => {
+test('a stopping node also releases runs that are assigned to it in advance after the shutdown began', async () => {
   const fixture = createNodeWithTwoPreclaims();
   fixture.sending.returnUnsentClaims(false);
   fixture.scenario.at(START_MS + 1_000);

@@ -15,7 +15,7 @@ const createClaimedScenario = (): Scenario => {
   return scenario;
 };
 
-test('the dispatcher sends a claim that it finds in a snapshot exactly once (I7)', async () => {
+test('the dispatcher sends a run exactly once if it learns of the claim from a snapshot (I7)', async () => {
   const { sending, sends } = createDispatcherHarness(createClaimedScenario());
   sending.onSnapshotInstalled();
   await until(
@@ -45,7 +45,7 @@ test('the dispatcher marks at_most_once requests for the sender', async () => {
   }
 });
 
-test('installing a snapshot withholds unsent attempts, whose tasks may have been cancelled (I6)', async () => {
+test('after installing a snapshot, the dispatcher does not send queued attempts, whose tasks may have been cancelled (I6)', async () => {
   const scenario = createClaimedScenario();
   const { sending, sends, reports } = createDispatcherHarness(scenario);
   const [entry] = scenario.entries.slice(-1);
@@ -67,7 +67,7 @@ test('installing a snapshot withholds unsent attempts, whose tasks may have been
   );
 });
 
-test('a queued attempt is withheld immediately when it is paused, cancelled or reclaimed (I10)', async () => {
+test('a queued attempt is removed unsent as soon as it is paused, cancelled or reclaimed (I10)', async () => {
   const ends = [
     (scenario: Scenario) => scenario.when({ type: 'PauseTask', version: null }),
     (scenario: Scenario) => scenario.when({ type: 'CancelTask', version: null }),
@@ -111,7 +111,7 @@ test('the dispatcher frees a target’s slot when the request ends, before the r
   assert.equal(sending.inFlightCount, 0);
 });
 
-test('the dispatcher retries a report without delay while there is no leader (I7)', async () => {
+test('the dispatcher retries reporting a result without delay while there is no leader (I7)', async () => {
   const fixture = createDispatcherHarness(createClaimedScenario(), createSteppedClock(START_MS));
   fixture.failingReports = 2;
   fixture.sending.onSnapshotInstalled();
@@ -143,7 +143,7 @@ async function countSends(holder: ClaimHolder): Promise<{ fromEntry: number; fro
   return { fromEntry: fromEntry.sends.length, fromSnapshot: fromSnapshot.sends.length };
 }
 
-test('the dispatcher does not send a claim for another instance or incarnation of its node (I6)', async () => {
+test('the dispatcher does not send a run that was claimed by another instance or an earlier start of its node (I6)', async () => {
   assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 1, instance: 'i1' }), {
     fromEntry: 1,
     fromSnapshot: 1,
@@ -158,7 +158,7 @@ test('the dispatcher does not send a claim for another instance or incarnation o
   });
 });
 
-test('a claim without an instance (before entry version 3) is sent only by the instance recorded at that time', async () => {
+test('a claim from before entry version 3, which has no instance id, is sent only by the instance that had the node id then', async () => {
   assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 1 }), { fromEntry: 1, fromSnapshot: 1 });
   const scenario = createClaimedScenario();
   const { sending, sends } = createDispatcherHarness(scenario);
@@ -179,7 +179,7 @@ test('a claim without an instance (before entry version 3) is sent only by the i
   assert.deepEqual(sends, []);
 });
 
-test('a graceful shutdown returns the claims that wait for a lease as unsent (I7)', async () => {
+test('a graceful shutdown returns claimed runs as unsent if they are still waiting for the send lease (I7)', async () => {
   for (const stopsFirst of [false, true]) {
     const scenario = new Scenario().create({ delivery: 'at_most_once' });
     scenario.at(scenario.task.nextAtMs ?? 0);

@@ -6,7 +6,7 @@ import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const unexpectedBarrier = (): Promise<boolean> => assert.fail('unexpected read barrier');
 
-test('each preclaim is released once, at its due time, using a single timer', () => {
+test('each run claimed in advance is released for sending once, at its due time, using a single timer', () => {
   const clock = createSteppedClock(0);
   const preclaims = new Preclaims(clock, unexpectedBarrier);
   const due: string[] = [];
@@ -24,7 +24,7 @@ test('each preclaim is released once, at its due time, using a single timer', ()
   assert.equal(clock.timers, 0);
 });
 
-test('a poll before the due time releases no preclaim early', () => {
+test('a run claimed in advance is not released by a poll before its due time', () => {
   const clock = createSteppedClock(0);
   const preclaims = new Preclaims(clock, unexpectedBarrier);
   const due: number[] = [];
@@ -35,7 +35,7 @@ test('a poll before the due time releases no preclaim early', () => {
   assert.deepEqual(due, [PRECLAIM_POLL_INTERVAL_MS + 1]);
 });
 
-test('a cancelled preclaim is never released, and can be cancelled only once', () => {
+test('a run claimed in advance is never released after it is cancelled, and can be cancelled only once', () => {
   const clock = createSteppedClock(0);
   const preclaims = new Preclaims(clock, unexpectedBarrier);
   const due: number[] = [];
@@ -49,7 +49,7 @@ test('a cancelled preclaim is never released, and can be cancelled only once', (
   assert.equal(cancelTooLate(), false);
 });
 
-test('preclaims are released promptly after a forward clock step, and wait after a backward step', () => {
+test('runs claimed in advance are released promptly after a forward clock step, and wait after a backward step', () => {
   const clock = createSteppedClock(0);
   const preclaims = new Preclaims(clock, unexpectedBarrier);
   const due: number[] = [];
@@ -66,7 +66,7 @@ test('preclaims are released promptly after a forward clock step, and wait after
   assert.deepEqual(due, [2_000, 2_500, 3_000]);
 });
 
-test('after a stall, preclaims wait for one read barrier, during which they can still be cancelled', async () => {
+test('after a process stall, runs claimed in advance wait for one read barrier, and can be cancelled meanwhile', async () => {
   const clock = createSteppedClock(0);
   const due: string[] = [];
   const barriers: (() => void)[] = [];
@@ -92,7 +92,7 @@ test('after a stall, preclaims wait for one read barrier, during which they can 
   assert.equal(barriers.length, 1);
 });
 
-test('holding more preclaims than a leader may assign violates an invariant (I10)', () => {
+test('holding more advance claims than a leader may assign to a node violates an invariant (I10)', () => {
   for (const [maxInFlight, preclaimsMax] of [
     [undefined, 1_024],
     [4, 1_024],
@@ -104,7 +104,7 @@ test('holding more preclaims than a leader may assign violates an invariant (I10
   }
 });
 
-test('no preclaim is released after stop()', () => {
+test('no run claimed in advance is released after stop()', () => {
   const clock = createSteppedClock(0);
   const preclaims = new Preclaims(clock, unexpectedBarrier);
   preclaims.hold(100, () => assert.fail('released after stop()'));

@@ -79,7 +79,7 @@ function createPacer(
 const peakCountOf = (written: readonly number[], perMs = 1_000): number =>
   Math.max(...written.map((atMs) => written.filter((one) => one >= atMs && one < atMs + perMs).length));
 
-test('the rate pacer spaces out a burst of claims, even after a backward clock step', () => {
+test('the rate pacer spaces out a burst of callbacks, even after a backward clock step', () => {
   const clock = createSteppedClock(START_MS);
   const { written, send } = createPacer(clock);
   for (let claim = 0; claim < 30; claim += 1) send(`${claim}`);
@@ -91,7 +91,7 @@ test('the rate pacer spaces out a burst of claims, even after a backward clock s
   assert.ok(busiest <= 10 && busiest >= 8, `${busiest} in one second`);
 });
 
-test('the rate pacer keeps the rate when many callbacks that waited for slots get them together', () => {
+test('the rate pacer enforces the rate limit when many queued callbacks get concurrency slots at the same time', () => {
   const clock = createSteppedClock(START_MS);
   const { pending, written, send } = createPacer(clock, { isBlocked: true });
   for (let claim = 0; claim < 48; claim += 1) send(`${claim}`);
@@ -122,7 +122,7 @@ test('the rate pacer keeps the rate when one callback is slow to connect', () =>
   assert.ok(peakCountOf(written) <= 2, written.join(' '));
 });
 
-test('the rate pacer keeps limits independent, and does not send withheld callbacks', async () => {
+test('the rate pacer paces each rate limit independently, and does not send callbacks that were withdrawn', async () => {
   const clock = createSteppedClock(START_MS);
   const { sender, written, withheld, send } = createPacer(clock);
   send('a1', 'a');
@@ -140,7 +140,7 @@ test('the rate pacer keeps limits independent, and does not send withheld callba
   assert.equal(written.length, 2);
 });
 
-test('the rate pacer sends no burst after a stall', () => {
+test('the rate pacer sends no burst of callbacks after a process stall', () => {
   const clock = createSteppedClock(START_MS);
   let stallMs = 0;
   const { written, send } = createPacer({ ...clock, monotonicMs: () => clock.monotonicMs() + stallMs } as SteppedClock);
@@ -163,7 +163,7 @@ test('the rate pacer applies a raised rate immediately', () => {
   assert.equal(written.length, 3);
 });
 
-test('the rate pacer withholds queued callbacks when another node becomes the limit’s owner', async () => {
+test('the rate pacer returns queued callbacks unsent when another node takes over the rate limit', async () => {
   const clock = createSteppedClock(START_MS);
   let firstMs: number | null = 0;
   const { written, withheld, send } = createPacer(clock, { firstAtMs: () => firstMs });

@@ -43,7 +43,7 @@ test('the leader frees a target’s slot when the result is reported, before it 
   assert.deepEqual(onRequestEnded, [[scenario.taskId, 1, true, 'n1']]);
 });
 
-test('the leader decides a result again if a concurrent run changed the task’s notification state', async () => {
+test('the leader re-evaluates an attempt’s result if a concurrent run changed the task’s notification state', async () => {
   const { scenario } = createResultHandler(null);
   for (const type of ['failure-untold', 'failure-told']) {
     const outcomes = [{ kind: 'not-applied', failed: { type } }, { kind: 'applied' }];
@@ -59,7 +59,7 @@ test('the leader decides a result again if a concurrent run changed the task’s
   }
 });
 
-test('a job report is not acknowledged when the leader is overloaded, because no node would retry it', async () => {
+test('an overloaded leader does not acknowledge a target’s job report, because no node would retry it', async () => {
   const handler = new ResultHandler({
     clock: systemClock,
     leadership: { mayDecide: false },
@@ -72,13 +72,13 @@ test('a job report is not acknowledged when the leader is overloaded, because no
   assert.equal(await handler.report({ ...ref, outcome: OK_RESPONSE }), true, 'the node retries its own results later');
 });
 
-test('during a leadership transfer, a reported result does not free its slot', () => {
+test('during a leadership transfer, reporting an attempt’s result does not free its concurrency slot', () => {
   const { onRequestEnded, report } = createResultHandler({});
   report(1);
   assert.deepEqual(onRequestEnded, []);
 });
 
-test('a result is reported until its attempt has ended, and retried immediately if no leader accepted it (I7)', async () => {
+test('a node reports a result until the attempt is recorded as ended, and retries at once if no leader accepted it (I7)', async () => {
   const { scenario } = createResultHandler(null);
   const clock = createSteppedClock(scenario.nowMs);
   const nextTick = () => new Promise<void>((resolve) => setImmediate(resolve));

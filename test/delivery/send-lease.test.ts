@@ -37,7 +37,7 @@ describe('the send lease', () => {
     assert.equal(lease.isHeld, true);
   });
 
-  test('concurrent uses of the send lease share one renewal, and none follows within a second', async () => {
+  test('concurrent uses of the send lease share one renewal, and it is not renewed again within a second', async () => {
     const { fixture, lease } = createLease();
     for (let at = 0; at < 100; at += 1) lease.renewIfNeeded();
     assert.equal(fixture.confirmations, 1);
@@ -47,7 +47,7 @@ describe('the send lease', () => {
     assert.equal(fixture.confirmations, 1);
   });
 
-  test('the send lease runs from its request, and expires when no quorum confirms it', async () => {
+  test('the send lease is timed from when it was requested, and expires if no quorum confirms a renewal', async () => {
     const { fixture, lease } = createLease();
     assert.equal(lease.renewIfNeeded(), false);
     await flushResponses();

@@ -42,7 +42,7 @@ describe('a copy of the data directory of a member', () => {
     await waitUntilHealthy(cluster.node('n2'));
   });
 
-  test('a member restored from an older copy takes a higher incarnation and becomes ready again', async () => {
+  test('a member restored from an older copy of its data directory takes a higher incarnation and becomes ready again', async () => {
     const directory = cluster.directoryOf('n2');
     const older = join(folder, 'older');
     await cluster.kill('n2', 'SIGTERM');

@@ -6,7 +6,7 @@ import { until } from './node-process.ts';
 
 const RUNS = 30;
 
-test('each run is delivered once while a receiver on a follower is replaced repeatedly and the leader dies', async () => {
+test('each run is delivered once while a worker connected to a follower is replaced repeatedly and the leader dies', async () => {
   const cluster = await openNatsCluster(['n1', 'n2', 'n3']);
   try {
     const leader = await cluster.leader();

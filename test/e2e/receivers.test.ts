@@ -11,7 +11,7 @@ import { serveInProcess, type TestNode } from './in-process-node.ts';
 import { until } from './node-process.ts';
 
 /** Tests of receivers: workers without a public URL that open a connection to a node. */
-describe('callbacks over a connection opened by a receiver', () => {
+describe('callbacks over a connection opened by a worker', () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-receivers-'));
   let node: TestNode;
   before(async () => {
@@ -23,7 +23,7 @@ describe('callbacks over a connection opened by a receiver', () => {
   });
   const soon = () => new Date(Date.now() + 50);
 
-  test('runs wait for a disconnected receiver without using attempts, and are sent when it connects', async () => {
+  test('runs wait for a disconnected worker without using attempts, and are sent when it connects', async () => {
     const client = connect({ url: node.url });
     const kinds = [{}, { delivery: 'at_most_once' }, { retry: { attempts: 1 } }] as const;
     for (const [at, more] of kinds.entries())
@@ -49,7 +49,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     await receiver.stop();
   });
 
-  test('a stopping receiver finishes its in-flight runs, and others get the rest exactly once', async () => {
+  test('a stopping worker finishes its in-flight runs, and other workers get the rest exactly once', async () => {
     const client = connect({ url: node.url });
     const received = new Map<string, number>();
     const work = async ({ taskId }: ReceivedRun) => {
@@ -80,7 +80,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     assert.ok(ended.every((task) => task?.last_run?.state === 'succeeded'));
   });
 
-  test('a run under a named limit also waits for a free receiver slot without using an attempt', async () => {
+  test('a run under a shared limit also waits for a free worker slot without using an attempt', async () => {
     const client = connect({ url: node.url });
     const headers = { 'content-type': 'application/json' };
     const body = '{"name":"wide","concurrency":5}';
@@ -105,7 +105,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     await receiver.stop();
   });
 
-  test('a node:http listener and a fetch handler work as receivers just as they do behind a URL', async () => {
+  test('a node:http listener and a fetch handler behave the same in a worker as behind a URL', async () => {
     const client = connect({ url: node.url });
     const app = createServer((request, response) => {
       response.writeHead(request.url === '/refused' ? 422 : 200).end(`${request.method} ${request.headers.host}`);
@@ -138,7 +138,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     await Promise.all(receivers.map((receiver) => receiver.stop()));
   });
 
-  test('a receiver name is scoped to its namespace, and no URL can address another namespace', async () => {
+  test('a worker name is scoped to its namespace, and no URL can address another namespace', async () => {
     const received: string[] = [];
     const receivers = [undefined, 'mail', 'billing'].map((namespace) =>
       receive({ url: node.url, name: 'job', namespace }, (run) => void received.push(`${namespace} ${run.path}`)),
@@ -160,7 +160,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     await Promise.all(receivers.map((receiver) => receiver.stop()));
   });
 
-  test('a receiver token allows only its names, and its revocation or expiry disconnects the receiver gracefully', async () => {
+  test('a receiver token allows only its worker names, and its revocation or expiry disconnects the worker gracefully', async () => {
     const client = connect({ url: node.url });
     const send = async (method: string, path: string, json: object = {}) => {
       const headers = { 'content-type': 'application/json' };
@@ -238,7 +238,7 @@ describe('callbacks over a connection opened by a receiver', () => {
     }
   });
 
-  test('a receiver request without Upgrade gets proxy advice, and an h2c upgrade offer is served normally', async () => {
+  test('a worker request without an Upgrade header gets proxy advice, and an h2c upgrade offer is served normally', async () => {
     const plain = await fetch(`${node.url}/v1/receivers/billing`, { method: 'POST' });
     assert.equal(plain.status, 426);
     assert.match(await plain.text(), /proxy_set_header Upgrade/);

@@ -121,7 +121,7 @@ describe('upgrading the data of an earlier version', () => {
     });
   }
 
-  test('entries-9.tgz: a stored outage continues, and its 12 waiting runs are delivered after recovery', async (t) => {
+  test('after an upgrade from entry version 9, a stored target outage continues, and its 12 waiting runs are delivered later', async (t) => {
     const port = 35_867;
     const stored = { target: `http://127.0.0.1:${port}/down`, sinceMs: 1_798_250_449_307 };
     let status = 502;

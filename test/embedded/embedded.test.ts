@@ -76,7 +76,7 @@ describe('an embedded node with a movable clock', () => {
     await node.client.cancel(id);
   });
 
-  test('a job with completion: report may run for hours, and is retried at its deadline', async () => {
+  test('a run with completion: report may take hours, and is retried when its deadline expires', async () => {
     const { id } = await node.client.create({
       schedule: new Date(clock.now().getTime() + 60_000),
       callback: { url: `${target.url}/job` },
@@ -129,7 +129,7 @@ describe('an embedded node with a movable clock', () => {
     assert.equal(dueAt('/limited').length, 3);
   });
 
-  test('signatures use the system time instead of the movable clock, so that receivers can verify them', async () => {
+  test('signatures use the system time instead of the movable clock, so that targets can verify them', async () => {
     await node.client.create({
       schedule: new Date(clock.now().getTime() + 1_000),
       signature: 'mine',

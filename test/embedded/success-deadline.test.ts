@@ -57,7 +57,7 @@ describe('success deadlines (expect)', () => {
     ]);
   });
 
-  test('expect.within applies to each run, but only the first of consecutive misses is notified', async (t) => {
+  test('expect.within applies to each run, but only the first of consecutive missed deadlines sends a notification', async (t) => {
     const { clock, target, client, put } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
     const notifications: string[] = [];
     let status = 204;

@@ -54,14 +54,14 @@ function createCallback(of: Partial<ReceivedCallback>): ReceivedCallback {
 const faultsOf = ({ evidence }: CheckerCase): readonly ViolationKind[] =>
   checkGuarantees(evidence).findings.map(({ fault }) => fault);
 
-test('the checker accepts a history in which every callback arrives on time', () => {
+test('the fault test checker accepts a history in which every callback arrives on time', () => {
   const result = checkGuarantees(createCase('cron', () => {}).evidence);
   assert.deepEqual(result.findings, []);
   assert.equal(result.expected, 5);
   assert.deepEqual(result.latenessMs, [5, 5, 5, 5, 5]);
 });
 
-test('the checker excuses a run that was still being retried when its task was cancelled', () => {
+test('the fault test checker accepts an undelivered run that was still being retried when its task was cancelled', () => {
   const late = createCase('cron', ({ callbacks }) => callbacks.splice(2, 1));
   const withdrawn = new Map([[TASK, new Set([BEGAN_MS + 2_000])]]);
   const evidence = { ...late.evidence, withdrawn };
@@ -71,7 +71,7 @@ test('the checker excuses a run that was still being retried when its task was c
   assert.deepEqual(faultsOf(late), ['missing']);
 });
 
-test('the checker detects a missing callback, except around a cancellation', () => {
+test('the fault test checker detects a missing callback, unless it was due around the time of a cancellation', () => {
   const missing = createCase('cron', ({ callbacks }) => callbacks.splice(2, 1));
   assert.deepEqual(faultsOf(missing), ['missing']);
   missing.entry.excused.push({ fromMs: BEGAN_MS + 1_500, untilMs: Number.POSITIVE_INFINITY });
@@ -119,7 +119,7 @@ test('the checker accepts a redelivery with the same id, and detects a second id
   assert.deepEqual(faultsOf(other), ['second id']);
 });
 
-test('the checker detects an id that two fires share, which would break deduplication', () => {
+test('the fault test checker detects two runs that share an id, which would break deduplication', () => {
   const shared = createCase('cron', ({ callbacks }) => {
     const [first] = callbacks;
     callbacks.splice(1, 1, createCallback({ scheduledAtMs: BEGAN_MS + 1_000, webhookId: first?.webhookId ?? '' }));

@@ -12,7 +12,7 @@ import { formatCorruptionTable } from '../../ops/faults/damaged-places/table.ts'
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { groupPaths } from '../../src/store/store-layout.ts';
 
-test('corruption rounds cover every file, moment and cluster size, and are deterministic', () => {
+test('corruption test rounds cover every file, injection time and cluster size, and are deterministic', () => {
   const rounds = Array.from({ length: CORRUPTION_SITE_COUNT }, (_, at) => corruptionSiteOf(at + 1));
   assert.equal(
     new Set(rounds.map(({ size, moment, file }) => `${size} ${moment} ${file}`)).size,

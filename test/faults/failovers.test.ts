@@ -4,7 +4,7 @@ import { createFailoverTimer } from '../../ops/faults/failovers.ts';
 
 const leaderLogLine = (term: number): string => `{"level":"info","role":"leader","term":${term},"msg":"role changed"}`;
 
-test('a failover lasts until a node leads in a new term, even the node that was killed', () => {
+test('a measured failover ends when any node leads in a new term, even the node that was killed', () => {
   const failovers = createFailoverTimer();
   failovers.onLogLine('n1', leaderLogLine(1));
   failovers.onLeaderLost();

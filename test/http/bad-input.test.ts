@@ -297,7 +297,7 @@ for (const [name, text, path] of oversizedBodies) {
   });
 }
 
-test('the member limit does not apply to the callback body', async () => {
+test('the limit on the number of JSON members does not apply to the callback body', async () => {
   const { inject } = createTestServer();
   const text = `{"schedule":"@daily","callback":{"url":"${URL}","body":{${members(5_000, '{}')}}}}`;
   assert.equal((await inject('POST', '/v1/tasks', { text })).status, 201);

@@ -247,7 +247,7 @@ describe('expanding recurring events', () => {
     assert.deepEqual(sunday, ['2025-08-05', '2025-08-17', '2025-08-19', '2025-08-31', '2027-01-01']);
   });
 
-  test('an occurrence that spans the start of last year is clipped to the window', async () => {
+  test('an occurrence of a recurring event that spans 1 January of last year is clipped to start on that day', async () => {
     const [first] = await fromRule('20201224', 'DTEND:20210103', 'RRULE:FREQ=YEARLY');
     assert.equal(first, '2025-01-01/2025-01-02');
   });
@@ -285,7 +285,7 @@ describe('expanding recurring events', () => {
     ]);
   });
 
-  test('rule expansion is bounded for huge intervals, impossible dates and huge counts', async () => {
+  test('recurrence rule expansion stays bounded for huge intervals, impossible dates and huge counts', async () => {
     for (const rule of [
       'FREQ=DAILY;INTERVAL=2000000000',
       'FREQ=DAILY;BYMONTH=2;BYMONTHDAY=30',

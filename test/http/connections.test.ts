@@ -252,7 +252,7 @@ test('graceful shutdown closes idle connections, finishes in-flight requests and
   await server.http.close();
 });
 
-test('a request whose head or body arrives too slowly gets a 408', () =>
+test('a request whose headers or body arrive too slowly gets a 408', () =>
   withListeningServer(
     async ({ port }) => {
       const [head, body] = [await open(port), await open(port)];

@@ -160,7 +160,7 @@ test('an event stream ends when its token is revoked and gets no later events', 
   assert.doesNotMatch(subscriber.text(), /too late/);
 });
 
-test('an idle event stream ends when its token expires', () => {
+test('an idle event stream ends when the subscriber’s API token expires', () => {
   const clock = createSteppedClock(0);
   let isTokenValid = true;
   const written: string[] = [];
@@ -221,7 +221,7 @@ test('/v1/events requires the token', async () => {
   assertProblem(await server.inject('GET', '/v1/events'), 'unauthorized');
 });
 
-test('/v1/events responds with the error starting while the node is starting', async () => {
+test('/v1/events responds with the error code "starting" while the node is starting', async () => {
   assertProblem(await createTestServer().inject('GET', '/v1/events'), 'starting');
 });
 
@@ -233,7 +233,7 @@ test('/metrics reports the number of event subscribers', async () => {
   subscriber.close();
 });
 
-test('a slow subscriber is paused, resumes on drain, and is disconnected after the stall timeout', () => {
+test('a slow event subscriber is paused, resumes when its socket drains, and is disconnected after the stall timeout', () => {
   const clock = createSteppedClock(0);
   const calls: string[] = [];
   const subscription: EventSubscription = {
@@ -281,7 +281,7 @@ test('a subscriber that disconnects before its stream starts leaves no subscript
   assert.equal(clock.timers, 0);
 });
 
-test('/v1/stats counts applied entries over the last hour and day', async () => {
+test('/v1/stats reports counts from the applied log entries for the last hour and the last day', async () => {
   const fakeServer = createTestServer();
   const json = { schedule: '@every 10s', callback: { url: 'https://example.com/hook' } };
   const taskId = String(jsonBodyOf(await fakeServer.inject('POST', '/v1/tasks', { json })).id) as Parameters<

@@ -218,7 +218,7 @@ test('the server accepts requests that /openapi.json allows and rejects the othe
   assert.deepEqual(mismatches.slice(0, 10), [], `${mismatches.length} of ${requestCount}`);
 });
 
-test('/openapi.json and the server both allow a deadline for a receiver task but not for an HTTP task', async () => {
+test('/openapi.json and the server both allow a deadline for a worker task but not for an HTTP task', async () => {
   const server = createTestServer();
   const described = await readDocument(server);
   const body = described.find(({ method, path }) => method === 'POST' && path === '/v1/tasks')?.requestBody;

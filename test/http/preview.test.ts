@@ -113,7 +113,7 @@ test('a preview matches the actual runs of the created task for random policies'
   assert.ok(accepted > 0);
 });
 
-test('a preview shows an instant up to 60 s ago as due now, and an older one as past', async () => {
+test('a preview shows a timestamp up to 60 s in the past as due now, and an older one as past', async () => {
   const server = createTestServer();
   const justNow = new Date(server.clock.nowMs() - 30_000).toISOString();
   const shown = await preview(server, { schedule: justNow, misfire: 'skip' });
@@ -125,7 +125,7 @@ test('a preview shows an instant up to 60 s ago as due now, and an older one as 
   assert.match(over.note ?? '', /in the past/);
 });
 
-test('a preview annotates each time that a policy affects', async () => {
+test('a schedule preview adds a note to each run time that a task policy affects', async () => {
   const server = createTestServer();
   server.clock.advance(Date.parse('2027-12-22T12:00:00Z') - START_MS);
   const shown = await preview(server, {
@@ -205,7 +205,7 @@ test('the preview of a schedule change equals the task’s preview after the cha
   assertProblem(runOut, 'schedule_refused', '/max_runs');
 });
 
-test('the preview of a change equals the preview after the change for random schedules', async () => {
+test('for random schedules, previewing a change gives the same times as a preview after applying it', async () => {
   await fc.assert(
     fc.asyncProperty(timing, timing, fc.nat(3), fc.nat(9 * DAY_MS), async (before, after, runs, laterMs) => {
       // Use a fresh clock for each case. A shared clock would soon pass all generated times.

@@ -65,7 +65,7 @@ test('a report with a wrong token or an invalid body is rejected', async () => {
   assertProblem(await server.inject('POST', path, loneSurrogate), 'validation_failed', '/message');
 });
 
-test('deadline must be within its limits and requires completion: report', async () => {
+test('a task’s deadline must be within its limits and requires completion: report', async () => {
   const server = createTestServer();
   const create = (fields: object) => server.inject('POST', '/v1/tasks', { json: { ...JOB, ...fields } });
   for (const wrong of [{ deadline: '10ms' }, { deadline: '721h' }, { completion: 'response' }])

@@ -50,7 +50,7 @@ test('on_failure and on_success can be set, changed and cleared, and invalid URL
   );
 });
 
-test('notification settings are merged by member and validated like a callback', async () => {
+test('a PATCH merges notification settings field by field, and validates them like a callback', async () => {
   const server = createTestServer();
   const on_failure = { url: 'https://example.com/a', headers: { 'X-Team': 'ops', 'x-b': '1' }, format: 'chat' };
   const json = { ...TASK, on_failure: { ...on_failure, waiting: true, recovered: false }, on_success: { url: DONE } };
@@ -77,7 +77,7 @@ test('notification settings are merged by member and validated like a callback',
     assertProblem(await server.inject('PATCH', path, { json: wrong }), code, field);
 });
 
-test('stray characters around a pasted URL are trimmed, and those inside it are rejected by name', async () => {
+test('stray characters around a pasted URL are trimmed, and those inside it are rejected with an error that names them', async () => {
   const server = createTestServer();
   const calls = (url: string) => ({ callback: { url }, on_failure: { url }, on_success: { url } });
   for (const around of [' ', '”', '\u200b\n']) {

@@ -357,7 +357,7 @@ test('executions are listed newest first with their attempts, and can be read in
   assertProblem(await server.inject('GET', `/v1/tasks/${id}/executions?cursor=zz`), 'cursor_refused');
 });
 
-test('task events record the caller', async () => {
+test('task events record which caller made the change', async () => {
   for (const token of [null, 'secret']) {
     const server = createTestServer({ token });
     const headers = token === null ? {} : { authorization: `Bearer ${token}` };

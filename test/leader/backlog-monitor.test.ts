@@ -55,7 +55,7 @@ test('the backlog monitor polls once a second and does not scan while no run is 
   assert.deepEqual(calls, { polls: 5, scans: 0 });
 });
 
-test('the backlog monitor ignores queues blocked by an outage or a missing sender, and still reports others', () => {
+test('the backlog monitor ignores queues blocked by a target outage or by having no sending node, and reports the others', () => {
   const { calls, warnings, runUntil } = startMonitor(
     createQueueStats({ blockedBy: 'target_down' }),
     createQueueStats({ kind: 'retry', blockedBy: 'retry_budget' }),
@@ -66,7 +66,7 @@ test('the backlog monitor ignores queues blocked by an outage or a missing sende
   assert.deepEqual([warnings, calls.scans], [[['later', BACKLOG_AGE_MS]], 4]);
 });
 
-test('the backlog monitor reports the oldest queue that no named limit blocks', () => {
+test('the backlog monitor reports the oldest queue that is not blocked by a shared concurrency or rate limit', () => {
   const { warnings, runUntil } = startMonitor(
     createQueueStats({ target: 'throttled', blockedBy: 'rate_limit', oldestDueAtMs: -9_000 }),
     createQueueStats({ target: 'recent', oldestDueAtMs: -1_000 }),
@@ -76,7 +76,7 @@ test('the backlog monitor reports the oldest queue that no named limit blocks', 
   assert.deepEqual(warnings, [['starved', BACKLOG_AGE_MS + 2_000]]);
 });
 
-test('the backlog monitor is silent on a follower, and gives a new leader time to catch up', () => {
+test('the backlog monitor does not warn on a follower, and gives a new leader time to catch up', () => {
   const { monitor, warnings, runUntil } = startMonitor(createQueueStats());
   monitor.stop();
   runUntil(100_000 - 1);

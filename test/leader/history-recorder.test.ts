@@ -118,7 +118,7 @@ test('the history records each membership change once, with the user who request
   assert.deepEqual(await leader.advance(2 * MEMBER_UNRESPONSIVE_AFTER_MS), []);
 });
 
-test('the history records once that a node is unresponsive, stopped, responding again or restarted', async () => {
+test('the cluster history records one event when a node becomes unresponsive, stops, responds again or restarts', async () => {
   const leader = createLeader('n1', 'n2', 'n3');
   await leader.advance(0);
   leader.reachable.delete('n2');

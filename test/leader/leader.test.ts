@@ -31,7 +31,7 @@ function createLeader(overrides: Pick<LeaderOptions, 'projection' | 'replica' | 
   });
 }
 
-test('the leader reclaims a lost node’s claims later if a failed leadership transfer rejected the first try (I7)', async () => {
+test('the leader retries reclaiming a lost node’s runs if its proposal was rejected during a failed leadership transfer (I7)', async () => {
   const scenario = new Scenario();
   scenario.sender = { nodeId: 'n9', incarnation: 1, instance: 'i9' };
   scenario.create();
@@ -85,7 +85,7 @@ test('the leader reclaims a lost node’s claims later if a failed leadership tr
   leader.stop();
 });
 
-test('the leader retries its startup if a failed leadership transfer rejected it', async () => {
+test('the leader retries starting its term if its first proposal was rejected during a failed leadership transfer', async () => {
   const outcomes: ProposeOutcome[] = [
     { kind: 'refused', why: 'no_leader' },
     { kind: 'applied', index: 2 },

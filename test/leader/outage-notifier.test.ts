@@ -152,7 +152,7 @@ for (const hasElections of [false, true])
     }
   });
 
-test('a flapping route is reported down at most once in ten minutes', async () => {
+test('a route that repeatedly fails and recovers is reported down at most once in ten minutes', async () => {
   const world = new NotifierSimulator({ respond: ({ atMs }) => (atMs % (4 * MINUTE_MS) < 2 * MINUTE_MS ? 502 : 200) });
   world.createTasks(3, 'app.test/x', '*/10 * * * * *');
   await world.runUntil(30 * MINUTE_MS);
@@ -173,7 +173,7 @@ for (const failure of [502, 504, 'hangs'] as const)
       assert.deepEqual(world.changes, []);
     });
 
-test('a failing namespace causes no notification on a route where another one succeeds', async () => {
+test('no outage notification is sent for a route that fails for one namespace but succeeds for another', async () => {
   const world = new NotifierSimulator({ respond: ({ namespace }) => (namespace === 'broken' ? 502 : 200) });
   world.createTasks(20, 'app.test/orders/N', '* * * * *', { namespace: 'broken' });
   world.createTasks(1, 'app.test/orders/N', '* * * * *', { namespace: 'healthy' });
@@ -201,7 +201,7 @@ test('a route that still fails after its origin briefly refused connections is n
   assert.deepEqual(world.changes, ['down app.test/x', 'back app.test/x']);
 });
 
-test('the outage of an origin supersedes the outage of its route', async () => {
+test('an outage notification for a whole origin replaces the one for a route of that origin', async () => {
   const [gateway, host] = [downBetween(MINUTE_MS, HOUR_MS), downBetween(0, 8 * MINUTE_MS, 'refused')];
   const world = new NotifierSimulator({
     respond: (request) => (request.atMs < 4 * MINUTE_MS ? gateway : host)(request),
@@ -211,7 +211,7 @@ test('the outage of an origin supersedes the outage of its route', async () => {
   assert.deepEqual(world.changes, ['down app.test/x', 'down app.test', 'back app.test']);
 });
 
-test('a route that is down does not hide the outage of a route below it', async () => {
+test('a route that is down does not suppress the outage notification for a route under its path', async () => {
   const nested = downBetween(15 * MINUTE_MS, 20 * MINUTE_MS);
   const world = new NotifierSimulator({
     respond: (request) => (request.url.endsWith('/jobs') ? 502 : nested(request)),
@@ -221,7 +221,7 @@ test('a route that is down does not hide the outage of a route below it', async 
   assert.deepEqual(world.changes, ['down app.test/jobs', 'down app.test/jobs/billing', 'back app.test/jobs/billing']);
 });
 
-test('a failing health check is reported once, instead of its routes', async () => {
+test('a failing health check causes one outage notification, instead of one for each route that it covers', async () => {
   const world = new NotifierSimulator({ respond: downBetween(MINUTE_MS, 9 * MINUTE_MS) });
   world.setHealthCheck('http://app.test/api', 'http://app.test/health');
   for (const path of ['a', 'b']) world.createTasks(10, `app.test/api/${path}`, '*/20 * * * * *');
@@ -249,7 +249,7 @@ for (const [name, hasNeighbour, electionMs] of [
     );
   });
 
-test('a node notifies once each about an outage (30 s), its waiting runs (1 h) and the recovery', async (t) => {
+test('a node sends one notification each for an outage (after 30 s), its waiting runs (after 1 h) and the recovery', async (t) => {
   const clock = createShiftableClock();
   let isDown = true;
   const sink = await openSink(({ path }) => ({ status: isDown && path.startsWith('/app') ? 502 : 200, delayMs: 0 }));
@@ -316,7 +316,7 @@ test('a node notifies once each about an outage (30 s), its waiting runs (1 h) a
   );
 });
 
-test('an outage of a target without tasks is dropped silently, and a new outage is reported again', async (t) => {
+test('an outage whose target has no tasks left ends without a notification, and a new outage is reported again', async (t) => {
   const clock = createShiftableClock();
   const sink = await openSink(({ path }) => ({ status: path === '/operator' ? 200 : 502, delayMs: 0 }));
   t.after(() => sink.close());

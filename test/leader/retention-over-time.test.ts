@@ -28,7 +28,7 @@ async function runsOf(node: SchedulerNode, taskId: TaskId): Promise<readonly Exe
   return outcome.value;
 }
 
-test('idempotency keys expire after one day and can be reused, and finished tasks after seven', async () => {
+test('idempotency keys expire after one day and can be reused, and finished tasks are purged after seven days', async () => {
   const clock = withFastHousekeeping(createShiftableClock());
   const sink = await openSink();
   const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;

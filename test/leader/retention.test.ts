@@ -9,7 +9,7 @@ import { applyToProjection } from '../contract/projection.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { Scenario } from '../tasks/scenario.ts';
 
-test('retention removes a task key with its last task, and keeps it if a newer task has it', async () => {
+test('retention frees a task key when it purges the last task with that key, and keeps it if a newer task uses it', async () => {
   const given = new Scenario();
   for (const key of ['gone', 'kept']) {
     given.create({ key });

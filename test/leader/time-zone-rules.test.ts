@@ -36,7 +36,7 @@ function dailyAt(ms: number): string {
   return `${second} ${minute} ${hour} * * *`;
 }
 
-test('a leader with newer time zone rules fires at the new local time from the first run', async () => {
+test('a leader with newer time zone rules uses the new local time, starting with the very next run', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
   try {
     await waitUntilClusterReady(cluster);
@@ -93,7 +93,7 @@ test('a run that fired under the old time zone rules is not repeated on the same
   }
 });
 
-test('an overdue run is not replanned for new time zone rules, even after a task update', () => {
+test('an overdue run is not rescheduled for new time zone rules, even after a task update', () => {
   const scenario = new Scenario();
   scenario.create({ schedule: '0 9 * * *', timezone: TIME_ZONE });
   scenario.at((scenario.task.nextAtMs ?? 0) + 60_000);
@@ -101,7 +101,7 @@ test('an overdue run is not replanned for new time zone rules, even after a task
   assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
 });
 
-test('replanning for unchanged time zone rules does not revive a due time from before task creation', () => {
+test('rescheduling after a tzdata update that leaves the zone unchanged adds no due time from before the task was created', () => {
   for (const minute of [2, 5, 10, 20, 30]) {
     // Today's due time had already passed when the task was created. With jitter, the run would be later and would
     // still count.

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { LegacyFormatError } from '../../src/legacy/byte-source.ts';
-import { findLockingProcess, readLegacyRecords, readLogVersion } from '../../src/legacy/legacy-directory.ts';
+import { findLockingProcess, readLegacyLogVersion, readLegacyRecords } from '../../src/legacy/legacy-directory.ts';
 import { type LegacyTask, parseLegacyTask } from '../../src/legacy/legacy-task.ts';
 import { classifyLegacyTask, createLegacyScan, scanRecord } from '../../src/legacy/scan.ts';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
@@ -43,7 +43,7 @@ describe('the original xcron’s data directory', () => {
   const waiting = ['year-2100', 'no-body', 'more-1', 'more-2', 'more-3', 'more-4', 'more-5', 'more-6', 'last'];
   const waits = Object.fromEntries(waiting.map((name) => [name, 'waits']));
 
-  test('the legacy scan classifies each task as waiting, started, finished, missed or too old', (t) => {
+  test('the scan of a legacy data directory classifies each task as waiting, started, finished, missed or too old', (t) => {
     const directory = unpackFixture(t);
     const expected = { ...waits, missed: 'waits', called: null, failed: 'begun', forgotten: 'missed' };
     assert.deepEqual(classifyTasks(directory, STOPPED), { corruption: null, fates: expected });
@@ -106,11 +106,11 @@ describe('the original xcron’s data directory', () => {
     assert.equal(findLockingProcess(directory, locks), process.pid);
   });
 
-  test('the legacy log version changes after a write', (t) => {
+  test('readLogVersion returns a different value after the legacy log has been written to', (t) => {
     const directory = unpackFixture(t);
-    const version = readLogVersion(directory);
+    const version = readLegacyLogVersion(directory);
     writeLegacyLog(directory, []);
-    assert.notEqual(readLogVersion(directory), version);
+    assert.notEqual(readLegacyLogVersion(directory), version);
   });
 
   test('the legacy scan reads the snapshot format of early versions', (t) => {

@@ -67,7 +67,7 @@ function createCopies(t: TestContext, tasks: Parameters<typeof writeLegacyLog>[1
   return directories;
 }
 
-test('migrating three copies of one log creates each task once and fires an overdue task once', async (t) => {
+test('migrating three copies of one legacy log creates each task once and fires an overdue task once', async (t) => {
   const target = await startHttpTarget(t);
   const now = Date.now();
   const tasks = [
@@ -184,7 +184,7 @@ test('a repeated migration counts an already migrated task as existing, not as s
   });
 });
 
-test('a node that predates the migration feature migrates nothing until it is requested', async (t) => {
+test('a node that was created before the migration feature existed migrates legacy tasks only on request', async (t) => {
   const directory = createTemporaryDirectory(t);
   writeLegacyLog(directory, [{ id: '61', dueAt: Date.now() + HOUR }]);
   mkdirSync(groupPaths(directory).directory, { recursive: true });

@@ -132,7 +132,7 @@ describe('Node version selection', () => {
     assert.deepEqual(await fixture.run([XCRON], AS_NPM_SCRIPT), { code: 0, stdout: 'compiled\n', stderr: '' });
   });
 
-  test('a published package serves with the same V8 flags as a clone', async (t) => {
+  test('a published package runs xcron serve with the same V8 flags as a git clone', async (t) => {
     const fixture = createPublishedProject(t, SATISFIED_ENGINES, 'console.log(process.execArgv.join(" "));');
     assert.match(
       (await fixture.run([XCRON, 'serve'])).stdout,
@@ -212,7 +212,7 @@ describe('signals with the pinned Node', () => {
     await waitForExit(Number(pid));
   });
 
-  test('the launcher exits when its child exits by itself', async (t) => {
+  test('the launcher exits when the server process exits on its own', async (t) => {
     const { run } = createProject(t, UNSATISFIABLE_ENGINES, 'await new Promise((resolve) => setImmediate(resolve));');
     assert.equal((await run([XCRON])).code, 0);
   });

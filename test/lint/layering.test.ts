@@ -20,7 +20,8 @@ describe('layering rules', () => {
     assertNoProblems(findForbiddenImports(sources, used));
     assert.deepEqual([...used].sort(), Object.keys(IMPORT_EXCEPTIONS).sort());
   });
-  test('pure layers use no clock, randomness or I/O (I9)', () => assertNoProblems(findImpureCalls(sources)));
+  test('pure layers of the code use no clock, randomness or I/O (I9)', () =>
+    assertNoProblems(findImpureCalls(sources)));
   test('salvage and legacy migration code is only loaded on demand', () => {
     const reads = /^src\/(?:recovery\/salvage|legacy)\//;
     const loads = /^(?:import|export) (?!type )[^;]* from '[^']*\/(?:salvage|legacy)\//m;
@@ -138,7 +139,7 @@ describe('the layering checker', () => {
     assert.equal(findImpureCalls(new Map([['src/schedule/a.ts', 'Date.now()']])).length, 1);
   });
 
-  test('the cycle check finds a cycle through type imports when entered from outside', () => {
+  test('the import cycle check finds a cycle of type-only imports, even if the search starts outside the cycle', () => {
     const cycle = new Map([
       ['src/raft/a.ts', "import './b.ts';"],
       ['src/raft/b.ts', "import type { C } from './c.ts';"],

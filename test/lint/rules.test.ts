@@ -26,7 +26,7 @@ describe('lint rules', () => {
   test('no file has unfinished-work markers, suppressed checks, skipped tests or machine-specific paths', () => {
     assertNoProblems([...text].flatMap(([path, source]) => findForbiddenPatterns(path, source)));
   });
-  test('only the guarded removal modules delete directories recursively', () => {
+  test('only the modules that check paths before removal may delete directories recursively', () => {
     assertNoProblems([...text].flatMap(([path, source]) => findRecursiveRemovals(path, source)));
     for (const path of DIRECTORY_REMOVERS)
       assert.match(read(path), /recursive/, `${path} no longer removes directories`);

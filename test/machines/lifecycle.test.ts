@@ -34,7 +34,7 @@ test('the execution transition table agrees with every path of the execution mac
   }
 });
 
-test('a task or execution transition that the machine does not define violates I7', () => {
+test('a task or run transition that the state machine does not define throws an invariant error (I7)', () => {
   assert.throws(() => transitionTask('cancelled', 'RESUME'), InvariantBroken);
   assert.throws(() => transitionExecution('succeeded', 'CLAIM'), InvariantBroken);
   assert.equal(canTransitionTask('cancelled', 'UPDATE'), false);

@@ -36,7 +36,7 @@ test('paper §5.1: a higher term turns every role into a follower without a vote
   }
 });
 
-test('paper §5.1: a stale term changes nothing', () => {
+test('paper §5.1: a message with a stale term changes neither the role nor the term', () => {
   const before = snapshotIn('leader', 3, 'a/1');
   const { snapshot, actions } = transitionRole(before, { type: 'HIGHER_TERM', term: 3, leader: 'b/1' });
   assert.equal(roleOf(snapshot), 'leader');
@@ -135,7 +135,7 @@ test('a removed member follows a higher-term leader, and becomes a learner when 
   for (const role of others) assert.equal(roleOf(applyEvents(snapshotIn(role), { type: 'READMITTED' })), role);
 });
 
-test('a leader emits stepDown and clears its leader field on every way out of the role', () => {
+test('a leader emits stepDown and clears its leader field on every transition out of the leader role', () => {
   const leading = applyEvents(snapshotIn('preCandidate'), { type: 'PRE_VOTES_WON' }, { type: 'VOTES_WON' });
   assert.equal(leading.context.leader, 'a/1');
   const ends: readonly RaftRoleEvent[] = [{ type: 'QUORUM_LOST' }, { type: 'HIGHER_TERM', term: 9, leader: null }];

@@ -112,7 +112,7 @@ test('nodes stay ready during a leader election, but not without a quorum', () =
     assert.match(reasonOf(survivor), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed/);
   }));
 
-test('a worker is ready while the leader responds, and becomes not ready soon after that stops', () =>
+test('a worker node is ready while the leader responds, and becomes not ready soon after it loses contact', () =>
   withSteppedCluster(async ({ cluster, pass, passUntil }) => {
     const member = { nodeId: 'n4' as NodeId, instance: 'i4' as InstanceId, kind: 'worker' } as const;
     void leaderOf(cluster).node.changeMembers({ type: 'add', member });

@@ -57,7 +57,7 @@ test('one-shot tasks succeed after target outages of 20 seconds, 3 minutes and 1
   }
 });
 
-test('a finished task that is run again is retained while that run is open, and seven days longer', async () => {
+test('a finished task that is run again is retained while that run is in progress, and for seven days afterwards', async () => {
   const clock = withFastHousekeeping(createShiftableClock());
   let status = 200;
   const sink = await openSink(() => ({ status, delayMs: 0 }));

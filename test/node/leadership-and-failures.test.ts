@@ -65,7 +65,7 @@ test('a follower whose disk has failed rejects reads instead of serving stale st
   }
 });
 
-test('a node that fails with a bug reports halted, not a storage failure', async () => {
+test('a node that stops because of an internal error reports the state halted, not a storage failure', async () => {
   const cluster = startMemoryCluster(['n1']);
   try {
     await waitUntilClusterReady(cluster);

@@ -10,7 +10,7 @@ import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 import { startReadyNode } from '../support/running-node.ts';
 
-test('a node that joined a cluster but has no entries yet does not bootstrap under the same cluster id', async () => {
+test('a node that joined a cluster but has no log entries yet refuses to start as a single node, and explains how to rejoin', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));
   const open = () => openDataDirectory(path, 'n1' as NodeId);
   const joining = open();

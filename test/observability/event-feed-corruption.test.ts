@@ -38,7 +38,7 @@ function subscribe(
   return { events, ended };
 }
 
-test('a corrupt log row ends the subscriptions that reach it, but the node keeps running and restarts', async () => {
+test('a corrupt log row ends the event subscriptions that read it, but the node keeps running and can restart', async () => {
   let node = await startReadyNode(directory);
   const all = subscribe(node, 'oldest');
   for (let count = 0; count < 5; count += 1) await createTaskOn(node, {});

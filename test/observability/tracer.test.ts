@@ -53,7 +53,7 @@ const propose = (data: string): Input => ({ type: 'propose', proposals: [{ propo
 const readSteps = (tracer: Tracer, after = 0): StepLine[] =>
   tracer.readAfter(after, 1_000).lines.filter((line): line is StepLine => line.what === 'step');
 
-test('a disabled tracer buffers no records and leaves the Raft core unobserved', () => {
+test('a disabled tracer buffers no records and attaches no observer to the Raft core', () => {
   const { core, tracer, run } = createSoleVoter();
   run({ type: 'tick', monotonicMs: 1, random: 0 });
   assert.deepEqual(tracer.readAfter(0, 10), { lines: [], dropped: 0, newest: 0 });
@@ -164,7 +164,7 @@ test('the tracer redacts the key that signs report tokens (I11)', () => {
   assert.ok(json.includes('ReportKeyChosen') && !json.includes('s3cret'), json);
 });
 
-test('tracing stops when a watcher’s lease expires, unless an operator has enabled it', () => {
+test('tracing stops when the last client’s watch period expires, unless an operator has enabled it', () => {
   const clock = createSteppedClock(0);
   const tracer = new Tracer('n1', clock);
   tracer.watch(10_000);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
-import { chartOf, formatTransition } from '../../machines/chart.ts';
+import { buildChart, formatTransition } from '../../machines/chart.ts';
 import { drawAllCharts } from '../../ops/statecharts/all.ts';
 import { CHAR_WIDTH, LINE_HEIGHT } from '../../ops/statecharts/layout.ts';
 import type { ChartLayout } from '../../src/ui/debug/chart-layout.ts';
@@ -54,7 +54,7 @@ for (const [name, machine] of Object.entries(machines)) {
       }
     }
     assert.ok(transitionCount >= Object.keys(machine.root.states).length, `${transitionCount} transitions`);
-    assert.equal(chartOf(name, machine).states.length, Object.keys(machine.root.states).length);
+    assert.equal(buildChart(name, machine).states.length, Object.keys(machine.root.states).length);
   });
 
   test(`the ${name} statechart fits its bounds, and no boxes or labels overlap`, () => {

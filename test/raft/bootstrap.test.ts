@@ -24,7 +24,7 @@ function exchangeMessages(nodes: readonly BootstrapState[]): void {
     for (const listener of nodes) onDiscoveryMessage(listener, createDiscoveryRequest(speaker));
 }
 
-test('three empty nodes bootstrap one cluster once all of them have seen the same instances', () => {
+test('three empty nodes bootstrap one cluster once all of them have seen the same set of instance ids', () => {
   const nodes = [emptyNode('a', '1'), emptyNode('b', '1'), emptyNode('c', '1')];
   exchangeMessages(nodes);
   assert.equal(

@@ -68,7 +68,7 @@ describe('known bug 21: a paused ex-leader resumes and still acts as the leader'
     assert.deepEqual(changes.at(-1), { role: 'follower', leader: null });
   });
 
-  test('a partitioned leader confirms no reads and commits no writes before it steps down', () => {
+  test('a partitioned leader confirms no reads and commits no writes, even before it steps down', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     partition(cluster, ['n1'], ['n2', 'n3']);
@@ -80,7 +80,7 @@ describe('known bug 21: a paused ex-leader resumes and still acts as the leader'
 });
 
 describe('known bug 22: proposals hang after a step-down', () => {
-  test('a proposal’s accepted index and term let the caller detect that it was overwritten', () => {
+  test('the index and term returned for an accepted proposal let the caller detect that its entry was overwritten', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     partition(cluster, ['n1'], ['n2', 'n3']);

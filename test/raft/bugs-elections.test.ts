@@ -68,7 +68,7 @@ describe('known bug 2: a node grants a vote before it is durable, crashes, and v
     assert.equal(currentRole(cluster, 'n1'), 'leader');
   });
 
-  test('a held vote response is dropped if the term advances before the write completes', () => {
+  test('a vote response that is waiting for its disk write is dropped if the term advances first', () => {
     const cluster = createThreeVoters();
     const voter = getNode(cluster, 'n1');
     voter.isDiskStalled = true;
@@ -105,7 +105,7 @@ describe('known bug 12: a learner that is unaware of its promotion refuses to vo
     assert.equal(ofType(inject(cluster, 'n3', 'n2', 1, requestVote()), 'vote-answer')[0]?.granted, false);
   });
 
-  test('a learner never campaigns, even after timeout-now', () => {
+  test('a learner never campaigns, even after a TimeoutNow message', () => {
     const cluster = clusterWithLearner();
     const learner = getNode(cluster, 'n3');
     for (let passed = 0; passed < 10; passed += 1) tick(cluster, learner, TIMINGS.electionTimeoutMaxMs);
@@ -182,7 +182,7 @@ describe('known bug 15: lower-term pre-votes are silently dropped, so no leader 
     assert.ok(['n1', 'n2'].some((name) => currentRole(cluster, name) === 'leader'));
   });
 
-  test('a pre-vote response from a node with a lower term counts', () => {
+  test('a pre-candidate counts a granted pre-vote from a node with a lower term', () => {
     const cluster = createThreeVoters();
     crashNode(getNode(cluster, 'n3'));
     restartWithLog(cluster, 'n1', [1, 1], 5);
@@ -192,7 +192,7 @@ describe('known bug 15: lower-term pre-votes are silently dropped, so no leader 
   });
 });
 
-test('known bug 17: a follower that is cut off from only the leader does not disrupt the cluster', () => {
+test('known bug 17: a follower that is partitioned from only the leader does not disrupt the cluster', () => {
   const cluster = createThreeVoters();
   elect(cluster, 'n1');
   cluster.blockedLinks.add('n1>n3');
@@ -205,7 +205,7 @@ test('known bug 17: a follower that is cut off from only the leader does not dis
   assert.equal(coreOf(getNode(cluster, 'n1')).commitIndex, 2);
 });
 
-describe('known bug 24: the leader’s disk write fails after the sends', () => {
+describe('known bug 24: the leader’s disk write fails after it has already sent the entries', () => {
   test('a node sends no vote, acknowledgement or heartbeat response until its write is durable', () => {
     const cluster = createThreeVoters();
     const node = getNode(cluster, 'n1');

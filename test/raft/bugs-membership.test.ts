@@ -250,7 +250,7 @@ describe('known bug 11: a removed leader counts itself, or never steps down', ()
 });
 
 describe('known bug 32: a voter with a wiped disk returns under the same id and votes again', () => {
-  test('a wiped node is a new member and drops messages addressed to its old instance', () => {
+  test('a node with a wiped disk counts as a new member, and drops messages addressed to its old instance id', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     const wiped = getNode(cluster, 'n3');

@@ -68,7 +68,7 @@ describe('known bug 31: every in-flight message is lost', () => {
     assert.equal(coreOf(getNode(cluster, 'n1')).commitIndex, 4);
   });
 
-  test('the leader retries a lost probe', () => {
+  test('the leader resends a replication probe that was lost', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     partition(cluster, ['n3'], ['n1', 'n2']);
@@ -114,7 +114,7 @@ describe('known bug 31: leadership transfer during writes, or to a lagging node'
     assert.equal(coreOf(getNode(cluster, 'n2')).role.context.term, 2);
   });
 
-  test('the leader catches up a lagging transferee before it sends timeout-now', () => {
+  test('the leader brings a lagging transferee up to date before it sends TimeoutNow', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     takeSent(cluster, 'n1');
@@ -172,7 +172,7 @@ describe('known bug 31: leadership transfer during writes, or to a lagging node'
     );
   });
 
-  test('a node ignores timeout-now from an earlier term', () => {
+  test('a node ignores a TimeoutNow message from an earlier term', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     transferTo(cluster, 'n2');

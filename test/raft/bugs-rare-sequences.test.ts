@@ -67,7 +67,7 @@ test('a snapshot carries the configuration at its last entry, not a later one (p
   assert.deepEqual(coreOf(lagging).configuration, votersNamed('n1', 'n2', 'n3'));
 });
 
-test('an acknowledgement that was waiting for the disk is not sent in a later term', () => {
+test('an append acknowledgement that was waiting for a disk write is not sent once the term has advanced', () => {
   const cluster = createThreeVoters();
   const node = getNode(cluster, 'n1');
   node.isDiskStalled = true;

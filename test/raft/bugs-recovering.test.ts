@@ -51,7 +51,7 @@ function clusterAfterLogLoss(isDetectedByGuard: boolean) {
 }
 
 describe('known bug 30: a node with a lost or corrupt log tail votes as if its log were intact', () => {
-  test('a node whose guard file reveals log loss neither votes nor campaigns', () => {
+  test('a node whose guard file shows that log entries were lost neither votes nor campaigns', () => {
     const { cluster, damaged } = clusterAfterLogLoss(true);
     assert.equal(ofType(inject(cluster, 'n3', 'n2', 1, preVote(2, 9, 1)), 'pre-vote-answer')[0]?.granted, false);
     assert.equal(ofType(inject(cluster, 'n3', 'n2', 2, requestVote(9, 1)), 'vote-answer')[0]?.granted, false);
@@ -62,7 +62,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.deepEqual(takeSent(cluster, 'n3'), []);
   });
 
-  test('recovery ends once the node has durably stored the leader’s log as of the first heartbeat', () => {
+  test('recovery from log loss ends once the node has durably stored all entries that the leader had at its first heartbeat', () => {
     const cluster = createThreeVoters();
     const node = restartWithLog(cluster, 'n3', [1, 1]);
     startNode(node, true);
@@ -77,7 +77,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.equal(currentRole(cluster, 'n3'), 'follower');
   });
 
-  test('recovery does not end with a long enough log until the log is known to match the leader’s', () => {
+  test('recovery from log loss does not end on log length alone, but only once the log is known to match the leader’s', () => {
     const cluster = createThreeVoters();
     const node = restartWithLog(cluster, 'n3', [1, 1, 1, 1]);
     startNode(node, true);
@@ -89,7 +89,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.equal(currentRole(cluster, 'n3'), 'follower');
   });
 
-  test('a leader stops counting a peer whose heartbeat response says that it is recovering', () => {
+  test('a leader stops counting a peer toward the quorum if its heartbeat response says that it is recovering', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     const leader = getNode(cluster, 'n1');
@@ -108,7 +108,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.equal(coreOf(leader).commitIndex, 2);
   });
 
-  test('a leader of a later term resets the recovery target', () => {
+  test('a leader of a later term resets the log index that a recovering node must reach', () => {
     const cluster = createThreeVoters();
     const node = restartWithLog(cluster, 'n3', [1, 1]);
     startNode(node, true);
@@ -158,7 +158,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.ok(['n1', 'n2', 'n3'].every((name) => currentRole(cluster, name) !== 'leader'));
   });
 
-  test('a node recovers from log loss under continuous writes, and the leader counts it again', () => {
+  test('a node recovers from log loss under continuous writes, and then counts toward the quorum again', () => {
     const { cluster, leader } = clusterAfterLogLoss(false);
     for (let turn = 0; turn < 60; turn += 1) {
       // Entries and heartbeats are always in flight, and the disks never catch up.

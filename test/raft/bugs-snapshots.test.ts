@@ -66,7 +66,7 @@ describe('known bug 31: lost snapshot messages are resent, and replication resum
     assert.equal(coreOf(receiver).commitIndex, 4);
   });
 
-  test('a briefly partitioned peer catches up without a snapshot if its log reaches the leader’s base', () => {
+  test('a briefly partitioned peer catches up without a snapshot if the leader has not compacted the entries that it needs', () => {
     const cluster = createThreeVoters();
     elect(cluster, 'n1');
     stepNode(cluster, getNode(cluster, 'n1'), proposals('a', 'b', 'c'));
@@ -84,7 +84,7 @@ describe('known bug 31: lost snapshot messages are resent, and replication resum
     assert.deepEqual(effectsOf(cluster, 'n2', 'make-snapshot'), []);
   });
 
-  test('a corrupt snapshot chunk is accepted again even if write completions arrive out of order', () => {
+  test('a follower accepts a resent snapshot chunk after a corrupt one, even if its disk writes complete out of order', () => {
     const cluster = createThreeVoters();
     const node = getNode(cluster, 'n1');
     const head = { snapshotId: 's', index: 5, term: 1, configuration: votersNamed('n1', 'n2', 'n3'), bytes: 30 };

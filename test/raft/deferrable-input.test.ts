@@ -34,7 +34,7 @@ const canDefer = (response: object, core: object = {}, reads: object = {}, progr
   });
 };
 
-test('a heartbeat response is deferred only if it has no new information and nothing is waiting for it', () => {
+test('processing of a heartbeat response is deferred only if it has no new information and nothing is waiting for it', () => {
   assert.ok(canDefer({}));
   const changes = {
     'a later term': { term: 4 },
@@ -83,7 +83,7 @@ const appended = (matchIndex: number) =>
     messages: [{ type: 'appended', from: 'n3', to: 'n1', term: 3, matchIndex }],
   }) as unknown as Input;
 
-test('the leader’s own write completion is deferred until a peer’s acknowledgement can commit the entry', () => {
+test('the leader defers processing its own completed disk write until a peer’s acknowledgement can commit the entry', () => {
   assert.ok(canDeferInput(leaderOfThree(9, 9), persisted));
   assert.ok(!canDeferInput(leaderOfThree(9, 10), persisted), 'a peer has it already');
   assert.ok(!canDeferInput({ ...leaderOfThree(8, 9) }, persisted), 'committed entries can be applied now');
@@ -93,7 +93,7 @@ test('the leader’s own write completion is deferred until a peer’s acknowled
   );
 });
 
-test('an acknowledgement of committed entries is deferred unless the peer’s in-flight window is full', () => {
+test('processing an acknowledgement of already committed entries is deferred unless the peer’s in-flight window is full', () => {
   assert.ok(canDeferInput(leaderOfThree(10, 9), appended(9)));
   assert.ok(!canDeferInput(leaderOfThree(10, 9), appended(10)), 'it commits something');
   assert.ok(!canDeferInput(leaderOfThree(10, 9, { inFlight: Array(64).fill({}) }), appended(9)));

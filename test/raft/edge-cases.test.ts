@@ -27,7 +27,7 @@ import { coreOf, memberOf, startNode } from './cluster/node.ts';
 const createThreeVoters = () => createCluster(votersNamed('n1', 'n2', 'n3'));
 
 describe('truncation of entries whose write is in flight', () => {
-  test('an earlier write’s completion does not mark entries durable that a later write replaces', () => {
+  test('completing an earlier disk write does not mark entries as durable if a later write replaces them', () => {
     const cluster = createThreeVoters();
     const node = getNode(cluster, 'n1');
     node.isDiskStalled = true;
@@ -178,7 +178,7 @@ describe('limits (I10)', () => {
     }
   });
 
-  test('messages that wait for a disk write are dropped beyond the held-message limit', () => {
+  test('outgoing messages that wait for a disk write are dropped once their buffer is full', () => {
     const cluster = createThreeVoters();
     const node = getNode(cluster, 'n1');
     node.isDiskStalled = true;

@@ -25,7 +25,7 @@ const peerStatus = (cluster: TestCluster, name: string, of: string) => {
   return { silentMs: core.monotonicMs - progress.lastContactAtMs, hasResponded: progress.hasResponded };
 };
 
-test('a new leader measures a dead predecessor’s silence from its last message, not from the election', () => {
+test('a new leader measures how long the dead previous leader has been unresponsive from its last message, not the election', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
   runFor(cluster, 1_000);
@@ -64,7 +64,7 @@ test('a leader that steps down no longer remembers contact with its predecessor'
   assert.equal(coreOf(getNode(cluster, 'n2')).leaderContact, null);
 });
 
-test('a node records the end of a stall when a tick arrives late', () => {
+test('a node records when a process stall ended if a tick arrives late', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
   const core = coreOf(getNode(cluster, 'n1'));

@@ -57,7 +57,7 @@ test('a follower probes an unresponsive leader every two heartbeat intervals', (
   assert.deepEqual(peersProbedBy(cluster, 'n2'), [memberOf('n1'), memberOf('n1')]);
 });
 
-test('a new leader is elected within one heartbeat interval after the leader is reported absent', () => {
+test('a new leader is elected within one heartbeat interval after the transport reports the leader’s process as gone', () => {
   const cluster = clusterLedByN1();
   getNode(cluster, 'n1').core = null;
   runFor(cluster, 2 * heartbeatMs);
@@ -66,7 +66,7 @@ test('a new leader is elected within one heartbeat interval after the leader is 
   assert.deepEqual(['n2', 'n3'].map((name) => currentRole(cluster, name)).sort(), ['follower', 'leader']);
 });
 
-test('a false absent report does not depose a leader that other voters still hear from', () => {
+test('a false report that the leader’s process is gone does not depose a leader that other voters can still reach', () => {
   const cluster = clusterLedByN1();
   cluster.blockedLinks.add('n1>n2');
   runFor(cluster, 2 * heartbeatMs);
@@ -81,7 +81,7 @@ test('a false absent report does not depose a leader that other voters still hea
   );
 });
 
-test('the only up-to-date follower retries its pre-vote quickly if its peer learns of the exit later', () => {
+test('the only up-to-date follower retries its pre-vote quickly if its peer learns later that the leader has exited', () => {
   const cluster = clusterLedByN1();
   cluster.blockedLinks.add('n1>n3');
   stepNode(cluster, getNode(cluster, 'n1'), {
@@ -103,7 +103,7 @@ test('the only up-to-date follower retries its pre-vote quickly if its peer lear
   assert.equal(currentRole(cluster, 'n2'), 'leader');
 });
 
-test('a follower ignores an absent report if the leader sent a message after the probe', () => {
+test('a follower ignores a report that the leader is gone if the leader sent a message after the probe', () => {
   const cluster = clusterLedByN1();
   cluster.blockedLinks.add('n1>n2');
   runFor(cluster, 2 * heartbeatMs);
@@ -114,7 +114,7 @@ test('a follower ignores an absent report if the leader sent a message after the
   assert.equal(currentRole(cluster, 'n2'), 'follower');
 });
 
-test('a follower does not campaign when a peer other than the leader is reported absent', () => {
+test('a follower does not campaign when the transport reports that a peer other than the leader is gone', () => {
   const cluster = clusterLedByN1();
   getNode(cluster, 'n1').core = null;
   runFor(cluster, 2 * heartbeatMs);

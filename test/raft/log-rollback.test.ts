@@ -79,7 +79,7 @@ describe('a log that rolled back to entries that another leader has overwritten'
       });
     }
 
-    test(`a leader of the released version repairs a detected rollback to ${end} entries of ${COMMITTED_THROUGH}`, () => {
+    test(`a leader that runs the released version repairs a follower’s log that rolled back to ${end} of ${COMMITTED_THROUGH} entries`, () => {
       const { cluster, damaged } = clusterAfterRollback(end);
       startNode(damaged, true);
       runIdle(cluster, toReleasedMessage);
@@ -110,7 +110,7 @@ describe('commit index after a restart', () => {
     });
   }
 
-  test('a heartbeat without a match index commits nothing and triggers a log probe', () => {
+  test('a heartbeat without a match index commits nothing on the follower, and triggers a replication probe', () => {
     const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
     const node = getNode(cluster, 'n3');
     node.disk.entries = [{ index: 1, term: 1, kind: 'events', data: 'replaced' }];

@@ -157,7 +157,7 @@ test('a change that violates a membership limit is rejected with an error that n
   });
 });
 
-test('the configuration at an index is the newest one at or below that index', () => {
+test('the membership configuration in effect at a log index is the newest one at or below that index', () => {
   const configurations = [1, 4, 6].map((index) => ({ index, configuration: votersNamed(`n${index}`) }));
   assert.deepEqual(
     [0, 1, 3, 4, 5, 6, 99].map((index) => configurationAt(configurations, index)?.index),

@@ -22,7 +22,7 @@ const nextTickDelayMs = (overrides: Partial<RaftCore>, leader: string | null = '
     ...overrides,
   } as unknown as RaftCore) - NOW_MS;
 
-test('the next tick is scheduled for the next deadline, and never immediately', () => {
+test('the next Raft tick is scheduled for the earliest pending timeout, and never with zero delay', () => {
   assert.equal(nextTickDelayMs({}), 600, 'a follower, when it would have to campaign');
   assert.equal(nextTickDelayMs({}, null), 40, 'no leader is known');
   assert.equal(nextTickDelayMs({ electionDueAtMs: null }), 40, 'before its first timeout');

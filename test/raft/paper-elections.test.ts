@@ -289,7 +289,7 @@ describe('tie-break between simultaneous pre-candidates', () => {
     }
   });
 
-  test('a pre-candidate yields only once to a peer that keeps sending pre-votes', () => {
+  test('a pre-candidate defers to a competing peer only once, even if that peer keeps sending pre-votes', () => {
     const fixture = clusterOf(3);
     const node = getNode(fixture, 'n1');
     expireElectionTimer(fixture, node);

@@ -125,7 +125,7 @@ describe('§5.3: once a follower learns that an entry is committed, it applies i
     });
   }
 
-  test('a follower responds to a quiet append only if its log does not match', () => {
+  test('a follower responds to a commit-only (quiet) append only if its log does not match', () => {
     const fixture = createThreeVoters();
     inject(fixture, 'n1', 'n2', 1, append(0, 0, [1, 1]));
     assert.deepEqual(inject(fixture, 'n1', 'n2', 1, { ...append(2, 1, [], 2), quiet: true }), []);
@@ -137,7 +137,7 @@ describe('§5.3: once a follower learns that an entry is committed, it applies i
     assert.deepEqual([rejection?.to, rejection?.lastIndex], ['n2/i1', 2]);
   });
 
-  test('the leader marks an append as quiet only when it carries just the commit index', () => {
+  test('the leader marks an append as quiet, needing no response, only when it carries just the commit index', () => {
     const fixture = createThreeVoters();
     elect(fixture, 'n1');
     takeSent(fixture, 'n1');

@@ -33,7 +33,7 @@ const setsOf = (incoming: number, outgoing: number | null): VoterSets => ({
 const agreesJointly = (incoming: number, outgoing: number | null, yes: number): boolean =>
   agrees(incoming, yes) && (outgoing === null || agrees(outgoing, yes));
 
-test('isQuorum matches the oracle for every pair of voter sets and every subset of voters', () => {
+test('isQuorum matches a reference implementation for every pair of voter sets and every subset of voters', () => {
   const allMembers = (1 << MEMBERS_MAX) - 1;
   for (let incoming = 0; incoming <= allMembers; incoming += 1) {
     for (let joint = -1; joint <= allMembers; joint += 1) {
@@ -74,7 +74,7 @@ function forEachAssignment(counted: number, values: number, call: (assigned: rea
 const maskOf = (assigned: readonly number[], counted: number, passes: (value: number) => boolean): number =>
   assigned.reduce((mask, value, at) => (passes(value) ? mask | (1 << at) : mask), 0) & counted;
 
-test('quorumIndex matches the oracle for every pair of voter sets and assignment of three indexes', () => {
+test('quorumIndex matches a reference implementation for every pair of voter sets and assignment of three indexes', () => {
   const INDICES = 3;
   for (const [incoming, outgoing] of pairsOfSets()) {
     const sets = setsOf(incoming, outgoing);
@@ -101,7 +101,7 @@ test('quorumIndex matches the oracle for every pair of voter sets and assignment
   }
 });
 
-test('countVotes matches the oracle for every pair of voter sets and combination of votes', () => {
+test('countVotes matches a reference implementation for every pair of voter sets and combination of votes', () => {
   const [NOT_YET, YES, NO] = [0, 1, 2] as const;
   for (const [incoming, outgoing] of pairsOfSets()) {
     const sets = setsOf(incoming, outgoing);

@@ -59,7 +59,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
   const copiesIn = (directory: string): readonly string[] =>
     readdirSync(groupPaths(directory).directory).filter((name) => name.startsWith('damaged-'));
 
-  test('a node starts, saves the corrupt log files and reports it if the state has the corrupt entry', async () => {
+  test('if the state already includes the corrupt log entry, a node starts, saves the corrupt files and reports them', async () => {
     const directory = createCorruptCopy('regained');
     const reportedCopies: string[] = [];
     const failures: Error[] = [];
@@ -83,7 +83,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
     assert.deepEqual(failures, []);
   });
 
-  test('a node starts and accepts writes when the corruption is in the freelist of the log', async () => {
+  test('a node starts and accepts writes when the corruption is in SQLite’s freelist in the log file', async () => {
     const directory = join(root, 'free-pages');
     const node = await startReadyNode(directory);
     const body = JSON.stringify(' '.repeat(9_000));

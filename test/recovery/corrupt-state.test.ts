@@ -172,7 +172,7 @@ describe('startup with one corrupt byte in the state', () => {
     assert.match(readFileSync(lostTasks, 'utf8'), new RegExp(`^${ids[3]} "task 3"\n$`));
   });
 
-  test('rebuild and startup fail without changes if the only state has lost its applied index', async () => {
+  test('rebuild and startup fail without changing any file if the only copy of the state has lost its applied index', async () => {
     const directory = join(root, 'without-entry');
     cpSync(directories.compacted, directory, { recursive: true });
     const { state, snapshot } = groupPaths(directory);

@@ -144,7 +144,7 @@ test('the applier prefetches the rows of many entries in one load, within the pr
   assert.equal((await projection.stateHash()).hash, await hashOf(entries));
 });
 
-test('the applier gives prefetched entries the changes made by earlier entries', async () => {
+test('when the applier prefetches rows for later entries, those entries still see the changes of earlier entries', async () => {
   const scenario = new Scenario().create({ schedule: '* * * * * *' });
   const onDisk = scenario.entries.length;
   scenario.after(1_000).claim();

@@ -56,7 +56,7 @@ function createClockAt(startMs: number): Clock & { pass(ms: number): void; jump(
 
 const HOUR = 3_600_000;
 
-test('cluster time is anchored only once per turn, not by every read of nowMs', () => {
+test('cluster time updates its reference point once per node loop turn, not on every call of nowMs', () => {
   const clock = createClockAt(Date.UTC(2027, 0));
   const time = createClusterClock(clock, () => createCore(1));
   time.read();
@@ -67,7 +67,7 @@ test('cluster time is anchored only once per turn, not by every read of nowMs', 
   assert.equal(time.nowMs(), Date.UTC(2027, 0));
 });
 
-test('cluster time does not lose time across turns while the wall clock shows an impossible time', () => {
+test('cluster time keeps advancing across node loop turns while the wall clock shows an impossible time', () => {
   let monotonicMs = 0;
   let wallMs = Date.UTC(2027, 0);
   // Time advances on every read of the monotonic clock.
@@ -105,7 +105,7 @@ function createLeaderCore(): RaftCore {
   return core;
 }
 
-test('cluster time ignores a one-hour step of one clock in three, on the leader or a follower', () => {
+test('cluster time ignores a one-hour step of one of three clocks, whether on the leader or on a follower', () => {
   const clock = createClockAt(1_000_000);
   const core = createLeaderCore();
   const time = createClusterClock(clock, () => core);
@@ -123,7 +123,7 @@ test('cluster time ignores a one-hour step of one clock in three, on the leader 
   assert.equal(time.nowMs(), 1_000_000);
 });
 
-test('a new leader ignores a stepped clock even if it is the first or only one reported', () => {
+test('a new leader ignores a peer’s clock that has stepped, even if it is the first or only time sample', () => {
   const clock = createClockAt(1_000_000);
   const core = createLeaderCore();
   for (const jumpMs of [HOUR, -600_000]) {
@@ -137,7 +137,7 @@ test('a new leader ignores a stepped clock even if it is the first or only one r
   assert.equal(time.nowMs(), 1_000_000, 'a step of its own clock is ignored too');
 });
 
-test('cluster time steps when a majority of clocks step', () => {
+test('cluster time jumps when the clocks of a majority of voters step', () => {
   const clock = createClockAt(1_000_000);
   const core = createLeaderCore();
   const time = createClusterClock(clock, () => core);
@@ -198,7 +198,7 @@ test('a former leader keeps its cluster time when the new leader’s first messa
   assert.equal(time.nowMs(), 1_000_240);
 });
 
-test('after a long silence, a follower adopts the leader’s time even if it is earlier', () => {
+test('after a long time without contact, a follower adopts the leader’s time even if it is earlier than its own', () => {
   const clock = createClockAt(1_000_000);
   const { time, leader } = createFollower(clock);
   time.addSample(leader, 1_000_000, 1_000_000);
@@ -236,7 +236,7 @@ test('an invalid timestamp from a voter or the leader is ignored', () => {
   }
 });
 
-test('the clocks of non-voters are never included in the median, even after they become voters', () => {
+test('time samples from non-voters never count toward the median, even after those nodes become voters', () => {
   const clock = createClockAt(1_000_000);
   const core = createLeaderCore();
   const time = createClusterClock(clock, () => core);

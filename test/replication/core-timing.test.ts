@@ -82,7 +82,7 @@ test('the leader keeps its heartbeat interval when timers fire slightly early or
   }
 });
 
-test('a read confirmed after a stall is timestamped then, not at the last tick, for lease timing (I6)', () => {
+test('a read confirmed after a process stall is timestamped with the current time, not the last tick, for lease timing (I6)', () => {
   const { core, feed, receive } = createLeader();
   receive({ type: 'appended', matchIndex: 2 });
   const [heartbeat] = heartbeats(receive({ type: 'read-index', readIds: [1] }));

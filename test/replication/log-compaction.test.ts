@@ -57,7 +57,7 @@ test('an oversized log is compacted in batches, and only after a snapshot is wri
   assert.deepEqual(calls, ['copy snapshot.db', 'compact 7', 'compact 7', 'compact 7']);
 });
 
-test('no snapshot is written while a lagging member holds compaction back at the log base', async () => {
+test('no snapshot is written while a lagging member prevents any log entry from being compacted', async () => {
   const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
   const heldBack = { ...bounds, compactableThrough: () => 0 };
   // Only the compaction shortly after startup is forced.

@@ -33,7 +33,7 @@ function createOrphans(): { readonly orphans: OrphanedProposals; readonly outcom
   return { orphans, outcomes };
 }
 
-test('an orphaned proposal gets its result when its entry commits at the same index and term', () => {
+test('a proposal of a deposed leader gets its result when its entry commits at the same index and term', () => {
   const { orphans, outcomes } = createOrphans();
   orphans.onCommitted(6, 3, []);
   assert.deepEqual(outcomes, []);
@@ -44,7 +44,7 @@ test('an orphaned proposal gets its result when its entry commits at the same in
   assert.ok(orphans.isEmpty);
 });
 
-test('known bug 22: an orphaned proposal is discarded if another entry commits at its index, or a later term before it', () => {
+test('known bug 22: a deposed leader’s proposal is discarded if another entry commits at its index, or a later term before it', () => {
   const replaced = createOrphans();
   replaced.orphans.onCommitted(7, 2, [APPLIED, APPLIED]);
   // An entry of an earlier term does not yet determine the outcome of the entries after it.
@@ -55,7 +55,7 @@ test('known bug 22: an orphaned proposal is discarded if another entry commits a
   assert.ok(cut.orphans.isEmpty);
 });
 
-test('orphaned proposals resolve as unknown after NO_LEADER_WAIT_MS without a leader', () => {
+test('pending proposals of a deposed leader resolve as unknown after NO_LEADER_WAIT_MS without a leader', () => {
   const { orphans, outcomes } = createOrphans();
   orphans.poll(false, 1_000);
   orphans.poll(true, 2_000);
@@ -67,7 +67,7 @@ test('orphaned proposals resolve as unknown after NO_LEADER_WAIT_MS without a le
   assert.ok(orphans.isEmpty);
 });
 
-test('orphaned proposals resolve as unknown when a snapshot replaces the log', () => {
+test('pending proposals of a deposed leader resolve as unknown when a snapshot replaces the log', () => {
   const { orphans, outcomes } = createOrphans();
   orphans.resolveAllUnknown();
   assert.deepEqual(outcomes, ['7.0 unknown', '7.1 unknown', '8.0 unknown']);

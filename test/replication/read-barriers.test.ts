@@ -9,7 +9,7 @@ const requestReads = (incarnation: number): { readonly barriers: ReadBarriers; r
   return { barriers, ids: barriers.takeBatch() };
 };
 
-test('a ReadIndex response for an earlier incarnation confirms no read of the current one (I2)', () => {
+test('a ReadIndex response to a request from before a restart confirms no read after the restart (I2)', () => {
   const before = requestReads(7);
   const { barriers, ids } = requestReads(8);
   let settled = 0;

@@ -20,7 +20,7 @@ function createTicker(core: object) {
   return { clock, ticks, state, ticker };
 }
 
-test('the ticker lets a leader with back-to-back turns send its heartbeats on time', () => {
+test('the ticker lets a leader send its heartbeats on time even while its loop is continuously busy', () => {
   const leading = { heartbeatDueAtMs: HEARTBEAT_MS };
   const { clock, ticks, state, ticker } = createTicker({ leading });
   for (let passed = 0; passed < 1_000; passed += 0.25) {

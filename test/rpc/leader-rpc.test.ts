@@ -54,7 +54,7 @@ test('the leader replays its cached rejection for a duplicate request instead of
   assert.deepEqual(responses, [expected, expected]);
 });
 
-test('the leader defers a request until its term has started, and then responds', async () => {
+test('a new leader defers a request until it has finished starting its term, and then responds', async () => {
   const { server, responses, leadership } = leaderOfTermTwo(async () => ({ type: 'taken' }));
   server.handleRequest(n1, requestMessage(2));
   server.handleRequest(n3, { ...requestMessage(2), askId: 'n3/i1/1/1' as CommandId });

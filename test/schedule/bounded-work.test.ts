@@ -76,7 +76,7 @@ const EXPENSIVE_SCHEDULES: readonly (readonly [format: string, dst?: string, wit
   ['\u200b '.repeat(250)],
 ];
 
-test('no pathological schedule blocks the event loop', () => {
+test('computing fire times for pathological schedules does not block the event loop', () => {
   const baseline = costOf('0 9 * * *');
   for (const [format, dst, within] of EXPENSIVE_SCHEDULES) {
     const times = costOf(format, dst, within) / baseline;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { compileZonedCron, computeNextMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
+import { compileZonedCron, computeNextFireMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
 import { mustParseSchedule } from './schedule-fixtures.ts';
 import {
@@ -103,7 +103,7 @@ function cronOf(format: string, timezone: string): CronSchedule | null {
 function createUncachedNext(schedule: CronSchedule): (afterMs: number) => number | null {
   const compiled = compileZonedCron(schedule);
   assert.ok(compiled !== null);
-  return (afterMs) => computeNextMs(compiled.line, compiled.zone, afterMs);
+  return (afterMs) => computeNextFireMs(compiled.line, compiled.zone, afterMs);
 }
 
 describe('next fire properties', () => {

@@ -4,7 +4,7 @@ import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX } from '../../src/schedul
 import { createLruMap } from '../../src/schedule/lru-map.ts';
 import {
   compileZonedCron,
-  computeNextMs,
+  computeNextFireMs,
   getZonedCron,
   latestFireMs,
   nextFireMs,
@@ -99,7 +99,7 @@ describe('schedule caches', () => {
     for (let step = 0; step < 500; step += 1) {
       // Jumps back and forth between more times than the cache holds.
       const afterMs = NOW_MS + ((step * 7_919) % (2 * CACHED_FIRES_PER_CRON_MAX)) * 420_000 + step;
-      assert.equal(nextFireMs(schedule, afterMs), computeNextMs(compiled.line, compiled.zone, afterMs));
+      assert.equal(nextFireMs(schedule, afterMs), computeNextFireMs(compiled.line, compiled.zone, afterMs));
     }
   });
 
@@ -134,7 +134,9 @@ describe('uncached next fire performance', () => {
         const elapsed = [2088, 2089, 2090].map((year) =>
           measureCpuMs(() => {
             const compiled = compileZonedCron(schedule);
-            assert.ok(compiled !== null && computeNextMs(compiled.line, compiled.zone, Date.UTC(year, 2, 1)) !== null);
+            assert.ok(
+              compiled !== null && computeNextFireMs(compiled.line, compiled.zone, Date.UTC(year, 2, 1)) !== null,
+            );
           }),
         );
         assert.ok(Math.min(...elapsed) < SLOWEST_MS, `${timezone}: ${elapsed} ms`);

@@ -7,10 +7,10 @@ import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import {
   CLAIM_BATCH_SIZE,
-  DUE_AHEAD_MS,
+  DEFAULT_TARGET_CONCURRENCY,
   LOOK_AHEAD_MAX_MS,
   PRECLAIM_BATCH_WINDOW_MS,
-  TARGET_CLAIMS_MAX,
+  SCAN_HORIZON_MS,
   TARGET_QUEUE_LOW_WATERMARK,
   TARGET_QUEUE_MAX,
 } from '../../src/scheduler/limits.ts';
@@ -131,7 +131,7 @@ const oneShotAt = (atMs: number): string => new Date(atMs).toISOString();
 
 test('the look-ahead is no longer than the send lease, and within the scanner’s horizon', () => {
   assert.ok(LOOK_AHEAD_MAX_MS <= SEND_LEASE_MS);
-  assert.ok(LOOK_AHEAD_MAX_MS <= DUE_AHEAD_MS / 2);
+  assert.ok(LOOK_AHEAD_MAX_MS <= SCAN_HORIZON_MS / 2);
 });
 
 test('runs due within the look-ahead are preclaimed in order and assigned to followers', async (t) => {
@@ -266,7 +266,7 @@ test('preclaims that arrive one at a time are assigned round robin', async (t) =
 test('preclaims count against their target’s limit, and more follow as its requests finish', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_QUEUE_MAX;
+  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUE_MAX;
   for (let count = 0; count < full; count += 1) create({ schedule: oneShotAt(START_MS + 1_000) });
   for (let count = 0; count < 10; count += 1) create({ schedule: oneShotAt(START_MS + 2_000) });
   const first = [turn(), turn(), turn()].flat();
@@ -287,7 +287,7 @@ test('preclaims count against their target’s limit, and more follow as its req
 test('a run reclaimed from a lost node goes before unclaimed runs for the same target', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(TARGET_CLAIMS_MAX / 3) + TARGET_QUEUE_MAX;
+  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUE_MAX;
   for (let count = 0; count < full + 10; count += 1) create({ schedule: oneShotAt(START_MS + 100) });
   clock.pass(100);
   assert.equal(turn().length + turn().length, full, 'a share for each node, plus the local queue');

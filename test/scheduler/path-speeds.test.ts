@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { PathSpeeds, SLOW_REQUEST_MS, TRACKED_PATHS_MAX } from '../../src/delivery/http/slots.ts';
-import { TARGET_CLAIMS_MAX, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
+import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
 import { until } from '../e2e/node-process.ts';
 import { createTaskOn, withNode } from '../support/running-node.ts';
 
@@ -74,12 +74,12 @@ for (const [paths, pathOf] of [
         await createTaskOn(node, { schedule: '* * * * * *', callback: callback('/calm') });
         await waitForFastCalls(1);
         const hangs = { schedule: String(Date.now()), timeoutMs: 600_000 };
-        const tasks = Array.from({ length: 2 * (TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX) }, (_, at) =>
+        const tasks = Array.from({ length: 2 * (DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX) }, (_, at) =>
           createTaskOn(node, { ...hangs, callback: callback(pathOf(at)) }),
         );
         await Promise.all(tasks);
         await until(
-          () => hung >= TARGET_CLAIMS_MAX / 2,
+          () => hung >= DEFAULT_TARGET_CONCURRENCY / 2,
           () => `${hung} hang`,
         );
         await waitForFastCalls(3);

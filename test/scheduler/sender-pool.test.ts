@@ -4,10 +4,10 @@ import type { RaftCore } from '../../src/raft/core.ts';
 import { createProgress, type Progress } from '../../src/raft/progress.ts';
 import { type InstanceId, type MemberId, memberId, type NodeId } from '../../src/raft/types.ts';
 import {
-  CLAIM_LAG_MS_MAX,
   FAILOVER_GRACE_MS,
-  LAG_SAMPLE_MS,
+  LAG_SAMPLE_INTERVAL_MS,
   NODE_LOST_TIMEOUT_MS,
+  SENDER_REPLICATION_LAG_MAX_MS,
 } from '../../src/scheduler/limits.ts';
 import { SenderPool } from '../../src/scheduler/sender-pool.ts';
 import { isFromEarlierIncarnation } from '../../src/tasks/claim.ts';
@@ -50,8 +50,8 @@ function createPool(limits?: Readonly<Record<string, number>>) {
    * Advances the time, with the leader applying `entries` entries per sample, and returns the nodes that get claims.
    */
   function eligibleAfter(passedMs = 0, entries = 0): string {
-    for (let passed = 0; passed < passedMs; passed += LAG_SAMPLE_MS) {
-      core.monotonicMs += LAG_SAMPLE_MS;
+    for (let passed = 0; passed < passedMs; passed += LAG_SAMPLE_INTERVAL_MS) {
+      core.monotonicMs += LAG_SAMPLE_INTERVAL_MS;
       core.appliedIndex += entries;
       progress.lastContactAtMs = core.monotonicMs;
       senders.refresh();
@@ -99,15 +99,15 @@ test('a node with too much replication lag gets no claims until it has caught up
   progress.appliedIndex = 100;
   assert.equal(eligibleAfter(), 'n1 n2');
   // The cluster is idle. A node that has applied every entry has no lag, however long ago that was.
-  assert.equal(eligibleAfter(10 * CLAIM_LAG_MS_MAX), 'n1 n2');
-  assert.equal(eligibleAfter(CLAIM_LAG_MS_MAX / 2, 7), 'n1 n2', 'a short lag is tolerated');
-  assert.equal(eligibleAfter(CLAIM_LAG_MS_MAX, 7), 'n1');
-  assert.equal(eligibleAfter(20 * CLAIM_LAG_MS_MAX, 7), 'n1');
+  assert.equal(eligibleAfter(10 * SENDER_REPLICATION_LAG_MAX_MS), 'n1 n2');
+  assert.equal(eligibleAfter(SENDER_REPLICATION_LAG_MAX_MS / 2, 7), 'n1 n2', 'a short lag is tolerated');
+  assert.equal(eligibleAfter(SENDER_REPLICATION_LAG_MAX_MS, 7), 'n1');
+  assert.equal(eligibleAfter(20 * SENDER_REPLICATION_LAG_MAX_MS, 7), 'n1');
   progress.appliedIndex = core.appliedIndex - 7;
   assert.equal(eligibleAfter(), 'n1 n2');
   // The node applies entries, but keeps lagging.
   progress.appliedIndex = core.appliedIndex;
-  eligibleAfter(2 * CLAIM_LAG_MS_MAX, 1);
+  eligibleAfter(2 * SENDER_REPLICATION_LAG_MAX_MS, 1);
   progress.appliedIndex += 5;
   assert.equal(eligibleAfter(), 'n1');
 });

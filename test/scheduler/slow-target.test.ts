@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { TARGET_CLAIMS_MAX, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
+import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { by, createTaskOn, withNode } from '../support/running-node.ts';
@@ -65,12 +65,12 @@ test('queued tasks that are moved to another target free their slots for the tas
   other.release();
   try {
     await withNode(async (node) => {
-      await createMany(node, slow.url, TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX);
+      await createMany(node, slow.url, DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX);
       await until(
-        () => slow.taskIds.length === TARGET_CLAIMS_MAX,
+        () => slow.taskIds.length === DEFAULT_TARGET_CONCURRENCY,
         () => `${slow.taskIds.length} are held`,
       );
-      const moved = await createMany(node, slow.url, TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX + 6);
+      const moved = await createMany(node, slow.url, DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX + 6);
       const behind = await createMany(node, slow.url, 20);
       await until(
         () => node.metrics().parked === moved.length + behind.length,
@@ -99,7 +99,7 @@ test('a task that waits for an overloaded target is queued only once, so that la
   const slow = await startSlowTarget(SLOW_MS);
   try {
     await withNode(async (node) => {
-      const tasks = TARGET_CLAIMS_MAX * 3;
+      const tasks = DEFAULT_TARGET_CONCURRENCY * 3;
       const every = { schedule: '* * * * * *', callback: callback(slow.url) };
       await Promise.all(Array.from({ length: tasks }, () => createTaskOn(node, every)));
       let peakParked = 0;
@@ -124,10 +124,10 @@ test('an operator can raise the concurrency of a slow target and reset it', asyn
   try {
     await withNode(async (node) => {
       const { origin: target } = new URL(slow.url);
-      const concurrency = 2 * TARGET_CLAIMS_MAX;
+      const concurrency = 2 * DEFAULT_TARGET_CONCURRENCY;
       await createMany(node, slow.url, 2 * concurrency + TARGET_QUEUE_MAX);
       await until(
-        () => slow.taskIds.length === TARGET_CLAIMS_MAX,
+        () => slow.taskIds.length === DEFAULT_TARGET_CONCURRENCY,
         () => `${slow.taskIds.length} are held`,
       );
       const set = (concurrency: number | null) => node.operate({ type: 'set-target', target, concurrency }, by, null);
@@ -154,9 +154,9 @@ test('jobs queue at the leader instead of a sender, because a lost claim would w
   try {
     await withNode(async (node) => {
       const job = { schedule: String(Date.now()), completion: 'report', callback: callback(slow.url) } as const;
-      await Promise.all(Array.from({ length: TARGET_CLAIMS_MAX + 5 }, () => createTaskOn(node, job)));
+      await Promise.all(Array.from({ length: DEFAULT_TARGET_CONCURRENCY + 5 }, () => createTaskOn(node, job)));
       await until(
-        () => slow.taskIds.length === TARGET_CLAIMS_MAX && node.metrics().parked === 5,
+        () => slow.taskIds.length === DEFAULT_TARGET_CONCURRENCY && node.metrics().parked === 5,
         () => `${slow.taskIds.length} were sent, and ${node.metrics().parked} wait at the leader`,
       );
       slow.release();
@@ -178,7 +178,7 @@ test('a node survives thousands of tasks created and cancelled behind slow targe
         );
         for (const taskId of created.flat()) void node.submit({ type: 'CancelTask', taskId, version: null }, by);
       }
-      assert.ok(node.metrics().requestsInFlight <= targets.length * TARGET_CLAIMS_MAX);
+      assert.ok(node.metrics().requestsInFlight <= targets.length * DEFAULT_TARGET_CONCURRENCY);
       for (const target of targets) target.release();
       await until(
         () => node.metrics().parked === 0,

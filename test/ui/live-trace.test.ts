@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
-import { downtimesOf, isDownAt } from '../../src/trace/node-downtime.ts';
+import { findNodeDowntimes, isDownAt } from '../../src/trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
 import type { ApiClient, ApiResult } from '../../src/ui/api/client.ts';
@@ -69,7 +69,7 @@ const buildIndex = (batches: readonly TraceBatch[]): TraceIndex => {
   return trace;
 };
 const downtimes = (trace: TraceIndex, node: string) =>
-  downtimesOf(trace, node).map(({ kind, fromMs, toMs }) => [kind, fromMs, toMs]);
+  findNodeDowntimes(trace, node).map(({ kind, fromMs, toMs }) => [kind, fromMs, toMs]);
 
 test('the live trace marks all nodes as unseen while the connected node is down', async (t) => {
   const batches = await collectBatches(t, [
@@ -82,7 +82,7 @@ test('the live trace marks all nodes as unseen while the connected node is down'
   assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines, trace.skipped], [['n1', 'n2'], 43, 0]);
   assert.deepEqual(downtimes(trace, 'n1'), [['does not answer', 1, 9]]);
   assert.deepEqual(downtimes(trace, 'n2'), [['is not seen', 1, 9]], 'n2 is read through n1');
-  const [downtime] = downtimesOf(trace, 'n1');
+  const [downtime] = findNodeDowntimes(trace, 'n1');
   assert.ok(downtime !== undefined && isDownAt(downtime, downtime.from) && !isDownAt(downtime, downtime.to ?? 0));
   assert.ok(trace.line((downtime.to ?? 0) + 1)?.what !== 'step', 'the gap precedes the first line after the recovery');
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { StepLine, TraceLine } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { Debugger } from '../../src/ui/debug/debugger.ts';
-import { highlightOf } from '../../src/ui/debug/highlight.ts';
+import { computeHighlight } from '../../src/ui/debug/highlight.ts';
 import { simulate } from '../sim/simulate.ts';
 
 const rows: string[] = [];
@@ -27,7 +27,7 @@ test('playback shows each role of an election and each committed entry once, in 
   for (let at = 0; debug.isPlaying; at += 1) {
     assert.equal(debug.stepIndex, at);
     const step = debug.steps[at];
-    if (step?.role) roles.push(`${step.node} ${highlightOf('raft-role', debug).state}`);
+    if (step?.role) roles.push(`${step.node} ${computeHighlight('raft-role', debug).state}`);
     if (step?.entry != null) {
       entries.push(step.entry);
       assert.equal(debug.trace?.committed[debug.entryPosition]?.index, step.entry);
@@ -55,7 +55,7 @@ test('a single-node election in one trace line is played as three steps', () => 
   const debug = openDebugger([line]);
   const seen = debug.steps.map((_, at) => {
     debug.goToStep(at);
-    return `${highlightOf('raft-role', debug).state} ${debug.entryPosition}`;
+    return `${computeHighlight('raft-role', debug).state} ${debug.entryPosition}`;
   });
   assert.deepEqual(seen, ['preCandidate -1', 'candidate -1', 'leader -1', 'leader 0']);
 });

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createShortcutMatcher } from '../../src/ui/components/shortcuts.ts';
 import {
-  CURSORS_MAX,
   EMPTY_FAILURE_FILTER,
   EMPTY_TASK_FILTER,
   failuresUrl,
@@ -10,6 +9,7 @@ import {
   parseRoute,
   runUrl,
   taskListUrl,
+  URL_CURSORS_MAX,
 } from '../../src/ui/route.ts';
 
 const NO_FILTER = EMPTY_TASK_FILTER;
@@ -56,7 +56,7 @@ describe('dashboard routes', () => {
       cursors,
     });
     assert.equal(paginatedUrl('#/missed', []), '#/missed');
-    const far = Array.from({ length: CURSORS_MAX + 1 }, (_, at) => `${at}`);
+    const far = Array.from({ length: URL_CURSORS_MAX + 1 }, (_, at) => `${at}`);
     assert.deepEqual(parseRoute(paginatedUrl('#/failed', far)), {
       page: 'failed',
       filter: EMPTY_FAILURE_FILTER,

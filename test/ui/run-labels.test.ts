@@ -18,8 +18,8 @@ import {
   describeLatestRun,
   excerptTitle,
   formatElapsed,
+  getRetryAdvice,
   nextAttemptFormatter,
-  remedyOf,
   startDelayMs,
 } from '../../src/ui/tasks/run-labels.ts';
 
@@ -56,9 +56,9 @@ describe('attempt result labels', () => {
   test('a run that was given up comes with advice to retry it', () => {
     for (const error of ['target_down', 'given_up']) {
       assert.notEqual(describeAttemptError(error), error);
-      assert.match(remedyOf({ error }) ?? '', /retry/);
+      assert.match(getRetryAdvice({ error }) ?? '', /retry/);
     }
-    assert.equal(remedyOf({ error: 'connect_refused' }), null);
+    assert.equal(getRetryAdvice({ error: 'connect_refused' }), null);
   });
 
   test('an overdue retry is shown as waiting for its target only after a target failure', () => {

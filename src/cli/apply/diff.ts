@@ -23,7 +23,7 @@ export function diffTaskFields(
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((field) => {
     const [oldValue, newValue] = [before.get(field) ?? NONE, after.get(field) ?? NONE];
     if (oldValue === newValue) return [];
-    // Header values are redacted, because they may contain secrets (I11).
+    // Header values are redacted, because they may contain secrets (invariant I11).
     if (!field.includes('.headers.')) return [{ field, ...truncateAroundDifference(oldValue, newValue) }];
     return [
       { field, before: oldValue === NONE ? NONE : '(a value)', after: newValue === NONE ? NONE : '(another value)' },

@@ -62,7 +62,7 @@ export function openClient(options: ServerOptions, { terminal, environment }: Co
   const source = options.server === undefined ? 'XCRON_SERVER' : '--server';
   const invalidUrl = parseNodeUrls(server).find((one) => !isPlainUrl(one));
   if (invalidUrl !== undefined) {
-    // The part before an @ may contain a password (I11).
+    // The part before an @ may contain a password (invariant I11).
     const shown = invalidUrl.includes('@') ? '(not shown)' : `"${toPrintable(invalidUrl)}"`;
     terminal.err(
       `xcron: ${source} is ${shown}; allowed: a URL such as ${DEFAULT_SERVER}, without user, query or fragment`,

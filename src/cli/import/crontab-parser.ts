@@ -38,7 +38,7 @@ export interface CrontabFile {
    */
   readonly system: SchedulerDialect | null;
   /** An ambiguity that only the user can resolve. If this is set, `tasks` is empty. */
-  readonly question?: string;
+  readonly ambiguityError?: string;
 }
 
 /** crontab(5) sets no limit on the line length. This limit exceeds any line that is written on purpose. */
@@ -69,8 +69,8 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
   const system = detectCronImplementation(hints);
   const found = users === undefined ? detectUserColumn(hints) : ({ kind: users ? 'all' : 'none' } as const);
   if (found.kind === 'unclear') {
-    const question = `line ${found.line}: is "${found.word}" the user who runs the command, as in /etc/cron.d, or the command itself? Add --users or --no-users`;
-    return { tasks, refused, settings, hasUsers: false, system, question };
+    const ambiguityError = `line ${found.line}: is "${found.word}" the user who runs the command, as in /etc/cron.d, or the command itself? Add --users or --no-users`;
+    return { tasks, refused, settings, hasUsers: false, system, ambiguityError };
   }
   const hasUsers = found.kind === 'all';
   for (const [index, raw] of lines.entries()) {

@@ -23,7 +23,7 @@ export function parseImportFile(source: string, { path, users }: ImportFileOptio
   if (/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])/m.test(text))
     return refused('this is a file of tasks, and no crontab: use "xcron apply"');
   const crontab = parseCrontabFile(text, { path, users });
-  if (crontab.question !== undefined) return refused(crontab.question);
+  if (crontab.ambiguityError !== undefined) return refused(crontab.ambiguityError);
   const { system, hasUsers, settings } = crontab;
   return ok({
     kind: 'crontab',

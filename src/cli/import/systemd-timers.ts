@@ -97,7 +97,7 @@ function parseTimerUnits(lines: readonly string[], name: string): readonly Timer
     if (content === '' || /^(?:[#;]|==>)/.test(content)) continue;
     if (content.startsWith('[')) {
       section = content;
-      // Without file headings, a `[TimerUnit]` section marks the start of the next file.
+      // Without file headings, a `[Unit]` section marks the start of the next file.
       if (section === '[Unit]' && unit !== null && !hasHeadings) [unit, file] = [null, ''];
       if (section !== '[Timer]' || unit !== null) continue;
       unit = { line, file, settings: [] };

@@ -16,7 +16,7 @@ import { ERROR_CATALOGUE } from '../../http/responses/error-catalogue.ts';
 import { createHttpServer } from '../../http/server.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
-import type { Prewarmed } from '../../node/startup/prewarm.ts';
+import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { type PeeringOptions, Receivers, startNode } from '../../node/startup/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
@@ -43,7 +43,7 @@ interface ComposeNodeOptions {
   readonly certificate: Certificate | null;
   readonly log: Logger;
   readonly manifest: PackageManifest;
-  readonly prewarmed?: Prewarmed | undefined;
+  readonly prewarmed?: PrewarmedResources | undefined;
   /** Environment variables, which provide task secrets in addition to the secrets directory. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Called when an invariant is violated. The node cannot be trusted after that. */
@@ -109,7 +109,7 @@ async function openResources(
     clock: systemClock,
     directory: values.secretsDir === null ? null : resolve(values.secretsDir),
     environment,
-    onWarning: (name, doubt) => warnOnce(doubt, () => log.warn({ secret: name }, doubt)),
+    onWarning: (name, warning) => warnOnce(warning, () => log.warn({ secret: name }, warning)),
   });
   const { guard, rules } = createCallbackGuard({
     allowLoopback: isLoopbackHost(values.httpHost),

@@ -220,7 +220,10 @@ function readSettingFile(name: SettingName, path: string, readText: ReadText, fr
   }
 }
 
-/** Matches the user and password in a URL. They must be redacted (I11), whatever the reason for rejecting the URL. */
+/**
+ * Matches the user and password in a URL. They must be redacted (invariant I11), whatever the reason for rejecting the
+ * URL.
+ */
 const USER_INFO = /^([a-z][a-z0-9+.-]*:)?(\/\/)?[\s\S]*@/i;
 const quoteRedacted = (text: string): string =>
   `"${toPrintable(truncateText(text.replace(USER_INFO, '$1$2(not shown)@'), VALUE_SHOWN_CHARS_MAX))}"`;
@@ -271,7 +274,7 @@ const messageOf = (error: unknown): string => toPrintable(error instanceof Error
 
 /**
  * Formats the output of `xcron serve --print-config`: every effective setting and its source. Secrets are redacted
- * (I11).
+ * (invariant I11).
  */
 export function formatConfiguration({ values, sources }: Extract<Configuration, { ok: true }>): readonly string[] {
   const rows = SETTING_NAMES.map((name) => {

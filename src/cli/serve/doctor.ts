@@ -132,7 +132,7 @@ function checkDirectory(dataDir: string): CheckResult {
 const SECRETS_SHOWN_MAX = 20;
 const SECRET_WARNINGS_SHOWN_MAX = 5;
 
-/** Checks the task secrets. Only their names are printed, never their values (I11). */
+/** Checks the task secrets. Only their names are printed, never their values (invariant I11). */
 function checkSecrets(
   { secretsDir, signature }: SettingValues,
   environment: CommandContext['environment'],
@@ -141,7 +141,7 @@ function checkSecrets(
   const directory = secretsDir === null ? null : resolve(secretsDir);
   const where = directory ?? 'the environment';
   const warnings = new Set<string>();
-  const onWarning = (_: string, doubt: string): unknown => warnings.add(doubt);
+  const onWarning = (_: string, warning: string): unknown => warnings.add(warning);
   const secrets = createSecrets({ clock: systemClock, directory, environment, onWarning });
   try {
     const names = directory === null ? [] : readdirSync(directory).filter((name) => SECRET_NAME.test(name));

@@ -29,10 +29,10 @@ export async function startLegacyMigration(options: LegacyMigrationOptions): Pro
   const { node, clock, log, values, rules } = options;
   const directory = resolve(values.dataDir);
   if (!hasLegacyData(directory)) return null;
-  const { startLegacyMigration: takeOver } = await import('../../legacy/migrate.ts');
+  const { startLegacyMigration: startMigration } = await import('../../legacy/migrate.ts');
   const defaults = { timezone: values.defaultTimezone };
   const draft = (text: string, format: string) => draftLegacyTask(text, format, defaults, rules);
-  return takeOver({ node, directory, clock, draft, events: createMigrationEventLogger(log) });
+  return startMigration({ node, directory, clock, draft, events: createMigrationEventLogger(log) });
 }
 
 /** The maximum number of unmigrated tasks that the process log names. The report file lists more. */

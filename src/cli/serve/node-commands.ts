@@ -46,7 +46,7 @@ function addSettingOptions(command: Command): Command {
 function settingOption(name: SettingName): Option {
   const { placeholder, fallback, help, item } = getSetting(name);
   // Secrets have hidden flags, so that xcron can reject them and explain the alternative. commander's own error would
-  // print the value (I11).
+  // print the value (invariant I11).
   if (isSecretSetting(name)) return new Option(`${cliFlagOf(name)} <${placeholder}>`).hideHelp();
   const isSwitch = typeof fallback === 'boolean';
   const flags = `${cliFlagOf(name)} ${isSwitch ? `[${placeholder}]` : `<${placeholder}>`}`;

@@ -4,7 +4,7 @@ import { type Terminal, toPrintable } from '../terminal.ts';
 
 /**
  * Creates the process logger, which writes JSON lines to stderr, or human-readable lines if stderr is a terminal. Log
- * fields never contain secrets, bodies or headers (I11).
+ * fields never contain secrets, bodies or headers (invariant I11).
  */
 export function createProcessLogger(level: LogLevel, nodeId: string, terminal: Terminal): Logger {
   const options = {

@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import type { Logger } from 'pino';
 import { readCertificate } from '../../http/connections/certificates.ts';
 import { InvariantBroken } from '../../invariant.ts';
-import type { Prewarmed } from '../../node/startup/prewarm.ts';
+import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { NewerEntryError } from '../../replication/applier.ts';
 import { EXIT, type ExitCode } from '../action.ts';
 import { exitImmediately, scheduleForcedExit, waitForStopSignal } from '../process-exit.ts';
@@ -41,7 +41,7 @@ async function runWithRestarts(
   values: SettingValues,
   peering: PeeringSettings | null,
   terminal: Terminal,
-  prewarmed: Prewarmed,
+  prewarmed: PrewarmedResources,
   /** How often a node with a full disk polls for free space. */
   diskPollIntervalMs?: number,
 ): Promise<ExitCode> {

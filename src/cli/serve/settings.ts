@@ -39,8 +39,8 @@ interface Setting<T> extends SettingType<T> {
   readonly fallback: T;
   readonly help: string;
   /**
-   * Marks a secret. Its value is never printed (I11), and it cannot be given as a flag, because command lines are
-   * visible to all users of the machine.
+   * Marks a secret. Its value is never printed (invariant I11), and it cannot be given as a flag, because command lines
+   * are visible to all users of the machine.
    */
   readonly secret?: true;
 }
@@ -153,7 +153,7 @@ const callbackUrl: SettingType<string> = {
 
 /**
  * A NATS server URL. Credentials in it are rejected, because they would be visible on the command line and wherever the
- * node reports its servers (I11).
+ * node reports its servers (invariant I11).
  */
 const natsUrl = stringType(
   'URL',

@@ -44,7 +44,7 @@ export interface AdminServiceOptions extends AdminExecutorOptions, OperationResu
   readonly events: Pick<NodeEvents, 'operationStarted' | 'operationFinished'>;
 }
 
-/** The feature level of a cluster until its leader has heard from all members. */
+/** The feature level of a new cluster, until its leader knows the feature levels of all members. */
 const NEW_CLUSTER_LEVEL = 1;
 
 const featureLevelTooLow = (level: number): OperationOutcome => ({
@@ -169,7 +169,8 @@ export class AdminService {
       case 'applied':
         return this.#execute(operation, by, requestId, audited.index);
       case 'not-applied':
-        // This is a duplicate request. The outcome depends on what the state shows of the first one.
+        // The request id is already in the state, so this is a retry. The outcome depends on the recorded result of the
+        // first request.
         return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#executor.waitForEffect(operation, OPERATION_DONE);
       case 'refused':
         return audited.why === 'too_large' ? TOO_LARGE : unavailable(audited.why);
@@ -199,8 +200,8 @@ export class AdminService {
     const { replica, meta } = this.#options;
     const refusal = await this.#checkFeatureLevel(requiredFeatureLevel(requested));
     if (refusal !== null) return { respond: async () => refusal };
-    // After the barrier, all previously acknowledged writes are applied. A follower could get that far too, but does
-    // not know which nodes are alive.
+    // After the barrier, all previously acknowledged writes are applied. A follower could pass the barrier too, but
+    // only the leader knows which nodes are alive.
     const isFresh = await replica.readBarrier();
     if (!isFresh || replica.core.leading === null) return { respond: async () => unavailable('no_leader') };
     const earlier = operationOf(meta(), requestId);

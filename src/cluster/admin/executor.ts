@@ -26,8 +26,8 @@ export interface AdminExecutorOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   /**
-   * Resolves to true when no node can still send a claim from before `index`, or to false if this node cannot determine
-   * that (I6).
+   * Resolves to true when no node can still send a callback that was claimed before log index `index`, or to false if
+   * this node cannot determine that (invariant I6).
    */
   readonly waitForSenders: (index: LogIndex) => Promise<boolean>;
 }
@@ -80,8 +80,8 @@ export class AdminExecutor {
   }
 
   /**
-   * Waits until the operation has taken full effect, even if it was a no-op: the first caller may still be waiting, or
-   * its leader may be gone (I6).
+   * Waits until the operation has taken full effect, even if this request was a no-op: an earlier, identical request
+   * may still be waiting for the effect, or its leader may have failed (invariant I6).
    */
   async waitForEffect(
     operation: ClusterOperation,
@@ -213,8 +213,8 @@ export class OperationResultRecorder {
   async #record(requestId: CommandId, end: AdminOperationOutcome, nodeId: string): Promise<RecordOutcome> {
     const { replica, meta } = this.#options;
     const open = findOpenOperation(meta(), requestId);
-    // Either the result is already recorded, or the same request was sent to all nodes. The audit log then lists it for
-    // only one of them, and that node records the result.
+    // Either the result is already recorded, or the same node-local request was sent to all nodes. The audit log then
+    // lists the request for only one node, and that node records the result.
     if (open === undefined || (isNodeLocalOperation(open.operation) && open.operation.nodeId !== nodeId))
       return { outcome: 'recorded' };
     const outcome = await proposeAsync(replica, {

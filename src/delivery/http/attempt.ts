@@ -40,7 +40,7 @@ interface AttemptOptions {
   readonly responseBytesMax: number;
   readonly mayStillSend: () => boolean;
   readonly onTransition: ((transition: AttemptTransition) => void) | undefined;
-  /** See SenderOptions. */
+  /** The clock for the `webhook-timestamp` header, if it differs from `clock`. */
   readonly timestampMs: (() => number) | undefined;
   readonly broken: (error: unknown) => void;
   /**
@@ -239,7 +239,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   #fail(event: AttemptEvent['type'], error: CallbackErrorCode, detail: string, sent = this.#state !== 'waiting'): void {
     this.#transitionOn(event);
-    // This is checked only now, because undici may have replaced a closed connection before the request was sent.
+    // `reused` is read only now, because undici may have replaced a closed connection before the request was sent.
     const redacted = this.#redact(detail);
     const fullDetail = sent && this.#options.connection.reused ? `${redacted} (on a kept connection)` : redacted;
     const times = { startedAtMs: this.#startedAtMs, endedAtMs: this.#endedAtMs };

@@ -17,9 +17,9 @@ interface TargetCounters {
   recentCount: number;
 }
 
-/** How many targets the metrics list, and how many are tracked. */
-export const TARGETS_LISTED_MAX = 100;
-export const TARGETS_COUNTED_MAX = 1_000;
+/** How many targets the metrics list, and how many targets have request counters. */
+export const METRICS_TARGETS_MAX = 100;
+export const TRACKED_TARGETS_MAX = 1_000;
 /** The recent request counts are halved after this many requests. */
 const DECAY_INTERVAL_REQUESTS = 10_000;
 
@@ -46,7 +46,7 @@ export class BusiestTargets {
   }
 
   read(): readonly TargetRequestStats[] {
-    const busiest = this.#sortByUsage().slice(0, TARGETS_LISTED_MAX);
+    const busiest = this.#sortByUsage().slice(0, METRICS_TARGETS_MAX);
     this.#listed = new Set(busiest.map(([target]) => target));
     return busiest.map(([target, { results, durationMs }]) => ({
       target,
@@ -56,8 +56,8 @@ export class BusiestTargets {
   }
 
   #addTarget(target: string): TargetCounters {
-    if (this.#byTarget.size >= TARGETS_COUNTED_MAX)
-      for (const [leastUsed] of this.#sortByUsage().slice(TARGETS_COUNTED_MAX / 2))
+    if (this.#byTarget.size >= TRACKED_TARGETS_MAX)
+      for (const [leastUsed] of this.#sortByUsage().slice(TRACKED_TARGETS_MAX / 2))
         if (!this.#listed.has(leastUsed)) this.#byTarget.delete(leastUsed);
     const counters = { results: { succeeded: 0, failed: 0, error: 0 }, durationMs: 0, recentCount: 0 };
     this.#byTarget.set(target, counters);

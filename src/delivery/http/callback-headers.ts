@@ -91,7 +91,7 @@ function validateValue(value: string): string | null {
   if (value.length > CALLBACK_HEADER_VALUE_CHARS_MAX) {
     return `a value of ${value.length} characters; at most ${CALLBACK_HEADER_VALUE_CHARS_MAX} are allowed`;
   }
-  // The value is not repeated in the message, because it may be a secret (I11).
+  // The value is not repeated in the message, because it may be a secret (invariant I11).
   if (!VALUE.test(value)) return 'only visible US-ASCII characters, spaces and tabs are allowed in a value';
   return null;
 }

@@ -50,7 +50,7 @@ export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlE
     return refuse('callback_url_scheme', `${protocol}// cannot be called; http:// and https:// are allowed`);
   }
   if (url.username !== '' || url.password !== '') {
-    // The URL is not repeated in the message, because it contains a secret (I11).
+    // The URL is not repeated in the message, because it contains a secret (invariant I11).
     return refuse(
       'callback_url_credentials',
       'a user name or password in the URL is not allowed; use an authorization header',

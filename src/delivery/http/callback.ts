@@ -6,7 +6,7 @@ export type CallbackMethod = (typeof CALLBACK_METHODS)[number];
 export interface CallbackRequest {
   /** Unique for each attempt. */
   readonly key: string;
-  /** The same for all attempts of an execution (I6), so that the target can recognise duplicates. */
+  /** The same for all attempts of a run (invariant I6), so that the target can recognise duplicates. */
   readonly executionId: string;
   readonly taskId: string;
   readonly scheduledAtMs: number;

@@ -92,7 +92,7 @@ function parseKeepAliveMs({ connection, 'keep-alive': keepAlive }: ResponseHeade
  * Only attempts that have already finished receive this error. It is a shared object, because a stack trace for each
  * closed connection took 6 % of the time when many hosts were called once.
  */
-const ABANDONED = new ConnectFailure('connect_failed', 'given up');
+const CONNECTION_ABANDONED_ERROR = new ConnectFailure('connect_failed', 'given up');
 
 /** Returns the proxy routing for plain HTTP requests. Null if the origin uses a tunnel or no proxy. */
 function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: string): ProxyRouting | null {
@@ -188,10 +188,10 @@ export function createConnectionPools(
     const pooled = connection as PooledConnection;
     removeFromIdle(pooled);
     if (!open.delete(pooled)) return;
-    const closed = pooled.client.destroy(ABANDONED).finally(() => closing.delete(closed));
+    const closed = pooled.client.destroy(CONNECTION_ABANDONED_ERROR).finally(() => closing.delete(closed));
     closing.add(closed);
     // This comes after `destroy`, because otherwise undici would start another connection.
-    pooled.connecting?.abort(ABANDONED);
+    pooled.connecting?.abort(CONNECTION_ABANDONED_ERROR);
   }
 
   return {

@@ -21,8 +21,11 @@ interface SlotPool {
 
 /** A lookup that takes longer than this is assumed to hang. Most responses arrive within a few milliseconds. */
 const HANG_THRESHOLD_MS = 100;
-/** If a lookup takes longer than this although the name servers respond, the delay has another cause. */
-const SLOW_THRESHOLD_MS = 1_000;
+/**
+ * If a lookup takes longer than this although the name servers respond, the host name is treated as slow and uses a
+ * separate pool of slots.
+ */
+const SLOW_LOOKUP_THRESHOLD_MS = 1_000;
 const SLOW_NAMES_MAX = 1_000;
 
 /**
@@ -68,7 +71,7 @@ export function createSharedLookup(options: {
     lookup(hostname, { all: true }, (error, addresses) => {
       pool.free += 1;
       pending.delete(hostname);
-      if (clock.monotonicMs() - startedAtMs < SLOW_THRESHOLD_MS) slow.delete(hostname);
+      if (clock.monotonicMs() - startedAtMs < SLOW_LOOKUP_THRESHOLD_MS) slow.delete(hostname);
       else if (pool !== general && slow.size < SLOW_NAMES_MAX) slow.add(hostname);
       startNext(pool);
       for (const { callback } of name.callers) callback(error, addresses ?? []);

@@ -4,10 +4,8 @@ import { freeTargetSlots } from './slots.ts';
 /**
  * The sender's local fair queue, which decides which attempt gets the next free slot. Each target has a FIFO queue, and
  * targets are served round robin. The leader divides the node's slots among targets and namespaces
- * (`src/scheduler/limits/concurrency-limiter.ts`).
- *
- * Each named limit has its own lane at a target, which gets three quarters of the slots that other lanes leave. So does
- * each lane of slow paths (see `PathSpeeds`).
+ * (`src/scheduler/limits/concurrency-limiter.ts`). At each target, every named limit and every class of slow paths (see
+ * `PathSpeeds`) has its own lane, which may use three quarters of the slots that other lanes leave free.
  */
 interface FairQueue<T> {
   /** `limit` is the name of the task's limit or lane. Omit it for the default lane. */

@@ -132,7 +132,7 @@ function credentialsIn(value: string): readonly string[] {
 }
 
 /** Matches a secret that is already percent-encoded, because it was copied from a URL. */
-const ESCAPED = /^(?:[\w.~/:-]|%[\da-f]{2})+$/i;
+const PERCENT_ENCODED = /^(?:[\w.~/:-]|%[\da-f]{2})+$/i;
 
 /**
  * Interpolates percent-encoded secrets. In the path, `/` and `:` are kept, because services issue several path segments
@@ -150,7 +150,7 @@ function interpolatePath(path: string, secrets: Secrets, exposed: ExposedSecrets
     markExposed(exposed, name, found.value);
     const [secret = ''] = found.value;
     const isInPath = queryAt === -1 || at < queryAt;
-    const encoded = ESCAPED.test(secret) && secret.includes('%') ? secret : encodeURIComponent(secret);
+    const encoded = PERCENT_ENCODED.test(secret) && secret.includes('%') ? secret : encodeURIComponent(secret);
     return isInPath
       ? encoded.replace(/%2f/gi, '/').replace(/%3a/gi, ':')
       : encoded.replaceAll('/', '%2F').replaceAll(':', '%3A');

@@ -1,6 +1,6 @@
 import { invariant } from '../../invariant.ts';
 
-/** All limits of the sender (I10), each with the behaviour when it is reached. */
+/** All limits of the sender (invariant I10). Each field documents what happens when its limit is reached. */
 export interface SenderLimits {
   /** The maximum number of attempts that hold a connection. Further attempts wait in their target's queue. */
   readonly inFlightMax: number;

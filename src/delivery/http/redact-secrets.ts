@@ -1,8 +1,8 @@
 import { SIGNING_KEY_PREFIX } from './signatures.ts';
 
 /**
- * The secrets that were sent with a request, by name. They must be redacted from anything that the target returns
- * (I11).
+ * The values of the secrets that were sent with a request, by secret name. They must be redacted from anything that the
+ * target returns (invariant I11).
  */
 export type ExposedSecrets = Map<string, readonly string[]>;
 

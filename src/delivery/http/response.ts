@@ -10,18 +10,18 @@ const EMPTY = Buffer.alloc(0);
  * requests a protocol switch.
  */
 const INTERIM = /^HTTP\/1\.\d 1(?!01)\d\d\b/;
-const LENGTH = 'content-length:';
-const CODING = 'transfer-encoding:';
+const CONTENT_LENGTH_PREFIX = 'content-length:';
+const TRANSFER_ENCODING_PREFIX = 'transfer-encoding:';
 
 /** A token character (RFC 9110 §5.6.2), and a field value up to the end of its line. */
 const TOKEN_CHAR = "[\\w!#$%&'*+.^`|~-]";
 const VALUE = '[\\t -~\\x80-\\xff]*(?<![\\t ])\\r\\n';
-const OTHER_FIELD = `(?!${LENGTH}|${CODING})${TOKEN_CHAR}+:${VALUE}`;
+const OTHER_FIELD = `(?!${CONTENT_LENGTH_PREFIX}|${TRANSFER_ENCODING_PREFIX})${TOKEN_CHAR}+:${VALUE}`;
 /**
  * Matches a response head that needs no normalization, as nearly all do: at most one header defines the body length.
  */
 const WELL_FORMED_HEAD = new RegExp(
-  `^HTTP/1\\.[01] [2-9]\\d\\d ${VALUE}(?:${OTHER_FIELD})*(?:(?:${LENGTH}|${CODING}) *[\\w-]+\\r\\n(?:${OTHER_FIELD})*)?\\r\\n$`,
+  `^HTTP/1\\.[01] [2-9]\\d\\d ${VALUE}(?:${OTHER_FIELD})*(?:(?:${CONTENT_LENGTH_PREFIX}|${TRANSFER_ENCODING_PREFIX}) *[\\w-]+\\r\\n(?:${OTHER_FIELD})*)?\\r\\n$`,
   'i',
 );
 
@@ -81,16 +81,16 @@ function normalizeFraming(fields: readonly string[]): readonly string[] {
   const isOf = (name: string) => (field: string) => field.slice(0, name.length).toLowerCase() === name;
   const valuesOf = (name: string): readonly string[] =>
     fields.filter(isOf(name)).flatMap((field) => field.slice(name.length).toLowerCase().split(',').map(trimWhitespace));
-  const [lengths, codings] = [valuesOf(LENGTH), valuesOf(CODING)];
+  const [lengths, codings] = [valuesOf(CONTENT_LENGTH_PREFIX), valuesOf(TRANSFER_ENCODING_PREFIX)];
   const [length] = lengths;
   // Without a final chunk, a truncated response could not be detected.
   if (codings.includes('chunked') && codings.at(-1) !== 'chunked') return [INVALID_FIELD, ...fields];
   if (length === undefined) return fields;
-  const others = fields.filter((field) => !isOf(LENGTH)(field));
+  const others = fields.filter((field) => !isOf(CONTENT_LENGTH_PREFIX)(field));
   // The connection must not be reused, because the server may have framed the body by its length.
   if (codings.at(-1) === 'chunked') return ['connection: close', ...others];
   if (lengths.some((other) => other !== length) || codings.some((coding) => coding !== 'identity')) return fields;
-  return [`${LENGTH} ${length}`, ...others.filter((field) => !isOf(CODING)(field))];
+  return [`${CONTENT_LENGTH_PREFIX} ${length}`, ...others.filter((field) => !isOf(TRANSFER_ENCODING_PREFIX)(field))];
 }
 
 export interface ResponseReader {

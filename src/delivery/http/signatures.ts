@@ -53,7 +53,7 @@ export function groupWrappedLines(lines: readonly string[]): readonly (readonly 
   const texts: string[][] = [];
   for (const line of lines) {
     const text = texts.at(-1);
-    if (text !== undefined && isContinuation(text, line)) text.push(line);
+    if (text !== undefined && isContinuationLine(text, line)) text.push(line);
     else texts.push([line]);
   }
   return texts;
@@ -63,7 +63,7 @@ export function groupWrappedLines(lines: readonly string[]): readonly (readonly 
  * Whether `line` may continue a wrapped value, in which all lines but the last are full. Hexadecimal digits are valid
  * base64 too, but no tool wraps them.
  */
-function isContinuation(text: readonly string[], line: string): boolean {
+function isContinuationLine(text: readonly string[], line: string): boolean {
   const [first = '', last = ''] = [text[0], text.at(-1)].map((one) => one?.replace(SIGNING_KEY_PREFIX, ''));
   const isFull = WRAP_WIDTHS.includes(first.length) && last.length === first.length && /^[A-Za-z0-9+/]+$/.test(last);
   const isMore = line.length <= first.length && /^[A-Za-z0-9+/]+={0,2}$/.test(line);

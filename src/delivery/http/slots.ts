@@ -23,7 +23,10 @@ export const freeTargetSlots = ({ slots, inFlight, inLane }: TargetLoad): number
  */
 const laneShareOf = (available: number): number => Math.max(1, Math.floor((3 / 4) * available));
 
-/** A class of paths that has to leave slots of its origin to the others. */
+/**
+ * A latency class of paths. Requests in a lane may use only part of the origin's slots, so that other paths are not
+ * starved.
+ */
 export type Lane = 'slow paths' | 'other paths';
 
 /** A request that takes this long counts as slow. A target that is merely busy responds sooner. */
@@ -33,13 +36,17 @@ const INSTANT_REQUEST_MS = 500;
 /** How long a path counts as fast after a request that was not slow. */
 const FAST_TTL_MS = 10_000;
 /**
- * How long a path counts as fast while its origin has slow paths, so that an infrequent task stays isolated from them.
+ * How long a path counts as fast while its origin has slow paths. It is long, so that an infrequent task stays isolated
+ * from the slow paths.
  */
-const FAST_BESIDE_SLOW_TTL_MS = 300_000;
+const FAST_TTL_WITH_SLOW_PATHS_MS = 300_000;
 /** How long an origin counts as having slow paths. This is longer than the default request timeout. */
 const SLOW_TTL_MS = 60_000;
-/** After this many consecutive new paths of a family were slow, the next new path is presumed slow. */
-const SLOW_FAMILY_PATHS = 3;
+/**
+ * After this many consecutive new paths of a family (paths that differ only in ids) were slow, the next new path of
+ * that family is presumed slow.
+ */
+const SLOW_FAMILY_THRESHOLD = 3;
 /** How many of the most recently called paths are tracked. */
 export const TRACKED_PATHS_MAX = 2_000;
 /** A path's timestamp is updated at most once in this interval. */
@@ -55,20 +62,20 @@ export class PathSpeeds {
   readonly #fast = new Map<string, number>();
   readonly #slow = new Map<string, number>();
   readonly #instantOrigins = new Map<string, number>();
-  /** Per family: the number of consecutive new paths that were slow. */
+  /** Per path family (see `pathFamilyOf`): the number of consecutive new paths that were slow. */
   readonly #slowFamilies = new Map<string, number>();
 
   /** Records the duration of a request that ended at `nowMs`, by the monotonic clock. */
   record(origin: string, url: string, durationMs: number, nowMs: number): void {
     const path = pathOf(url);
     if (durationMs >= SLOW_REQUEST_MS) {
-      const family = this.#fast.delete(path) || this.#slow.has(path) ? null : familyOf(path);
+      const family = this.#fast.delete(path) || this.#slow.has(path) ? null : pathFamilyOf(path);
       if (family !== null) setNewest(this.#slowFamilies, family, (this.#slowFamilies.get(family) ?? 0) + 1);
       setNewest(this.#slow, path, nowMs);
       touch(this.#slow, slowKeyOf(origin), nowMs);
       return;
     }
-    if (this.#slowFamilies.size > 0 && !this.#fast.has(path)) this.#slowFamilies.delete(familyOf(path) ?? '');
+    if (this.#slowFamilies.size > 0 && !this.#fast.has(path)) this.#slowFamilies.delete(pathFamilyOf(path) ?? '');
     this.#slow.delete(path);
     touch(this.#fast, path, nowMs);
     touch(this.#fast, origin, nowMs);
@@ -80,11 +87,11 @@ export class PathSpeeds {
     const path = pathOf(url);
     if (this.#slow.has(path)) return 'slow paths';
     const hasSlowPaths = this.#slow.size > 0 && ageMs(this.#slow, slowKeyOf(origin), nowMs) < SLOW_TTL_MS;
-    const fastTtlMs = (hasSlowPaths ? FAST_BESIDE_SLOW_TTL_MS : FAST_TTL_MS) + TOUCH_INTERVAL_MS;
+    const fastTtlMs = (hasSlowPaths ? FAST_TTL_WITH_SLOW_PATHS_MS : FAST_TTL_MS) + TOUCH_INTERVAL_MS;
     if (ageMs(this.#fast, path, nowMs) < fastTtlMs) return undefined;
     // URLs with an id are often called only once.
     const isNew = this.#slowFamilies.size > 0 && !this.#fast.has(path);
-    if (isNew && (this.#slowFamilies.get(familyOf(path) ?? '') ?? 0) >= SLOW_FAMILY_PATHS) return 'slow paths';
+    if (isNew && (this.#slowFamilies.get(pathFamilyOf(path) ?? '') ?? 0) >= SLOW_FAMILY_THRESHOLD) return 'slow paths';
     return ageMs(this.#fast, origin, nowMs) < fastTtlMs ? 'other paths' : undefined;
   }
 
@@ -112,7 +119,7 @@ function setNewest(values: Map<string, number>, key: string, value: number): voi
 }
 
 /** Paths that differ only in ids form a family. Paths without an id form one with their siblings, except at the root. */
-function familyOf(path: string): string | null {
+function pathFamilyOf(path: string): string | null {
   const start = path.indexOf('/', path.indexOf('//') + 2);
   if (start < 0) return null;
   const segments = path.slice(start + 1).split('/');

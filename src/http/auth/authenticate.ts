@@ -71,7 +71,7 @@ export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorO
   function toAuthResult(verdict: TokenCheckResult): AuthResult {
     if (verdict.kind === 'unsure') return unavailableError(verdict.why, TOKEN_RETRY_AFTER_MS);
     if (verdict.kind !== 'good') return unauthorized(TOKEN_ERRORS[verdict.kind]);
-    const caller = callers.get(verdict.token) ?? callerOf(verdict.token, tokens);
+    const caller = callers.get(verdict.token) ?? createTokenCaller(verdict.token, tokens);
     callers.set(verdict.token, caller);
     return caller;
   }
@@ -219,7 +219,7 @@ const adminCaller = (by: string): Caller => ({
 export const ANONYMOUS_CALLER = adminCaller('anonymous');
 const NODE_TOKEN_CALLER = adminCaller('token');
 
-function callerOf(
+function createTokenCaller(
   { name, hash, role, tags, namespace, cursorKey, receivers, expiresAtMs }: ClusterToken,
   tokens: () => TokenVerifier,
 ): Caller {

@@ -13,7 +13,7 @@ export type CalendarResult<T> = Result<T, CalendarError>;
 /** Maximum number of lines, days or events in the input. Many of them can be in the past, or belong to one range. */
 export const CALENDAR_ENTRIES_MAX = 5_000;
 /** Maximum length of a line or name quoted in an error message. */
-const QUOTED_CHARS_MAX = 60;
+const ERROR_EXCERPT_CHARS_MAX = 60;
 
 export const DAY_MS = 86_400_000;
 
@@ -31,4 +31,4 @@ export function toEpochDay(year: string, month: string, day: string): number | n
 
 export const tooManyEntriesError = (what: string) =>
   calendarError(`the calendar has more than ${CALENDAR_ENTRIES_MAX} ${what}: leave out the days that are over`);
-export const truncateForMessage = (text: string): string => text.slice(0, QUOTED_CHARS_MAX).toWellFormed();
+export const truncateForMessage = (text: string): string => text.slice(0, ERROR_EXCERPT_CHARS_MAX).toWellFormed();

@@ -148,7 +148,10 @@ function parseDateTime(value: string): DateTimeValue | null {
   };
 }
 
-/** East of Auckland, midnight can be 10:15 UTC of the day before. In Honolulu it is 10:00 UTC of the same day. */
+/**
+ * The largest UTC offset in use (13:45). East of Auckland, midnight can be 10:15 UTC of the day before. In Honolulu it
+ * is 10:00 UTC of the same day.
+ */
 const EARLIEST_MIDNIGHT_SEC = 13.75 * 3_600;
 
 /**

@@ -26,7 +26,7 @@ export interface Certificate {
 
 export function readCertificate(files: CertificateFiles): Result<Certificate, string> {
   const { cert, key } = files;
-  const fingerprint = fingerprintOf(files);
+  const fingerprint = computeFingerprint(files);
   let currentFile = cert;
   try {
     const certificate = readFileSync(cert);
@@ -118,7 +118,7 @@ export function watchCertificate({
    * for one interval.
    */
   function poll(): void {
-    const state = fingerprintOf(files);
+    const state = computeFingerprint(files);
     if (state === NOT_RELOADABLE) return;
     if (state !== fingerprint) hasChanged = true;
     else if (hasChanged) {
@@ -149,7 +149,7 @@ export function watchCertificate({
 
 /** Reloads the certificate if its files have changed. Returns `loaded` if they are unchanged or unusable. */
 function reloadIfChanged(loaded: Certificate): Certificate {
-  const state = fingerprintOf(loaded.files);
+  const state = computeFingerprint(loaded.files);
   const read = state === loaded.fingerprint || state === NOT_RELOADABLE ? null : readCertificate(loaded.files);
   return read?.ok === true ? read.value : loaded;
 }
@@ -162,7 +162,7 @@ const NOT_RELOADABLE: FilesFingerprint = 'only once';
  * Returns a value that changes whenever either file does. Symlinks are followed, because many tools renew a certificate
  * by switching a link.
  */
-function fingerprintOf({ cert, key }: CertificateFiles): FilesFingerprint {
+function computeFingerprint({ cert, key }: CertificateFiles): FilesFingerprint {
   const states = [cert, key].map((file) => {
     try {
       const found = statSync(file, { bigint: true });
@@ -202,7 +202,7 @@ function rejectUnencryptedHttp(server: Server, firstBytesMs: number): void {
       const first: Buffer | null = socket.read();
       // The client disconnected without sending any data.
       if (first === null) return drop();
-      if (IS_HTTP.test(first.toString('latin1', 0, METHOD_CHARS_MAX)))
+      if (HTTP_METHOD_PREFIX.test(first.toString('latin1', 0, METHOD_CHARS_MAX)))
         return closeWithError(socket, apiError('http_malformed', 'this port speaks HTTPS: write https:// in the URL'));
       socket.setTimeout(0).off('timeout', drop).off('error', drop);
       socket.unshift(first);
@@ -212,5 +212,5 @@ function rejectUnencryptedHttp(server: Server, firstBytesMs: number): void {
 }
 
 /** Matches an HTTP method followed by a space. A TLS handshake starts with the byte 22 (RFC 8446 §5.1). */
-const IS_HTTP = /^[A-Z]{3,} /;
+const HTTP_METHOD_PREFIX = /^[A-Z]{3,} /;
 const METHOD_CHARS_MAX = 10;

@@ -21,15 +21,15 @@ export const shouldCompress = ({ body, headers }: Body, requestHeaders: Incoming
   body.length >= COMPRESSED_CHARS_MIN && headers?.etag === undefined && isGzipBrowser(requestHeaders);
 
 /** The fastest gzip level shrinks the dashboard's responses 10 to 30 times. Higher levels gain little more. */
-const LEVEL = 1;
+const GZIP_LEVEL = 1;
 
 /** Compresses on the thread pool. `then` receives null on failure, whose only known cause is lack of memory. */
 export function compress(body: string, then: (compressed: Buffer | null) => void): void {
-  gzip(body, { level: LEVEL }, (error, compressed) => then(error === null ? compressed : null));
+  gzip(body, { level: GZIP_LEVEL }, (error, compressed) => then(error === null ? compressed : null));
 }
 
 /** A stream stays open for hours, so its compressor is limited to 64 KB of memory. */
-const STREAM_OPTIONS = { level: LEVEL, windowBits: 13, memLevel: 6, flush: constants.Z_SYNC_FLUSH } as const;
+const STREAM_OPTIONS = { level: GZIP_LEVEL, windowBits: 13, memLevel: 6, flush: constants.Z_SYNC_FLUSH } as const;
 
 /**
  * Returns a gzip stream that feeds the response and flushes every write, or null if the client is not a browser that

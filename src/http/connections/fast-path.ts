@@ -94,7 +94,7 @@ export function createFastPath(options: FastPathOptions): FastPath {
 function attach(socket: Socket, connections: Map<Socket, FastConnection>, options: FastPathOptions): void {
   const { routes, authenticator, clock, serializeResponse, isClosing, toHttp, handlerDepsFor } = options;
   /** The last validated request head and its route, cached because clients usually repeat the same head. */
-  let head: SimpleHead | null = null;
+  let head: FastPathRequestHead | null = null;
   let fastRoute: FastRoute | undefined;
   let caller: Caller | null = null;
   /** Pipelined data that arrived before the response to the previous request was sent. */
@@ -116,7 +116,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
   }
 
   function acceptHead(received: Buffer): boolean {
-    head = parseSimpleHead(received);
+    head = parseFastPathHead(received);
     fastRoute = head === null ? undefined : routes.get(head.path);
     if (head === null || fastRoute === undefined) return false;
     const requestHead = { url: head.path, headers: head.headers, rawHeaders: head.rawHeaders };
@@ -198,7 +198,7 @@ export const isFastPathRoute = ({ method, path, body, query, bodyOptional, isBul
  * and nothing affects message framing (RFC 9112). All other requests go to node:http, so the two parsers can never
  * disagree about where a request ends (request smuggling).
  */
-interface SimpleHead {
+interface FastPathRequestHead {
   /** The raw bytes of the head, including the empty line. An identical head need not be parsed again. */
   readonly bytes: Buffer;
   readonly path: string;
@@ -211,7 +211,7 @@ interface SimpleHead {
 const HEAD_END = '\r\n\r\n';
 const REQUEST_LINE = /^POST (\/[\w./~-]*) HTTP\/1\.1$/;
 const HEADER_LINE = /^([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)$/;
-const LENGTH = /^[1-9][0-9]{0,8}$/;
+const CONTENT_LENGTH_PATTERN = /^[1-9][0-9]{0,8}$/;
 const ALLOWED_HEADERS: ReadonlySet<string> = new Set([
   'accept',
   'accept-encoding',
@@ -227,7 +227,7 @@ const ALLOWED_HEADERS: ReadonlySet<string> = new Set([
 ]);
 
 /** Parses a request head. Returns null if it is incomplete or does not qualify for the fast path. */
-export function parseSimpleHead(received: Buffer): SimpleHead | null {
+export function parseFastPathHead(received: Buffer): FastPathRequestHead | null {
   const end = received.indexOf(HEAD_END);
   if (end < 0 || end > FAST_PATH_HEAD_BYTES_MAX) return null;
   const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
@@ -245,7 +245,7 @@ export function parseSimpleHead(received: Buffer): SimpleHead | null {
   }
   const { host, connection = 'keep-alive', 'content-type': type, 'content-length': length = '' } = headers;
   if (host === undefined || connection.toLowerCase() !== 'keep-alive' || type !== 'application/json') return null;
-  if (!LENGTH.test(length) || Number(length) > REQUEST_BODY_BYTES_MAX) return null;
+  if (!CONTENT_LENGTH_PATTERN.test(length) || Number(length) > REQUEST_BODY_BYTES_MAX) return null;
   const bytes = Buffer.from(received.subarray(0, end + HEAD_END.length));
   return { bytes, path, bodyBytes: Number(length), headers, rawHeaders };
 }
@@ -254,8 +254,8 @@ export const startsWithBytes = (received: Buffer, bytes: Buffer): boolean =>
   received.length >= bytes.length && received.compare(bytes, 0, bytes.length, 0, bytes.length) === 0;
 
 /**
- * Not an `import`, because that would read every export of `node:http`, including the WebSocket client. It would load
- * Node's own undici and add 25 ms to each start.
+ * Loaded with `getBuiltinModule`, because an `import` would read every export of `node:http`, including the WebSocket
+ * client. That would load Node's own undici and add 25 ms to each start.
  */
 const { STATUS_CODES } = process.getBuiltinModule('node:http');
 
@@ -267,7 +267,7 @@ export const statusText = (status: number): string => STATUS_CODES[status] ?? ''
  */
 export type ResponseSerializer = (response: ApiResponse, closing: boolean) => string;
 
-const VISIBLE = /^[\x20-\x7e]*$/;
+const PRINTABLE_ASCII = /^[\x20-\x7e]*$/;
 
 export function createResponseSerializer(clock: Clock, keepAliveMs: number): ResponseSerializer {
   const keepAliveHeaders = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(keepAliveMs / 1_000)}`;
@@ -283,7 +283,7 @@ export function createResponseSerializer(clock: Clock, keepAliveMs: number): Res
     let extraHeaders = '';
     for (const name in headers) {
       const value = headers[name] ?? '';
-      invariant(VISIBLE.test(value), 'I10', `the header ${name} contains a character that would end it`);
+      invariant(PRINTABLE_ASCII.test(value), 'I10', `the header ${name} contains a character that would end it`);
       extraHeaders += `${name}: ${value}\r\n`;
     }
     return (

@@ -9,7 +9,8 @@ import { type ApiError, apiError } from '../responses/api-error.ts';
 import { closeWithError } from './malformed.ts';
 
 /**
- * Accepts connections from receivers: workers without a URL that get their callbacks over a connection that they open.
+ * Accepts connections from workers (`receivers` in the API), which have no URL and get their callbacks over a
+ * connection that they open.
  */
 export interface ReceiverConnections {
   /**

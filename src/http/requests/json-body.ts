@@ -13,7 +13,7 @@ export interface JsonBody {
 
 const BYTE_ORDER_MARK = 0xfeff;
 /** The gzip magic number (RFC 1952 §2.3.1). */
-const GZIP = Buffer.from([0x1f, 0x8b]);
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 const GZIP_MESSAGE = 'the body is packed with gzip: send it unpacked';
 
 /**
@@ -26,7 +26,7 @@ export function parseJsonBody(bytes: Buffer, isBulk = false): Result<JsonBody, A
   const isValidUtf8 = detectEncoding(bytes) === 'utf-8' && isUtf8(bytes);
   const decoded = isValidUtf8 ? bytes.toString('utf8') : decodeText(bytes);
   if (!isValidUtf8 && decoded.includes(UNDECODABLE_MARKER)) {
-    const isGzip = bytes.subarray(0, GZIP.length).equals(GZIP);
+    const isGzip = bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC);
     return refused(apiError('json_not_utf8', isGzip ? GZIP_MESSAGE : describeInvalidUtf8(decoded)));
   }
   const text = decoded.charCodeAt(0) === BYTE_ORDER_MARK ? decoded.slice(1) : decoded;
@@ -51,7 +51,7 @@ export function parseJsonBody(bytes: Buffer, isBulk = false): Result<JsonBody, A
 
 /**
  * Describes a JSON syntax error. V8's message is not used, because it quotes the body, which may contain a secret
- * (I11), and often has no position.
+ * (invariant I11), and often has no position.
  */
 export function describeJsonError(text: string): string {
   const { at, message } = findJsonSyntaxError(text);
@@ -71,7 +71,8 @@ const VALIDATED_DEPTH = 3;
 
 /**
  * Returns the path of an array or object with more members than any schema allows, or null. This runs before schema
- * validation, because reporting 80,000 invalid items individually would block the event loop for too long (I10).
+ * validation, because reporting 80,000 invalid items individually would block the event loop for too long (invariant
+ * I10).
  */
 export const findOversizedContainer = (value: unknown): string | null => searchOversized(value, null, 1);
 
@@ -95,7 +96,7 @@ function searchOversized(value: unknown, name: string | null, level: number): st
 /** The position and description of a JSON syntax error. */
 export interface JsonSyntaxError {
   readonly at: number;
-  /** A description that does not quote the text, because the text may hold a secret (I11). */
+  /** A description that does not quote the text, because the text may hold a secret (invariant I11). */
   readonly message: string;
 }
 

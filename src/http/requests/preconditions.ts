@@ -32,7 +32,7 @@ export const CREATE_ONLY_HEADER: HeaderParameter = {
  * Builds the ETag from the task ID, the version and a checksum of the body. The version changes when a client updates
  * the task, but not when the task fires. The checksum lets `If-None-Match` detect those changes too.
  */
-export const etagOf = ({ taskId, version }: Task, body: string): string =>
+export const computeTaskEtag = ({ taskId, version }: Task, body: string): string =>
   `"${taskId}-${version}.${crc32(body).toString(36)}"`;
 
 /**

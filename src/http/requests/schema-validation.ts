@@ -18,7 +18,7 @@ export const escapeJsonPointer = (name: string): string => name.replaceAll('~', 
 
 /**
  * Converts Ajv violations to field errors that state the path, the problem and what is allowed. The value is never
- * echoed, because it may be a secret (I11).
+ * echoed, because it may be a secret (invariant I11).
  */
 export function toFieldErrors(violations: readonly SchemaViolation[]): FieldError[] {
   const reported = violations.slice(0, ERRORS_REPORTED_MAX).map(toFieldError);

@@ -82,6 +82,6 @@ export const CONSISTENCY_PARAMETER: Readonly<Record<'consistency', TSchema>> = {
 
 export const consistencyQuery = Type.Object(CONSISTENCY_PARAMETER, { additionalProperties: false });
 
-/** The schema has already checked the value. */
-export const consistencyOf = (query: Readonly<Record<string, string>>): Consistency =>
+/** Returns the consistency level that the query requests. The schema has already validated the value. */
+export const parseConsistency = (query: Readonly<Record<string, string>>): Consistency =>
   query.consistency === 'stale' ? 'stale' : 'linearizable';

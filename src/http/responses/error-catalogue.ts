@@ -48,33 +48,33 @@ type RequestErrorCode =
   | 'too_many_connections'
   | 'internal_error';
 
-const COULD_NOT_COMMIT = 1004;
-const BODY_NOT_UNDERSTOOD = 1000;
+const LEGACY_CODE_COMMIT_FAILED = 1004;
+const LEGACY_CODE_INVALID_BODY = 1000;
 
 export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> = {
   json_malformed: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The body is not JSON',
     meaning: 'The request body could not be parsed. The detail names the place and the problem.',
     remedy: 'Send one JSON value as in RFC 8259: double quotes, no comments, no trailing commas.',
   },
   json_not_utf8: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The body is not UTF-8',
     meaning: 'The body contains bytes that are not UTF-8, such as text in an older Windows code page.',
     remedy: 'Encode the JSON as UTF-8 (RFC 8259 §8.1).',
   },
   json_too_deep: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The JSON is nested too deeply',
     meaning: 'Arrays and objects are nested more deeply than allowed. Many targets could not parse such a body.',
     remedy: 'Send flatter JSON, or put the deep part into a string.',
   },
   body_missing: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The body is missing',
     meaning: 'This operation needs a JSON object as its body, and the request has none.',
@@ -110,7 +110,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     remedy: 'Send `Connection: upgrade` and `Upgrade: xcron`. The detail has the lines for nginx.',
   },
   validation_failed: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The request does not have the expected form',
     meaning:
@@ -181,21 +181,21 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     remedy: 'Use a new key for a new task. To repeat a request, send exactly the same bytes.',
   },
   if_match_refused: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'If-Match or If-None-Match is not valid',
     meaning: 'The header is neither `*` nor a list of ETags in quotation marks.',
     remedy: 'Send the ETag that you received with the task, such as `"128667766067560448-3"`.',
   },
   cursor_refused: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The cursor is not valid',
     meaning: 'The cursor does not come from this list.',
     remedy: 'Send `next_cursor` of the previous page unchanged, or no cursor for the first page.',
   },
   event_id_refused: {
-    number: BODY_NOT_UNDERSTOOD,
+    number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The event id is not valid',
     meaning:
@@ -211,14 +211,14 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
   },
   ...TASK_ERRORS,
   starting: {
-    number: COULD_NOT_COMMIT,
+    number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is starting',
     meaning: 'The node is still reading its log, or getting from the others what it missed. Nothing was done.',
     remedy: 'Try again after Retry-After.',
   },
   no_leader: {
-    number: COULD_NOT_COMMIT,
+    number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'There is no leader',
     meaning:
@@ -226,14 +226,14 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     remedy: 'Try again after Retry-After. If the error persists, bring back the nodes that do not answer.',
   },
   stopping: {
-    number: COULD_NOT_COMMIT,
+    number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is stopping',
     meaning: 'The node no longer accepts requests. Nothing was done.',
     remedy: 'Ask another node, or this one after its restart.',
   },
   storage_failed: {
-    number: COULD_NOT_COMMIT,
+    number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node cannot write to its disk',
     meaning:
@@ -242,7 +242,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
       'If the disk is full, free some space: the node then starts again by itself. Otherwise repair the disk and restart the node.',
   },
   overloaded: {
-    number: COULD_NOT_COMMIT,
+    number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is overloaded',
     meaning: 'Too many writes are waiting, or too many answers that clients have not read. Nothing was done.',

@@ -24,7 +24,7 @@ export interface HandlerDeps {
   readonly writeBatcher: WriteBatcher;
 }
 
-const errorFormatOf = ({ path }: ApiRoute): ErrorFormat =>
+const selectErrorFormat = ({ path }: ApiRoute): ErrorFormat =>
   path.startsWith(ORIGINAL_API_PREFIX) ? 'envelope' : 'problem';
 
 /** Runs the route's handler and passes the response to `onResponse`, exactly once. */
@@ -49,7 +49,7 @@ function runHandler(
 ): void {
   const { cursorKey } = context.caller;
   const finish = (outcome: ApiResponse | StreamingResponse | ApiError): void => {
-    if (isApiError(outcome)) onResponse(errorResponse(outcome, errorFormatOf(route)));
+    if (isApiError(outcome)) onResponse(errorResponse(outcome, selectErrorFormat(route)));
     else
       onResponse(
         cursorKey === null || isStreamingResponse(outcome) ? outcome : encryptResponseCursor(outcome, cursorKey),
@@ -67,7 +67,10 @@ function runHandler(
   else finish(outcome);
 }
 
-/** Logs the route and the error, but never headers or bodies (I11). */
+/**
+ * Logs the route and the error, but never headers or bodies (invariant I11). Returns the `internal_error` for the
+ * client.
+ */
 export function reportInternalError(
   error: unknown,
   method: string,

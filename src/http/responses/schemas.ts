@@ -8,7 +8,7 @@ import { ERROR_CODES } from './error-catalogue.ts';
 
 /** Response schemas for /openapi.json and the generated response types. Tests verify that real responses match them. */
 
-const noExtraProperties = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const id = Type.String({ pattern: '^[1-9][0-9]{0,18}$', description: 'The id of the task.' });
 const count = (description: string) => Type.Integer({ minimum: 0, description });
 /** All instants are RFC 3339, in UTC, with milliseconds. */
@@ -25,23 +25,23 @@ const EXECUTION_STATES = [
   'cancelled',
   'unknown',
 ] as const;
-const wrap = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TSchema);
+const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TSchema);
 
 const runSummary = {
   properties: {
     id: Type.String({ description: 'The target gets it as webhook-id.' }),
     state: enumSchema(EXECUTION_STATES),
     scheduled_at: timestampSchema('When it was due.'),
-    ended_at: wrap(orNull(timestampSchema('Null while the execution runs or waits for its next attempt.'))),
-    status: wrap({ ...orNull(Type.Integer()), description: 'The HTTP status of the last answer.' }),
-    error: wrap({ ...orNull(Type.String()), description: 'Why there was no answer.' }),
+    ended_at: toSchema(orNull(timestampSchema('Null while the execution runs or waits for its next attempt.'))),
+    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the last answer.' }),
+    error: toSchema({ ...orNull(Type.String()), description: 'Why there was no answer.' }),
     attempts: count('How many attempts there were.'),
   },
   required: ['id', 'state', 'scheduled_at', 'ended_at', 'status', 'error', 'attempts'],
   additionalProperties: false,
 };
 
-export const lastRunSchema = wrap({
+export const lastRunSchema = toSchema({
   type: ['object', 'null'],
   description: 'The newest execution; null before the first one, and after it was deleted.',
   ...runSummary,
@@ -51,16 +51,21 @@ export const lastRunSchema = wrap({
 const tableFields = Object.fromEntries(
   TASK_FIELD_ENTRIES.map(([name, { responseSchema, responseDescription }]) => [
     name,
-    wrap(responseDescription === undefined ? responseSchema : { ...responseSchema, description: responseDescription }),
+    toSchema(
+      responseDescription === undefined ? responseSchema : { ...responseSchema, description: responseDescription },
+    ),
   ]),
 );
 
-const namespace = wrap({ ...orNull(Type.String()), description: 'The namespace of the task. Null if it has none.' });
+const namespace = toSchema({
+  ...orNull(Type.String()),
+  description: 'The namespace of the task. Null if it has none.',
+});
 
 const callbackFields = {
   url: Type.String({ description: 'The URL that is called.' }),
   method: enumSchema(CALLBACK_METHODS),
-  headers: wrap({
+  headers: toSchema({
     type: 'object',
     additionalProperties: { type: 'string' },
     description: 'The headers that the task sets.',
@@ -72,42 +77,42 @@ export const taskSchema = Type.Object(
   {
     id,
     namespace,
-    key: wrap({
+    key: toSchema({
       ...orNull(Type.String()),
       description: 'A key that its owner chose; no other scheduled or paused task of its namespace has it.',
     }),
-    name: wrap(orNull(Type.String())),
+    name: toSchema(orNull(Type.String())),
     tags: Type.Array(Type.String()),
     schedule: Type.String(),
-    timezone: wrap({ ...orNull(Type.String()), description: 'Null if the schedule needs none.' }),
-    dst: wrap(enumOrNull(DST_POLICIES)),
-    callback: Type.Object(callbackFields, noExtraProperties),
+    timezone: toSchema({ ...orNull(Type.String()), description: 'Null if the schedule needs none.' }),
+    dst: toSchema(enumOrNull(DST_POLICIES)),
+    callback: Type.Object(callbackFields, noAdditionalProperties),
     retry: Type.Object(
       { attempts: count('How many attempts are made at most.'), backoff: Type.String(), backoff_max: Type.String() },
-      noExtraProperties,
+      noAdditionalProperties,
     ),
     ...tableFields,
     state: enumSchema(['scheduled', 'paused', 'completed', 'cancelled']),
     version: Type.Integer({ minimum: 1, description: 'Increases with each change by its owner. The ETag names it.' }),
-    next_at: wrap(
+    next_at: toSchema(
       orNull(
         timestampSchema('When it is called next. Null while the task is paused, and after its schedule has ended.'),
       ),
     ),
-    last_scheduled_at: wrap(orNull(timestampSchema('The due time of the newest run.'))),
+    last_scheduled_at: toSchema(orNull(timestampSchema('The due time of the newest run.'))),
     run_count: count('Number of runs that were started.'),
     open_executions: count('Number of runs that have not finished.'),
     backfills: Type.Array(
       Type.Object(
         { next: timestampSchema('The due time that runs next.'), through: timestampSchema('The last due time.') },
-        noExtraProperties,
+        noAdditionalProperties,
       ),
       { description: 'What is left of backfills.' },
     ),
     last_run: lastRunSchema,
     created_at: timestampSchema('When it was created.'),
     updated_at: timestampSchema('When its owner last changed it.'),
-    finished_at: wrap(orNull(timestampSchema('When it was completed or cancelled.'))),
+    finished_at: toSchema(orNull(timestampSchema('When it was completed or cancelled.'))),
     over: Type.Optional(
       Type.Literal(true, {
         description:
@@ -115,7 +120,7 @@ export const taskSchema = Type.Object(
       }),
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 /** A task as a list item, with optional extra fields. */
@@ -124,7 +129,7 @@ export const listedTaskSchema = Type.Object(
     ...taskSchema.properties,
     recent_runs: Type.Optional(
       Type.Array(
-        wrap({
+        toSchema({
           type: 'object',
           properties: { run: count('Its number among the runs of the task.'), ...runSummary.properties },
           required: ['run', ...runSummary.required],
@@ -137,7 +142,7 @@ export const listedTaskSchema = Type.Object(
       Type.String({ format: 'date-time', description: 'Present in the list of failing tasks.' }),
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const taskPageSchema = Type.Object(
@@ -151,9 +156,9 @@ export const taskPageSchema = Type.Object(
     more: Type.Optional(
       Type.Boolean({ description: 'Whether others were not looked at for `total`. Present together with it.' }),
     ),
-    next_cursor: wrap({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+    next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 const attemptSchema = Type.Object(
@@ -164,16 +169,16 @@ const attemptSchema = Type.Object(
     task_version: count('The version of the task that was sent.'),
     result: enumSchema(['open', 'succeeded', 'failed', 'lost', 'withheld']),
     claimed_at: timestampSchema('When the attempt was assigned to the node.'),
-    started_at: wrap(orNull(timestampSchema('When the request was sent.'))),
-    ended_at: wrap(orNull(timestampSchema('When the answer was complete, or the attempt was given up.'))),
-    status: wrap({ ...orNull(Type.Integer()), description: 'The HTTP status of the answer.' }),
-    error: wrap({ ...orNull(Type.String()), description: 'Why there was no answer.' }),
-    excerpt: wrap({
+    started_at: toSchema(orNull(timestampSchema('When the request was sent.'))),
+    ended_at: toSchema(orNull(timestampSchema('When the answer was complete, or the attempt was given up.'))),
+    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the answer.' }),
+    error: toSchema({ ...orNull(Type.String()), description: 'Why there was no answer.' }),
+    excerpt: toSchema({
       ...orNull(Type.String()),
       description:
         'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message with which the target reported the end.',
     }),
-    report: wrap({
+    report: toSchema({
       type: ['object', 'null'],
       description: 'The last report of a target that still worked on the run.',
       properties: {
@@ -185,7 +190,7 @@ const attemptSchema = Type.Object(
       additionalProperties: false,
     }),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const executionSchema = Type.Object(
@@ -201,8 +206,8 @@ export const executionSchema = Type.Object(
     late: Type.Boolean({ description: 'Whether it started more than a second after its due time.' }),
     state: enumSchema(EXECUTION_STATES),
     failures: count('How many attempts have failed.'),
-    next_attempt_at: wrap(orNull(timestampSchema('When the next attempt is due.'))),
-    deadline_at: wrap(
+    next_attempt_at: toSchema(orNull(timestampSchema('When the next attempt is due.'))),
+    deadline_at: toSchema(
       orNull(
         timestampSchema(
           'While the target works on the run: when it has to report at the latest. Otherwise the attempt has failed.',
@@ -210,7 +215,7 @@ export const executionSchema = Type.Object(
       ),
     ),
     created_at: timestampSchema('When it was created.'),
-    ended_at: wrap(orNull(timestampSchema('Null while it runs or waits for its next attempt.'))),
+    ended_at: toSchema(orNull(timestampSchema('Null while it runs or waits for its next attempt.'))),
     attempts: Type.Array(attemptSchema),
     body: Type.Optional(
       Type.Unknown({
@@ -218,43 +223,43 @@ export const executionSchema = Type.Object(
       }),
     ),
     sent: Type.Optional(
-      wrap({
+      toSchema({
         ...orNull(
-          Type.Object({ task_version: count('The version of the task.'), ...callbackFields }, noExtraProperties),
+          Type.Object({ task_version: count('The version of the task.'), ...callbackFields }, noAdditionalProperties),
         ),
         description:
           'What the newest attempt has sent, with secrets by name. Null if the task was changed since and this was not kept. Absent before the first attempt, and in lists.',
       }),
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const reportResponseSchema = Type.Object(
   {
     id: Type.String({ description: 'The id of the run.' }),
     state: enumSchema(EXECUTION_STATES),
-    deadline_at: wrap(
+    deadline_at: toSchema(
       orNull(timestampSchema('When the target has to report next at the latest. Null after the end of the run.')),
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const taskReferenceSchema = Type.Object(
   {
     id,
     namespace,
-    key: wrap({ ...orNull(Type.String()), description: 'The key of the task.' }),
-    name: wrap({ ...orNull(Type.String()), description: 'The name of the task.' }),
+    key: toSchema({ ...orNull(Type.String()), description: 'The key of the task.' }),
+    name: toSchema({ ...orNull(Type.String()), description: 'The name of the task.' }),
     state: taskSchema.properties.state,
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const deadLetterSchema = Type.Object(
   { task: taskReferenceSchema, execution: executionSchema },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const failureGroupSchema = Type.Object(
@@ -265,18 +270,18 @@ export const failureGroupSchema = Type.Object(
     count: count('How many runs failed for this reason, among those that this page covers.'),
     first_at: timestampSchema('When the first of them failed.'),
     last_at: timestampSchema('When the last of them failed.'),
-    newest: wrap({
+    newest: toSchema({
       ...orNull(executionSchema),
       description: 'The newest of these runs, or null if it was just deleted.',
     }),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 const runsAndTasks = (description: string) =>
   Type.Object(
     { runs: count('How many runs.'), tasks: count('Of how many tasks.') },
-    { ...noExtraProperties, description },
+    { ...noAdditionalProperties, description },
   );
 
 export const failureCausesSchema = Type.Object(
@@ -291,7 +296,7 @@ export const failureCausesSchema = Type.Object(
           first_at: timestampSchema('When the first of them failed.'),
           last_at: timestampSchema('When the last of them failed.'),
         },
-        noExtraProperties,
+        noAdditionalProperties,
       ),
     ),
     retriable: Type.Object(
@@ -300,14 +305,14 @@ export const failureCausesSchema = Type.Object(
         at_most_once: runsAndTasks('Of tasks whose runs must not be sent twice.'),
       },
       {
-        ...noExtraProperties,
+        ...noAdditionalProperties,
         description:
           'What can be retried of all these runs, by the `delivery` of their tasks. Those of paused and cancelled tasks are left out.',
       },
     ),
-    next_cursor: wrap({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+    next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 const skippedReason = Type.String({
@@ -325,7 +330,7 @@ export const missedRunsSchema = Type.Object(
     through: timestampSchema('The end of the skipped range, just before the due time that was sent.'),
     reason: Type.Optional(skippedReason),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const taskRecordSchema = Type.Object(
@@ -343,20 +348,20 @@ export const taskRecordSchema = Type.Object(
           schedule: Type.Optional(Type.String({ description: 'The schedule until then.' })),
           timezone: Type.Optional(Type.String({ description: 'The time zone until then.' })),
         },
-        { ...noExtraProperties, description: 'The schedule and time zone that a change has replaced.' },
+        { ...noAdditionalProperties, description: 'The schedule and time zone that a change has replaced.' },
       ),
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const pageSchema = (item: TSchema): TSchema =>
   Type.Object(
     {
       items: Type.Array(item),
-      next_cursor: wrap({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+      next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
     },
-    noExtraProperties,
+    noAdditionalProperties,
   );
 
 export const previewSchema = Type.Object(
@@ -370,27 +375,27 @@ export const previewSchema = Type.Object(
             Type.String({ description: 'How a clock change or a policy of the task has moved this time.' }),
           ),
         },
-        noExtraProperties,
+        noAdditionalProperties,
       ),
     ),
     text: Type.String({ description: 'The schedule in words.' }),
     note: Type.Optional(Type.String({ description: 'A remark on all of these times, or why there are none.' })),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const healthSchema = Type.Object(
   {
     ready: Type.Boolean({ description: 'Whether the node takes requests.' }),
     state: Type.String({ description: 'The state of the node, such as `recovering` or `serving`.' }),
-    reason: wrap({ ...orNull(Type.String()), description: 'Why it does not take requests.' }),
+    reason: toSchema({ ...orNull(Type.String()), description: 'Why it does not take requests.' }),
     warnings: Type.Optional(
       Type.Array(Type.String(), {
         description: 'Problems that an operator should know about, although the node works.',
       }),
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const problemSchema = Type.Object(
@@ -406,10 +411,10 @@ export const problemSchema = Type.Object(
           path: Type.String({ description: 'Which field is wrong, as a JSON Pointer such as `/callback/url`.' }),
           message: Type.String({ description: 'What is wrong there.' }),
         },
-        noExtraProperties,
+        noAdditionalProperties,
       ),
     ),
     task_id: Type.Optional(id),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );

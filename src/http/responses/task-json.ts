@@ -69,8 +69,8 @@ const lastRunJson = (run: Execution | undefined): string =>
   run === undefined ? 'null' : JSON.stringify(runSummary(run));
 
 /**
- * Maps the internal state `held` to `attempting`. A preclaimed run becomes visible only at its due time, when it is
- * being sent.
+ * Maps the internal state `held` to `attempting`. A run that was claimed ahead of time becomes visible only at its due
+ * time, when it is being sent.
  */
 const publicState = (state: Execution['state']): Exclude<Execution['state'], 'held'> =>
   state === 'held' ? 'attempting' : state;

@@ -217,7 +217,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
 });
 
 type ActionCommand = PauseTask | ResumeTask | CancelTask | RunTask | RetryWaiting;
-type CommandFor = (taskId: TaskId) => ActionCommand;
+type CommandBuilder = (taskId: TaskId) => ActionCommand;
 
 /**
  * Returns a function that builds the command for a task. Each run gets an idempotency key derived from the request's
@@ -226,8 +226,8 @@ type CommandFor = (taskId: TaskId) => ActionCommand;
 function createCommandBuilder(
   { type }: BulkAction,
   keyHeader: string | readonly string[] | undefined,
-): CommandFor | ApiError {
-  const withoutKey: CommandFor = (taskId) => ({ type, taskId, version: null });
+): CommandBuilder | ApiError {
+  const withoutKey: CommandBuilder = (taskId) => ({ type, taskId, version: null });
   if (type !== 'RunTask' || keyHeader === undefined) return withoutKey;
   const idempotencyOf = (taskId: string) => parseIdempotencyKey(keyHeader, 'POST /v1/tasks/bulk/run', '', `/${taskId}`);
   const longest = idempotencyOf(LARGEST_TASK_ID);
@@ -275,7 +275,7 @@ const EMPTY_RESULT: BatchResult = { done: 0, failed: [], hasUnknownOutcome: fals
  */
 async function submitBatch(
   tasks: readonly Task[],
-  commandFor: CommandFor,
+  commandFor: CommandBuilder,
   { node, requestContext }: ApiContext,
 ): Promise<BatchResult> {
   const outcomes = await Promise.all(

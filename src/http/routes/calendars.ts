@@ -20,7 +20,7 @@ import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
 
 /** /v1/calendars: calendars of excluded days that tasks can reference. */
 
-const noExtraProperties = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const name = Type.String({ description: 'The name of the calendar.' });
 const days = Type.Array(Type.String(), {
   description: 'Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`.',
@@ -96,7 +96,7 @@ const setCalendar: ApiRoute = {
     description: 'The calendar as it is kept. Days before last year are left out.',
     schema: Type.Object(
       { ...calendar, changed: Type.Boolean({ description: 'False if it had these days already.' }) },
-      noExtraProperties,
+      noAdditionalProperties,
     ),
   },
   errors: ['operation_refused', 'feature_level_too_low', 'outcome_unknown'],
@@ -137,7 +137,7 @@ const listCalendars: ApiRoute = {
   success: {
     status: 200,
     description: 'All calendars that tasks here can name, sorted by name.',
-    schema: Type.Object({ items: Type.Array(Type.Object(calendar, noExtraProperties)) }, noExtraProperties),
+    schema: Type.Object({ items: Type.Array(Type.Object(calendar, noAdditionalProperties)) }, noAdditionalProperties),
   },
   errors: ['validation_failed'],
   async handle({ params: { namespace } }, { node }) {
@@ -159,7 +159,7 @@ const readOneCalendar: ApiRoute = {
   path: '/v1/calendars/{name}',
   params,
   summary: 'Show the days of a calendar',
-  success: { status: 200, description: 'The calendar.', schema: Type.Object(calendar, noExtraProperties) },
+  success: { status: 200, description: 'The calendar.', schema: Type.Object(calendar, noAdditionalProperties) },
   errors: ['calendar_not_found', 'validation_failed'],
   async handle({ params: { name: localName = '', namespace } }, { node }) {
     const calendars = await readCalendars(node);
@@ -182,7 +182,7 @@ const removeCalendar: ApiRoute = {
   success: {
     status: 200,
     description: 'It is removed.',
-    schema: Type.Object({ name, removed: Type.Boolean({ description: 'Always true.' }) }, noExtraProperties),
+    schema: Type.Object({ name, removed: Type.Boolean({ description: 'Always true.' }) }, noAdditionalProperties),
   },
   errors: ['calendar_not_found', 'validation_failed', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
   async handle({ params: { name: localName = '', namespace } }, context): Promise<ApiResponse | ApiError> {

@@ -56,7 +56,7 @@ export function createAdminRoute(operation: AdminOperation): ApiRoute {
     },
     errors: isRead ? errors : [...errors, 'idempotency_key_refused'],
     async handle(request, { node, requestContext, host, rules }) {
-      const requestId = isRead ? ok(null) : requestIdOf(request, operation);
+      const requestId = isRead ? ok(null) : deriveCommandId(request, operation);
       if (!requestId.ok) return requestId.error;
       const inputValues = isRead ? parseQueryInput(request.query, input) : ((request.json?.value ?? {}) as AdminInput);
       const outcome = await operation.run(inputValues, {
@@ -71,7 +71,7 @@ export function createAdminRoute(operation: AdminOperation): ApiRoute {
   };
 }
 
-function requestIdOf({ headers, json }: ApiRequest, { name }: AdminOperation): Result<CommandId | null, ApiError> {
+function deriveCommandId({ headers, json }: ApiRequest, { name }: AdminOperation): Result<CommandId | null, ApiError> {
   const key = parseIdempotencyKey(headers['idempotency-key'], `POST /v1/cluster/${name}`, json?.text ?? '');
   if (!key.ok) return key;
   // The id includes the fingerprint, so the same key with a different request is a different operation.

@@ -20,7 +20,7 @@ import type { ApiRequest, ApiRoute, ResponseStream } from '../route.ts';
 
 /** /v1/events: the live event stream of the cluster. */
 
-const ONE_KIND = `(${EVENT_KINDS.join('|')})`;
+const EVENT_KIND_PATTERN = `(${EVENT_KINDS.join('|')})`;
 
 const readEvents: ApiRoute = {
   id: 'readEvents',
@@ -37,7 +37,7 @@ const readEvents: ApiRoute = {
       ),
       kind: Type.Optional(
         Type.String({
-          pattern: `^\\s*${ONE_KIND}(\\s*,\\s*${ONE_KIND})*\\s*$`,
+          pattern: `^\\s*${EVENT_KIND_PATTERN}(\\s*,\\s*${EVENT_KIND_PATTERN})*\\s*$`,
           description: `the kinds of events to send, separated by commas. There are ${EVENT_KINDS.join(', ')}`,
         }),
       ),
@@ -168,8 +168,8 @@ export class EventStream implements EventSubscriber {
     }
     let text = '';
     for (const event of events) {
-      // A preclaimed run is published after newer events. Omit its ID, which would move the client's resume position
-      // backwards.
+      // The event of a run that was claimed before its due time is published at that due time, after newer events. Omit
+      // its ID, which would move the client's resume position backwards.
       const id = event.visibleAtMs === null ? `id: ${event.id}\n` : '';
       text += `${id}event: ${event.kind}\ndata: ${event.text}\n\n`;
     }

@@ -7,7 +7,7 @@ import {
   pageResponse,
   parsePageQuery,
 } from '../requests/pagination.ts';
-import { consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
+import { consistencyQuery, parseConsistency } from '../requests/shared-parameters.ts';
 import { findTask, findTaskId, requestedTaskNotFound } from '../requests/task-lookup.ts';
 import { apiError, unavailableError } from '../responses/api-error.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../responses/schemas.ts';
@@ -26,12 +26,12 @@ const listExecutions: ApiRoute = {
   errors: ['task_not_found', 'cursor_refused'],
   async handle(request, { node }) {
     const { query } = request;
-    const taskId = await findTaskId(request, node, consistencyOf(query));
+    const taskId = await findTaskId(request, node, parseConsistency(query));
     if (typeof taskId !== 'string') return taskId;
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listVisibleExecutions(taskId, after, limit + 1, consistencyOf(query));
+    const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFound(request);
     return pageResponse(read.value, limit, executionJson, ({ run }) => encodeExecutionCursor(run));
@@ -47,12 +47,12 @@ const readExecution: ApiRoute = {
   success: { status: 200, description: 'The execution.', schema: executionSchema },
   errors: ['execution_not_found'],
   async handle(request, { node }) {
-    const taskId = await findTaskId(request, node, consistencyOf(request.query));
+    const taskId = await findTaskId(request, node, parseConsistency(request.query));
     const run = /^[1-9][0-9]{0,14}$/.test(request.params.run ?? '') ? Number(request.params.run) : null;
     const missing = apiError('execution_not_found', 'this task has no execution with the run number in the path');
     if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? missing : taskId;
     if (run === null) return missing;
-    const read = await node.readExecution(taskId, run, consistencyOf(request.query));
+    const read = await node.readExecution(taskId, run, parseConsistency(request.query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return missing;
     const task = await node.readTask(taskId, 'stale');
@@ -69,7 +69,7 @@ const listEvents: ApiRoute = {
   success: { status: 200, description: 'All events that are kept.', schema: pageSchema(taskRecordSchema) },
   errors: ['task_not_found'],
   async handle(request, { node }) {
-    const task = await findTask(request, node, consistencyOf(request.query));
+    const task = await findTask(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
     return { status: 200, body: pageJson(taskHistoryOf(task).map(taskRecordJson), null) };
   },

@@ -9,7 +9,7 @@ import {
   pageQuerySchema,
   parsePageQuery,
 } from '../requests/pagination.ts';
-import { consistencyOf } from '../requests/shared-parameters.ts';
+import { parseConsistency } from '../requests/shared-parameters.ts';
 import { failureCausesSchema } from '../responses/schemas.ts';
 import { toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
@@ -24,20 +24,20 @@ import {
 /** Dead letters grouped by target and failure reason, so that an outage of one target appears as one row. */
 
 /** A count of runs, and the set of tasks that they belong to. */
-interface Tally {
+interface RunCounter {
   runs: number;
   readonly tasks: Set<TaskId>;
 }
 
-interface Cause extends Tally {
+interface Cause extends RunCounter {
   readonly target: string;
   readonly newest: RunFailure;
   firstAtMs: number;
 }
 
-const createTally = (): Tally => ({ runs: 0, tasks: new Set() });
+const createRunCounter = (): RunCounter => ({ runs: 0, tasks: new Set() });
 
-function addToTally(to: Tally, taskId: TaskId): void {
+function countRun(to: RunCounter, taskId: TaskId): void {
   to.runs += 1;
   to.tasks.add(taskId);
 }
@@ -63,22 +63,25 @@ export const listFailureCauses: ApiRoute = {
     if (!range.ok) return range.error;
     const { limit, after } = page.value;
     const causes = new Map<string, Cause>();
-    const retriable: Readonly<Record<Delivery, Tally>> = { at_least_once: createTally(), at_most_once: createTally() };
+    const retriable: Readonly<Record<Delivery, RunCounter>> = {
+      at_least_once: createRunCounter(),
+      at_most_once: createRunCounter(),
+    };
     const next = await scanFailures(node, {
       filter: query,
       range: range.value,
       after,
-      consistency: consistencyOf(query),
+      consistency: parseConsistency(query),
       visit(failure, task) {
         const target = callbackOriginOf(task);
         const name = `${target} ${failureReasonOf(failure)}`;
         const existing = causes.get(name);
         if (existing === undefined && causes.size === limit) return false;
-        const cause = existing ?? { ...createTally(), target, newest: failure, firstAtMs: failure.endedAtMs };
+        const cause = existing ?? { ...createRunCounter(), target, newest: failure, firstAtMs: failure.endedAtMs };
         causes.set(name, cause);
-        addToTally(cause, task.taskId);
+        countRun(cause, task.taskId);
         cause.firstAtMs = failure.endedAtMs;
-        if (mayBeRetried(task)) addToTally(retriable[task.definition.delivery], task.taskId);
+        if (mayBeRetried(task)) countRun(retriable[task.definition.delivery], task.taskId);
         return true;
       },
     });

@@ -55,7 +55,7 @@ export const FAILURE_FILTER = {
 
 export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER]?: string };
 
-/** Returns the scheme, host and port of the task's callback, or the name of its receiver. */
+/** Returns the scheme, host and port of the task's callback, or the name of its worker. */
 export const callbackOriginOf = ({ definition }: Task): string =>
   parseTargetKeys(effectiveCallbackUrl(definition)).origin;
 

@@ -13,7 +13,7 @@ import {
   pageResponse,
   parsePageQuery,
 } from '../requests/pagination.ts';
-import { consistencyOf, NON_EMPTY_FILTER } from '../requests/shared-parameters.ts';
+import { NON_EMPTY_FILTER, parseConsistency } from '../requests/shared-parameters.ts';
 import { findTaskId } from '../requests/task-lookup.ts';
 import { emptyBodySchema } from '../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, submitError, unavailableError } from '../responses/api-error.ts';
@@ -35,7 +35,7 @@ import {
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
-import { runOfTaskJson } from './overview.ts';
+import { serializeRunWithTask } from './overview.ts';
 import { taskResponse } from './tasks.ts';
 
 /** Routes for failures across all tasks: dead letters, their retries, and missed due times. */
@@ -54,14 +54,14 @@ const listDeadLetters: ApiRoute = {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listDeadLetters(after, limit + 1, consistencyOf(query));
+    const read = await node.listDeadLetters(after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
-    return pageResponse(rows, limit, runOfTaskJson, cursorOf, through && encodeDeadLetterCursor(through));
+    return pageResponse(rows, limit, serializeRunWithTask, encodeRowCursor, through && encodeDeadLetterCursor(through));
   },
 };
 
-const cursorOf = ({ execution: { taskId, run, endedAtMs } }: ExecutionWithTask): string =>
+const encodeRowCursor = ({ execution: { taskId, run, endedAtMs } }: ExecutionWithTask): string =>
   encodeDeadLetterCursor({ taskId, run, endedAtMs: endedAtMs ?? 0 });
 
 /** Dead letters grouped by task and failure reason, so that an outage of one target appears as a few rows. */
@@ -92,7 +92,7 @@ const listFailureGroups: ApiRoute = {
       filter: query,
       range: range.value,
       after,
-      consistency: consistencyOf(query),
+      consistency: parseConsistency(query),
       visit(failure, task) {
         const key = `${failure.taskId} ${failureReasonOf(failure)}`;
         const existing = groups.get(key);
@@ -288,7 +288,7 @@ const listMissed: ApiRoute = {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listMissed(after, limit + 1, consistencyOf(query));
+    const read = await node.listMissed(after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     return pageResponse(

@@ -168,7 +168,8 @@ const skipRun: ApiRoute = {
 };
 
 /**
- * Reads the newest executions, which include any that a node has preclaimed. Skips the read if the task has never run.
+ * Reads the newest runs, including any that a node has claimed before their due time. Skips the read if the task has
+ * never run.
  */
 async function readRecentExecutions(
   task: Task,

@@ -202,23 +202,23 @@ export function createMetricsRegistry(
   const readQueues = cachePerScrape(() => node.queueMetrics());
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: HOUR_MS });
   for (const name of EVENT_LOOP_LAG_METRICS) registry.removeSingleMetric(name);
-  register(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
-  register(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () =>
+  registerMetric(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
+  registerMetric(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () =>
     singleSample(node.health().ready ? 1 : 0),
   );
-  register(registry, 'xcron_leader', 'gauge', '1 if this node is the leader.', () =>
+  registerMetric(registry, 'xcron_leader', 'gauge', '1 if this node is the leader.', () =>
     singleSample(node.status().role === 'leader' ? 1 : 0),
   );
   if (dataDirectory !== null) {
-    register(
+    registerMetric(
       registry,
       'xcron_disk_free_bytes',
       'gauge',
       'Free space for this user on the disk of the data directory.',
-      () => freeBytes(dataDirectory),
+      () => sampleFreeDiskBytes(dataDirectory),
     );
   }
-  register(
+  registerMetric(
     registry,
     'xcron_certificate_expires_timestamp_seconds',
     'gauge',
@@ -226,15 +226,15 @@ export function createMetricsRegistry(
     () => (certificateExpiresAtMs === null ? [] : singleSample(certificateExpiresAtMs() / 1_000)),
   );
   for (const [name, kind, help, read] of METRIC_DEFINITIONS)
-    register(registry, name, kind, help, () => read(readNode()));
-  register(
+    registerMetric(registry, name, kind, help, () => read(readNode()));
+  registerMetric(
     registry,
     'xcron_queue_depth',
     'gauge',
     'Due runs in each of the largest and oldest queues. Only the leader exports it.',
     () => readQueues().map((queue) => ({ value: queue.depth, labels: labelQueue(queue) })),
   );
-  register(
+  registerMetric(
     registry,
     'xcron_queue_oldest_age_seconds',
     'gauge',
@@ -272,7 +272,7 @@ const labelQueue = ({ target, namespace, limit, kind, isSlowPath }: QueueMetrics
 });
 
 /** Samples the free disk space. An error yields no sample, so that the scrape does not fail. */
-async function freeBytes(directory: string): Promise<readonly Sample[]> {
+async function sampleFreeDiskBytes(directory: string): Promise<readonly Sample[]> {
   try {
     const { bavail, bsize } = await statfs(directory);
     return singleSample(bavail * bsize);
@@ -285,7 +285,7 @@ async function freeBytes(directory: string): Promise<readonly Sample[]> {
  * Registers a metric whose samples come from `read`. prom-client's metric classes do their own counting, but these
  * values are already counted, so the registry gets a minimal metric-like object.
  */
-function register(
+function registerMetric(
   registry: Registry,
   name: string,
   type: MetricType,

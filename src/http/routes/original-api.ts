@@ -97,8 +97,8 @@ function toOriginalFieldNames(error: ApiError): ApiError {
 }
 
 /**
- * Names a task that was migrated from the first xcron. The task has a new ID, and its old ID, which clients know, is
- * its key.
+ * Returns the lookup key of a task that was migrated from the legacy xcron. The task has a new ID, and its old ID,
+ * which clients know, is its key.
  */
 const migratedTaskName = (taskId: TaskId) => ({ key: taskId });
 

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../node/api.ts';
 import { countParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
-import { CONSISTENCY_PARAMETER, consistencyOf, consistencyQuery } from '../requests/shared-parameters.ts';
+import { CONSISTENCY_PARAMETER, consistencyQuery, parseConsistency } from '../requests/shared-parameters.ts';
 import { unavailableError } from '../responses/api-error.ts';
 import { deadLetterSchema } from '../responses/schemas.ts';
 import { executionJson, taskReference } from '../responses/task-json.ts';
@@ -9,7 +9,7 @@ import type { ApiRoute } from '../route.ts';
 
 /** Routes for the overview: running executions, and the forecast for the next 24 hours. */
 
-const noExtraProperties = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const count = (description: string) => Type.Integer({ minimum: 0, description });
 
 const listRunning: ApiRoute = {
@@ -25,7 +25,7 @@ const listRunning: ApiRoute = {
       ),
       ...CONSISTENCY_PARAMETER,
     },
-    noExtraProperties,
+    noAdditionalProperties,
   ),
   success: {
     status: 200,
@@ -35,20 +35,20 @@ const listRunning: ApiRoute = {
         items: Type.Array(deadLetterSchema),
         more: Type.Boolean({ description: 'Whether more runs than these are under way.' }),
       },
-      noExtraProperties,
+      noAdditionalProperties,
     ),
   },
   errors: [],
   async handle({ query }, { node }) {
     const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
-    const read = await node.overview.running(limit, consistencyOf(query));
+    const read = await node.overview.running(limit, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { runs, isTruncated } = read.value;
-    return { status: 200, body: `{"items":[${runs.map(runOfTaskJson).join(',')}],"more":${isTruncated}}` };
+    return { status: 200, body: `{"items":[${runs.map(serializeRunWithTask).join(',')}],"more":${isTruncated}}` };
   },
 };
 
-export function runOfTaskJson({ task, execution }: ExecutionWithTask): string {
+export function serializeRunWithTask({ task, execution }: ExecutionWithTask): string {
   return `{"task":${JSON.stringify(taskReference(task))},"execution":${executionJson(execution)}}`;
 }
 
@@ -73,12 +73,12 @@ const readForecast: ApiRoute = {
             'False if there are too many tasks: then only the next run is counted of those that are due later.',
         }),
       },
-      noExtraProperties,
+      noAdditionalProperties,
     ),
   },
   errors: [],
   async handle({ query }, { node }) {
-    const read = await node.overview.forecast(consistencyOf(query));
+    const read = await node.overview.forecast(parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { fromMs, minutes, isComplete } = read.value;
     return {

@@ -2,7 +2,7 @@ import { type Static, Type } from 'typebox';
 import { invariant } from '../../invariant.ts';
 import { ok, type Result } from '../../result.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
-import { dependsOnTaskId, describeFire, describeRestrictions, jitterNote } from '../../schedule/preview.ts';
+import { dependsOnTaskId, describeFire, describeMaxJitter, describeRestrictions } from '../../schedule/preview.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import type { Refusal, TaskDraft } from '../../tasks/command.ts';
 import {
@@ -42,27 +42,32 @@ import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts'
  * a range.
  */
 const PLACEHOLDER_TASK_ID = '1' as TaskId;
-const COUNT = countParameterSchema(
+const COUNT_PARAMETER = countParameterSchema(
   PREVIEW_COUNT_MAX,
   `how many times to show; the default is ${PREVIEW_COUNT_DEFAULT}`,
 );
-const countOf = ({ count }: ApiRequest['query']): number => Number(count ?? PREVIEW_COUNT_DEFAULT);
-const FROM = Type.Optional(instantSchema('As if the task were created at this instant (RFC 3339); by default now.'));
-const NEW_SCHEDULE = Type.Optional(
+const parseCount = ({ count }: ApiRequest['query']): number => Number(count ?? PREVIEW_COUNT_DEFAULT);
+const FROM_PARAMETER = Type.Optional(
+  instantSchema('As if the task were created at this instant (RFC 3339); by default now.'),
+);
+const NEW_SCHEDULE_PARAMETER = Type.Optional(
   Type.String({
     description:
       'Another schedule, as in a task. The answer says what the task would do with it and with the fields below, each of which has its default if it is left out.',
   }),
 );
-const SUCCESS = { status: 200, description: 'The next times.', schema: previewSchema } as const;
+const PREVIEW_SUCCESS = { status: 200, description: 'The next times.', schema: previewSchema } as const;
 
 const previewSchedule: ApiRoute = {
   id: 'previewSchedule',
   method: 'GET',
   path: '/v1/schedule/preview',
   summary: 'Show when a schedule would fire, and describe it in words',
-  query: Type.Object({ ...previewQuery, from: FROM, count: COUNT }, { additionalProperties: false }),
-  success: SUCCESS,
+  query: Type.Object(
+    { ...previewQuery, from: FROM_PARAMETER, count: COUNT_PARAMETER },
+    { additionalProperties: false },
+  ),
+  success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
   handle: ({ query }, context) => renameScheduleErrors(previewDraft(parseTimingQuery(query), query, context)),
 };
@@ -80,9 +85,9 @@ const previewNewTask: ApiRoute = {
   role: 'viewer',
   path: '/v1/schedule/preview',
   summary: 'Show when a new task would fire; takes the same body as its creation',
-  query: Type.Object({ from: FROM, count: COUNT }, { additionalProperties: false }),
+  query: Type.Object({ from: FROM_PARAMETER, count: COUNT_PARAMETER }, { additionalProperties: false }),
   body: previewBody,
-  success: SUCCESS,
+  success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
   handle({ query, json }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
@@ -100,14 +105,14 @@ function previewDraft(
   if (nowMs === null) return fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE);
   const draft = draftTiming(timing, defaults);
   if (!draft.ok) return draft.error;
-  const context = contextAt(nowMs, planner);
+  const context = createPreviewContext(nowMs, planner);
   const created = simulateCreate(draft.value, context);
   if (!created.ok) return refusalResponse(created.error, draft.value);
   const schedule = planner.resolveCalendars(created.value.definition.schedule);
   // Jitter depends on the task ID but does not change which occurrences exist, so compute them without it.
   const withoutJitter =
     draft.value.jitterMs == null ? created : simulateCreate({ ...draft.value, jitterMs: null }, context);
-  const display = { count: countOf(query), timezone: draft.value.timezone };
+  const display = { count: parseCount(query), timezone: draft.value.timezone };
   const next = withoutJitter.ok ? computePreviewTimes(withoutJitter.value, context, display) : [];
   const times = next.map((time) => ({ ...time, notes: [...time.notes, ...jitterNotes(schedule, time.atMs)] }));
   const example = 'H and ~ stand for values that depend on the id of the task: these times are an example';
@@ -128,7 +133,7 @@ function simulateCreate(draft: TaskDraft, context: DecisionContext): Result<Task
   return ok(createTask(event, 'preview', context.nowMs));
 }
 
-const contextAt = (nowMs: number, planner: SchedulePlanner): DecisionContext => ({
+const createPreviewContext = (nowMs: number, planner: SchedulePlanner): DecisionContext => ({
   nowMs,
   logTimeMs: nowMs,
   planner,
@@ -141,8 +146,11 @@ const previewTask: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}/preview',
   summary: 'Show when a task fires next, or would fire after a change of its schedule',
-  query: Type.Object({ ...previewQuery, format: NEW_SCHEDULE, count: COUNT }, { additionalProperties: false }),
-  success: SUCCESS,
+  query: Type.Object(
+    { ...previewQuery, format: NEW_SCHEDULE_PARAMETER, count: COUNT_PARAMETER },
+    { additionalProperties: false },
+  ),
+  success: PREVIEW_SUCCESS,
   errors: ['task_not_found', 'schedule_refused', 'timezone_refused'],
   async handle(request, { node, clock, defaults }) {
     const { count: _, format, ...rest } = request.query;
@@ -150,7 +158,7 @@ const previewTask: ApiRoute = {
       return fieldError('validation_failed', '/format', 'is needed if other fields of the schedule are given');
     const found = await findTask(request, node);
     if ('failed' in found) return found;
-    const context = contextAt(clock.nowMs(), node.planner);
+    const context = createPreviewContext(clock.nowMs(), node.planner);
     let task = await toClientView(found, node);
     if (format !== undefined) {
       const draft = draftTiming(parseTimingQuery(request.query), defaults);
@@ -162,7 +170,7 @@ const previewTask: ApiRoute = {
     const { resumed, note } = simulateResume(task, context, node.status().schedulingPaused);
     const timezone = scheduleZoneOf(task.definition.schedule) ?? defaults.timezone;
     return previewResponse(
-      computePreviewTimes(resumed, context, { count: countOf(request.query), timezone }),
+      computePreviewTimes(resumed, context, { count: parseCount(request.query), timezone }),
       describeTiming(task),
       note,
     );
@@ -238,7 +246,7 @@ function computePreviewTimes(
 }
 
 function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
-  const note = jitterNote(schedule, atMs);
+  const note = describeMaxJitter(schedule, atMs);
   return note === null ? [] : [note];
 }
 

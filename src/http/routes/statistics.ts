@@ -4,7 +4,7 @@ import { STATISTICS_WINDOWS, type StatisticsCounts, type StatisticsWindow } from
 import { enumSchema } from '../requests/task-schema.ts';
 import type { ApiRoute } from '../route.ts';
 
-const noExtraProperties = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const instant = Type.String({ format: 'date-time', description: 'When the bucket begins.' });
 const count = (description: string) => Type.Integer({ minimum: 0, description });
 const milliseconds = (description: string) => Type.Number({ minimum: 0, description });
@@ -34,7 +34,7 @@ const counts = {
   }),
 };
 
-export const statisticsCountsSchema = Type.Object(counts, noExtraProperties);
+export const statisticsCountsSchema = Type.Object(counts, noAdditionalProperties);
 
 const statisticsSchema = Type.Object(
   {
@@ -45,7 +45,7 @@ const statisticsSchema = Type.Object(
       description: 'Log time since which this node has counted: its start, or the last snapshot that it received.',
     }),
     total: statisticsCountsSchema,
-    buckets: Type.Array(Type.Object({ at: instant, ...counts }, noExtraProperties), {
+    buckets: Type.Array(Type.Object({ at: instant, ...counts }, noAdditionalProperties), {
       description: 'Oldest first; the last bucket is not complete.',
     }),
     slow_targets: Type.Array(
@@ -56,7 +56,7 @@ const statisticsSchema = Type.Object(
           mean_ms: milliseconds('How long these took on average.'),
           max_ms: milliseconds('How long the slowest took.'),
         },
-        noExtraProperties,
+        noAdditionalProperties,
       ),
       {
         description:
@@ -64,7 +64,7 @@ const statisticsSchema = Type.Object(
       },
     ),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
 export const statisticsRoute: ApiRoute = {
@@ -75,7 +75,7 @@ export const statisticsRoute: ApiRoute = {
   summary: 'Read recent statistics of the whole cluster, as far as this node has applied its log',
   query: Type.Object(
     { window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')) },
-    noExtraProperties,
+    noAdditionalProperties,
   ),
   success: { status: 200, description: 'Counts, by log time.', schema: statisticsSchema },
   errors: [],

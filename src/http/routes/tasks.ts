@@ -40,15 +40,15 @@ import {
 } from '../requests/pagination.ts';
 import {
   CREATE_ONLY_HEADER,
-  etagOf,
+  computeTaskEtag,
   IF_MATCH_HEADER,
   IF_NONE_MATCH_HEADER,
   parsePreconditions,
 } from '../requests/preconditions.ts';
 import {
-  consistencyOf,
   consistencyQuery,
   IDEMPOTENCY_HEADER,
+  parseConsistency,
   parseIdempotencyKey,
   parseTraceparent,
   TRACE_HEADER,
@@ -104,7 +104,7 @@ export async function taskResponse(
 
 function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
   const body = taskJson(view.task, lastRun(view));
-  return { status, body, headers: { etag: etagOf(view.task, body), ...headers } };
+  return { status, body, headers: { etag: computeTaskEtag(view.task, body), ...headers } };
 }
 
 const createTask: ApiRoute = {
@@ -270,7 +270,7 @@ const readTask: ApiRoute = {
   success: { status: 200, description: 'The task.', schema: taskSchema, headers: ETAG_HEADER },
   errors: ['task_not_found'],
   async handle(request, { node }) {
-    const task = await findTask(request, node, consistencyOf(request.query));
+    const task = await findTask(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
     // The task was just read on this node, so a stale read of its runs is current enough.
     const view = await node.readTaskViews([task], 1, 'stale');
@@ -337,7 +337,7 @@ const listTasks: ApiRoute = {
       ...(query.search === undefined ? {} : { search: query.search }),
       newestFirst: query.order === 'newest',
     };
-    const display = { runs: Number(query.runs ?? 0), consistency: consistencyOf(query) };
+    const display = { runs: Number(query.runs ?? 0), consistency: parseConsistency(query) };
     if (query.failing !== undefined) {
       const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingCursor);
       if (!page.ok) return page.error;
@@ -355,7 +355,7 @@ const listTasks: ApiRoute = {
 
 /**
  * Builds a page of tasks in ID order. Tasks are read in batches, so that the page size and memory use stay bounded
- * however large the tasks are (I10).
+ * however large the tasks are (invariant I10).
  */
 async function listPage(
   { node, responseBudget }: ApiContext,

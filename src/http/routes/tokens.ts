@@ -15,7 +15,7 @@ import type { ApiRoute } from '../route.ts';
 
 /** /v1/tokens: management of cluster tokens, which control API access and permissions. */
 
-const noExtraProperties = { additionalProperties: false } as const;
+const noAdditionalProperties = { additionalProperties: false } as const;
 const NAME_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
 const nullable = (type: 'string' | 'array', description: string, more: object = {}) =>
   Type.Unsafe<unknown>({ type: [type, 'null'], description, ...more });
@@ -44,10 +44,10 @@ const tokenSchema = Type.Object(
     created_at: Type.String({ format: 'date-time', description: 'When it was created.' }),
     created_by: Type.String({ description: 'Who created it, as in the audit.' }),
   },
-  noExtraProperties,
+  noAdditionalProperties,
 );
 
-const onlyFor = (...roles: readonly Role[]) => ({ properties: { role: { enum: roles } } });
+const requireRoleSchema = (...roles: readonly Role[]) => ({ properties: { role: { enum: roles } } });
 
 const createBody = Type.Object(
   {
@@ -82,13 +82,13 @@ const createBody = Type.Object(
     expires_at: Type.Optional(instantSchema('An instant as in RFC 3339, in the future; by default it never expires.')),
   },
   {
-    ...noExtraProperties,
+    ...noAdditionalProperties,
     dependentSchemas: {
-      tags: onlyFor('viewer', 'editor'),
-      namespace: onlyFor('receiver', 'viewer', 'editor'),
-      receivers: onlyFor('receiver'),
+      tags: requireRoleSchema('viewer', 'editor'),
+      namespace: requireRoleSchema('receiver', 'viewer', 'editor'),
+      receivers: requireRoleSchema('receiver'),
     },
-    if: onlyFor('receiver'),
+    if: requireRoleSchema('receiver'),
     // biome-ignore lint/suspicious/noThenProperty: this is a word of JSON Schema.
     then: { required: ['receivers'] },
   },
@@ -129,7 +129,7 @@ const createToken: ApiRoute = {
     description: 'The token works on every node. Only its hash is kept, so nobody can show it again.',
     schema: Type.Object(
       { token: Type.String({ description: 'The token itself. No later answer has it.' }), name, ...grantFields },
-      noExtraProperties,
+      noAdditionalProperties,
     ),
     headers: { 'Cache-Control': 'Always `no-store`.' },
   },
@@ -175,7 +175,7 @@ const listTokens: ApiRoute = {
   success: {
     status: 200,
     description: 'All tokens, by name. Expired ones are removed when the next token is created.',
-    schema: Type.Object({ items: Type.Array(tokenSchema) }, noExtraProperties),
+    schema: Type.Object({ items: Type.Array(tokenSchema) }, noAdditionalProperties),
   },
   errors: [],
   async handle(_request, { node, clock }) {
@@ -195,7 +195,7 @@ const revokeToken: ApiRoute = {
     status: 200,
     description:
       'The token is revoked, and event streams that were opened with it end. If a node cannot be reached, the answer takes a few seconds.',
-    schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, noExtraProperties),
+    schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, noAdditionalProperties),
   },
   errors: ['token_not_found', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
   async handle({ params }, { node, requestContext }) {
@@ -219,7 +219,7 @@ const whoAmI: ApiRoute = {
     description: 'The caller, as the audit names it.',
     schema: Type.Object(
       { name: Type.String({ description: '`anonymous` if the node needs no token.' }), ...grantFields },
-      noExtraProperties,
+      noAdditionalProperties,
     ),
   },
   errors: [],

@@ -82,7 +82,7 @@ const isImmutable = (path: string): boolean => path.startsWith('/assets/');
 const compress = promisify(gzip);
 
 export function readUiFiles(directory: string | null): UiFiles {
-  if (directory === null) return notBuilt;
+  if (directory === null) return notBuiltFallback;
   const files = new Map<string, UiFile>();
   let bytes = 0;
   for (const name of listFiles(directory)) {
@@ -101,7 +101,7 @@ export function readUiFiles(directory: string | null): UiFiles {
     });
   }
   // A directory that exceeds the limits is not an xcron build.
-  if (!files.has('/') || files.size > UI_FILES_MAX || bytes > UI_BYTES_MAX) return notBuilt;
+  if (!files.has('/') || files.size > UI_FILES_MAX || bytes > UI_BYTES_MAX) return notBuiltFallback;
   return {
     paths: [...files.keys()],
     async respond(path, { acceptEncoding, ifNoneMatch }) {
@@ -133,19 +133,19 @@ function listFiles(directory: string): readonly string[] {
   }
 }
 
-const HOW_TO_BUILD = `xcron serves its API here, but the web pages are not built yet.
+const BUILD_INSTRUCTIONS = `xcron serves its API here, but the web pages are not built yet.
 
 In a clone, "npm run ui" builds them, and "npm start" does so automatically. Then restart this node.
 The API is described in openapi.json.
 `;
 
 /** The fallback when the dashboard is not built. The API works without it, so visitors get build instructions. */
-const notBuilt: UiFiles = {
+const notBuiltFallback: UiFiles = {
   paths: Object.values(PAGES),
   respond: async () => ({
     status: 404,
     headers: { ...SECURITY_HEADERS, 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-cache' },
-    body: HOW_TO_BUILD,
+    body: BUILD_INSTRUCTIONS,
   }),
 };
 

@@ -15,12 +15,12 @@ import { groupPaths } from '../../store/store-layout.ts';
 import { removeStaleTempDirs } from '../../store/temp-dir.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { NodeEvents } from '../dependencies.ts';
-import type { Prewarmed } from './prewarm.ts';
+import type { PrewarmedResources } from './prewarm.ts';
 
 /** Opens the log and the state in a data directory, and checks that they are consistent with each other. */
 
 /** The Raft group. The protocol allows several groups per cluster, but only one is used. */
-export const GROUP = 0;
+export const RAFT_GROUP_ID = 0;
 const LOG_MAINTENANCE_INTERVAL_MS = 1_000;
 
 export interface OpenStoresOptions {
@@ -28,7 +28,7 @@ export interface OpenStoresOptions {
   readonly events: NodeEvents;
   readonly clock?: Clock;
   /** The state thread, if it has already been started. */
-  readonly prewarmed?: Prewarmed | undefined;
+  readonly prewarmed?: PrewarmedResources | undefined;
   /** Once the log reaches this size, writes fail as they would on a full disk. */
   readonly logBytesMax?: number;
 }
@@ -42,8 +42,8 @@ export interface OpenedStores {
 
 export async function openStores(options: OpenStoresOptions, directory: DataDirectory): Promise<OpenedStores> {
   const clock = options.clock ?? systemClock;
-  removeStaleTempDirs(groupPaths(directory.path, GROUP).repairDirPrefix);
-  finishSnapshotInstall(directory, { group: GROUP });
+  removeStaleTempDirs(groupPaths(directory.path, RAFT_GROUP_ID).repairDirPrefix);
+  finishSnapshotInstall(directory, { group: RAFT_GROUP_ID });
   const projection = await openState(options, directory, clock);
   try {
     const log = await openLog(options, directory, projection, clock);
@@ -158,7 +158,9 @@ export function configurationsOf(log: LogStore): readonly IndexedConfiguration[]
 export const isLogPristine = ({ lastIndex, base, hardState }: LogStore): boolean =>
   lastIndex === 0 && base.index === 0 && hardState.term === 0;
 
-/** Bootstraps the log of a new cluster whose only voter is this node, with this directory's instance id (I8). */
+/**
+ * Bootstraps the log of a new cluster whose only voter is this node, with this directory's instance id (invariant I8).
+ */
 export function bootstrapSingleNode({ directory, log }: OpenedStores, featureLevel: number): void {
   const { nodeId, instance } = directory.identity;
   assertNotJoined(directory);

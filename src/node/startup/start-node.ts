@@ -32,11 +32,11 @@ import { fetchStateFirst, readOtherMembers } from './fetch-state-first.ts';
 import {
   bootstrapSingleNode,
   configurationsOf,
-  GROUP,
   isLogPristine,
   type OpenedStores,
   type OpenStoresOptions,
   openStores,
+  RAFT_GROUP_ID,
   startLogMaintenance,
 } from './open-stores.ts';
 
@@ -140,7 +140,10 @@ async function startWithStores(options: StartNodeOptions, opened: OpenedStores):
   }
 }
 
-/** The error for a duplicate process. Like two processes on one data directory, both would vote under one name (I8). */
+/**
+ * The error for a duplicate process. Like two processes on one data directory, both would vote as the same member
+ * (invariant I8).
+ */
 const duplicateProcessError = ({ path, identity }: DataDirectory): StorageRefused =>
   new StorageRefused(
     'locked',
@@ -159,7 +162,7 @@ async function loadNatsConnector(
   return (clusterId: () => ClusterId | null): Transport =>
     createNatsTransport({
       access: peering.access,
-      names: { cluster: peering.cluster, group: GROUP, nodeId },
+      names: { cluster: peering.cluster, group: RAFT_GROUP_ID, nodeId },
       instance,
       incarnation,
       clusterId,
@@ -175,7 +178,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   const { events, guard, userAgent, secrets, httpUrl, peering, receivers, proxy = null } = options;
   const { maxInFlight = BASE_IN_FLIGHT } = options;
   const { path, identity } = directory;
-  const { state } = groupPaths(path, GROUP);
+  const { state } = groupPaths(path, RAFT_GROUP_ID);
   const sender = createSender({
     // Targets compare `webhook-timestamp` with their own clocks, so the sender uses cluster time: the local clock may
     // be wrong.
@@ -194,7 +197,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
       if (node.tracer.isOn) node.tracer.recordTransition('attempt', key, event, from, to);
     },
   });
-  const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: GROUP });
+  const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
   const node = new Node({
     identity,
     configurations: configurationsOf(log),
@@ -232,7 +235,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     firstHousekeepingMs: HOUSEKEEPING_INITIAL_DELAY_MS,
     backUp: createOnlineBackup({ directory, log, projection, clock }),
     stateRepairer: createStateRepairer({ dataDirectory: path, log, projection, clock }),
-    group: GROUP,
+    group: RAFT_GROUP_ID,
     setIncarnationFloor: (incarnation) => directory.raiseIncarnation(incarnation),
     onClosed: () => {
       maintenance.cancel();

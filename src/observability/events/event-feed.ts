@@ -3,7 +3,7 @@ import { termAt } from '../../raft/raft-log.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
-import { FEED_INTERVAL_MS, FEED_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
+import { FEED_INTERVAL_MS, FEED_TIME_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
 import { type EventIdProblem, type EventPosition, parseEventId } from './feed-event.ts';
 import {
   EntryEventCache,
@@ -15,9 +15,9 @@ import {
 
 /**
  * Publishes the events of applied entries to subscribers. Followers and the leader publish the same events. The feed
- * stores only a log position per subscriber, so a slow subscriber costs no memory (I10); if compaction passes that
- * position, the subscriber gets a gap. The feed is nearly free without subscribers, and otherwise uses at most
- * FEED_SLICE_MS of every FEED_INTERVAL_MS.
+ * stores only a log position per subscriber, so a slow subscriber costs no memory (invariant I10); if compaction passes
+ * that position, the subscriber gets a gap. The feed is nearly free without subscribers, and otherwise uses at most
+ * FEED_TIME_SLICE_MS of every FEED_INTERVAL_MS.
  */
 interface EventFeedOptions extends EntryEventCacheOptions {
   readonly clock: Clock;
@@ -126,7 +126,7 @@ export class AppliedEventFeed implements EventFeed {
 
   #publish(): void {
     const { clock, appliedIndex } = this.#options;
-    const untilMs = clock.monotonicMs() + FEED_SLICE_MS;
+    const untilMs = clock.monotonicMs() + FEED_TIME_SLICE_MS;
     let isSliceOver = false;
     for (const subscription of [...this.#subscriptions]) {
       if (subscription.hasPreclaimedRuns) this.#published += subscription.publishDuePreclaims();

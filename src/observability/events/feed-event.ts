@@ -274,7 +274,9 @@ const resultDetails = (event: AttemptMeasurement | ExecutionFailed): EventDetail
   error: event.error,
 });
 
-/** The request id is omitted, because it matters only to the caller. */
+/**
+ * Returns the event details of an admin operation. The request id is omitted, because it matters only to the caller.
+ */
 function operationDetails({ type, ...rest }: ClusterOperation): EventDetails {
   const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return { operation: type, details: Object.fromEntries(details) };
@@ -390,10 +392,10 @@ export function parseEventId(clusterId: ClusterId, text: string): Result<EventPo
   const [term, index, event] = numbers.map((digits) =>
     digits === undefined ? undefined : Number.parseInt(digits, 36),
   );
-  if (term === undefined || index === undefined || !numbers.every(isSafe)) return refused('malformed');
+  if (term === undefined || index === undefined || !numbers.every(isSafeBase36Integer)) return refused('malformed');
   if (cluster !== clusterPrefixOf(clusterId)) return refused('foreign');
   return ok({ term, index, event: event ?? null });
 }
 
-const isSafe = (digits: string | undefined): boolean =>
+const isSafeBase36Integer = (digits: string | undefined): boolean =>
   digits === undefined || Number.isSafeInteger(Number.parseInt(digits, 36));

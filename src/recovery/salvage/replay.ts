@@ -1,6 +1,6 @@
 import { createPeriodicYield } from '../../clock.ts';
 import type { Configuration, Entry, LogIndex, Term } from '../../raft/types.ts';
-import { APPLY_SLICE_MS } from '../../replication/limits.ts';
+import { APPLY_TIME_SLICE_MS } from '../../replication/limits.ts';
 import { findKeyOwner } from '../../replication/task-by-key.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
@@ -74,11 +74,11 @@ type Suspicion = Pick<SuspectTask, 'doubt' | 'wrong'>;
 const TASKS_PER_PAGE = 250;
 const RESCUE_ACTOR = 'xcron store rescue';
 /** Exceeds the number of runs that any task retains. */
-const RUNS_MAX = 100_000;
+const RUNS_PER_TASK_UPPER_BOUND = 100_000;
 
 export function createSalvageReplay(projection: Projection): SalvageReplay {
   const { entities } = projection;
-  const yieldIfNeeded = createPeriodicYield(APPLY_SLICE_MS);
+  const yieldIfNeeded = createPeriodicYield(APPLY_TIME_SLICE_MS);
   let end: Pick<SalvageResult, 'index' | 'term' | 'configuration'> = { index: 0, term: 0, configuration: null };
   let isStarted = false;
   /** True while nothing is missing. A task that is not found then never existed. */
@@ -218,7 +218,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
   }
 
   async function drop(taskId: TaskId): Promise<void> {
-    for (const { run } of await projection.listExecutions(taskId, null, RUNS_MAX))
+    for (const { run } of await projection.listExecutions(taskId, null, RUNS_PER_TASK_UPPER_BOUND))
       entities.removeExecution(taskId, run);
     entities.removeTask(taskId);
     doubtful.delete(taskId);

@@ -121,7 +121,7 @@ async function replayAll(
     while (later[0] !== undefined && later[0].index < index) await replay.overlay(later.shift() as SalvagedState);
     await replay.applyFinding(found);
     last = index;
-    if (index % PROGRESS_ENTRIES === 0) progress(`entry ${index} of the log`);
+    if (index % PROGRESS_INTERVAL_ENTRIES === 0) progress(`entry ${index} of the log`);
   }
   for (const copy of later) {
     if (copy.index > last) await replay.applyFinding({ kind: 'missing', from: last + 1, through: copy.index });
@@ -132,7 +132,7 @@ async function replayAll(
   if (log.isKnownEnd(last)) return result;
   return { ...result, lostEntries: [...result.lostEntries, { from: last + 1, through: null }] };
 }
-const PROGRESS_ENTRIES = 1_000;
+const PROGRESS_INTERVAL_ENTRIES = 1_000;
 
 /**
  * Estimates the index of a copy that does not record it. The copy is at least as new as the start of the log, because

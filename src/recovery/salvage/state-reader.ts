@@ -145,7 +145,7 @@ interface CollectedRows {
 async function collectRows(pages: SqlitePages, database: Database.Database): Promise<CollectedRows> {
   const free = findFreePages(pages);
   const metaValues = new Map<string, string>();
-  const put = createPut(database);
+  const put = createRowUpserter(database);
   const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
   let sum = 0n;
   let corruptSum = 0n;
@@ -186,7 +186,7 @@ interface FoundRow {
 }
 
 /** Creates a function that stores a row and returns the resulting change in the hash sum. */
-function createPut(database: Database.Database): (row: FoundRow) => bigint {
+function createRowUpserter(database: Database.Database): (row: FoundRow) => bigint {
   const insert = database.prepare<[string, bigint | string, number, bigint, string]>(
     'INSERT OR IGNORE INTO found (kind, id, run, hash, document) VALUES (?, ?, ?, ?, ?)',
   );

@@ -1,8 +1,8 @@
 import { isReceiverUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
 import {
+  FLAP_WINDOW_MS,
   PROBE_INTERVAL_MAX_MS,
   PROBE_INTERVAL_MIN_MS,
-  RELAPSE_MS,
   SLOW_START_CAUTIOUS_MS,
   SLOW_START_MS,
   TRIAL_INTERVAL_MAX_MS,
@@ -60,7 +60,7 @@ export class CircuitBreaker extends TrackedTarget {
     this.markDown(reason, sinceMs);
     this.failedAtMs = nowMs;
     if (!wasOpen) {
-      this.#budget.isCautious = reason !== NOT_CONNECTED && this.backAtMs > 0 && nowMs - this.backAtMs < RELAPSE_MS;
+      this.#budget.isCautious = reason !== NOT_CONNECTED && this.backAtMs > 0 && nowMs - this.backAtMs < FLAP_WINDOW_MS;
       this.#backoffMs = 0;
     }
     if (this.kind.type === 'origin' && !wasOpen) {
@@ -126,7 +126,7 @@ export class CircuitBreaker extends TrackedTarget {
 
   #release(nowMs: number): void {
     if (this.state !== 'down') this.#budget.take(nowMs);
-    // This is a fallback: the result of the trial sets an earlier time.
+    // This trial time is a fallback: the result of the trial sets an earlier one.
     else if (this.kind.type === 'at_most_once')
       this.#trialAtMs = nowMs + Math.max(this.#backoffMs, TRIAL_INTERVAL_MIN_MS);
     else this.#scheduleTrial(nowMs);

@@ -1,4 +1,4 @@
-import { BUDGET_CREDITS_MAX, BUDGET_WINDOW_MS, RETRIES_PER_WINDOW } from '../limits.ts';
+import { RETRIES_PER_WINDOW, RETRY_BUDGET_CREDITS_MAX, RETRY_BUDGET_WINDOW_MS } from '../limits.ts';
 
 /** A sliding-window rate limiter that admits `RETRIES_PER_WINDOW` requests in any window. */
 export class SlidingWindow {
@@ -8,7 +8,7 @@ export class SlidingWindow {
     const [oldestMs = nowMs] = this.#takenAtMs;
     // A time in the future is the result of a backward clock step.
     const isFull = this.#takenAtMs.length === RETRIES_PER_WINDOW && oldestMs <= nowMs;
-    return isFull ? Math.max(nowMs, oldestMs + BUDGET_WINDOW_MS) : nowMs;
+    return isFull ? Math.max(nowMs, oldestMs + RETRY_BUDGET_WINDOW_MS) : nowMs;
   }
 
   take(nowMs: number): void {
@@ -16,8 +16,8 @@ export class SlidingWindow {
   }
 }
 
-/** A cautious budget grows by 2 % per round trip. */
-const CAUTIOUS_GAIN = 1.02;
+/** The growth of a retry budget in cautious slow start: 2 % per round trip. */
+const CAUTIOUS_GROWTH_FACTOR = 1.02;
 
 /**
  * A retry budget: a minimum rate, plus credits that responses earn. Two credits per success make it a slow start, in
@@ -37,10 +37,10 @@ export class RetryBudget {
 
   /** When the next request may start. */
   nextAtMs(nowMs: number): number {
-    const isPaused = nowMs < this.#pausedUntilMs && this.#pausedUntilMs <= nowMs + BUDGET_WINDOW_MS;
+    const isPaused = nowMs < this.#pausedUntilMs && this.#pausedUntilMs <= nowMs + RETRY_BUDGET_WINDOW_MS;
     if (!this.isEarning(nowMs)) return Math.max(this.#minimum.nextAtMs(nowMs), isPaused ? this.#pausedUntilMs : nowMs);
     if (this.#credits >= 1) return nowMs;
-    return this.isCautious ? this.#earnedAtMs + BUDGET_WINDOW_MS : this.#minimum.nextAtMs(nowMs);
+    return this.isCautious ? this.#earnedAtMs + RETRY_BUDGET_WINDOW_MS : this.#minimum.nextAtMs(nowMs);
   }
 
   take(nowMs: number): void {
@@ -55,11 +55,14 @@ export class RetryBudget {
 
   earn(credits: 1 | 2, nowMs: number): void {
     const left = this.isEarning(nowMs) ? this.#credits : 0;
-    this.#credits = Math.min(BUDGET_CREDITS_MAX, left + (this.isCautious ? Math.min(credits, CAUTIOUS_GAIN) : credits));
+    this.#credits = Math.min(
+      RETRY_BUDGET_CREDITS_MAX,
+      left + (this.isCautious ? Math.min(credits, CAUTIOUS_GROWTH_FACTOR) : credits),
+    );
     this.#earnedAtMs = nowMs;
   }
 
   isEarning(nowMs: number): boolean {
-    return this.#earnedAtMs <= nowMs && nowMs < this.#earnedAtMs + BUDGET_WINDOW_MS;
+    return this.#earnedAtMs <= nowMs && nowMs < this.#earnedAtMs + RETRY_BUDGET_WINDOW_MS;
   }
 }

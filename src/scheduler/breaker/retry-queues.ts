@@ -14,11 +14,11 @@ import {
 import type { Task, TaskId } from '../../tasks/task.ts';
 import {
   CLAIM_BATCH_SIZE,
-  DOWN_FAILURES,
+  EARLY_RETRY_WINDOW_MS,
   FAILING_TASKS_MAX,
-  OWN_FAILURES_MAX,
-  RELAPSE_MS,
-  WAKE_MS,
+  FLAP_WINDOW_MS,
+  ROUTE_DOWN_FAILURES,
+  RUN_SPECIFIC_FAILURES_MAX,
 } from '../limits.ts';
 import { PositionHeap } from '../queues/position-heap.ts';
 import { NO_ENTRY, PositionStore } from '../queues/position-store.ts';
@@ -53,7 +53,7 @@ interface WakeUp {
   consecutiveFailures: number;
 }
 
-/** A waiting run whose owner is notified if it waits a long time. */
+/** A waiting run with a notification URL, which is called if the run waits a long time. */
 export interface WatchedRun {
   readonly position: DuePosition;
   readonly alarm: BacklogAlert;
@@ -97,7 +97,7 @@ export class RetryQueues {
     const position = { dueAtMs: nextAttemptAtMs, taskId, run };
     const isWakeable =
       mayExpediteRetry(task, execution, 'success') &&
-      (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < OWN_FAILURES_MAX;
+      (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < RUN_SPECIFIC_FAILURES_MAX;
     queues.put(isWakeable ? use.wakeable : use.dormant, position, 'pinned');
     updateOldest(use.gate, scheduledAtMs);
     const isTargetFailure = failureKindOf(last) !== null;
@@ -178,7 +178,7 @@ export class RetryQueues {
     if (wake === undefined) return;
     const didRespond = kind === 'success' || kind === 'response';
     wake.consecutiveFailures = didRespond ? 0 : wake.consecutiveFailures + 1;
-    if (wake.consecutiveFailures >= DOWN_FAILURES && nowMs <= wake.untilMs) {
+    if (wake.consecutiveFailures >= ROUTE_DOWN_FAILURES && nowMs <= wake.untilMs) {
       wake.budget.isCautious = true;
       wake.untilMs = nowMs;
     }
@@ -212,7 +212,7 @@ export class RetryQueues {
   }
 
   #activate(wake: WakeUp, nowMs: number): void {
-    wake.untilMs = nowMs + WAKE_MS;
+    wake.untilMs = nowMs + EARLY_RETRY_WINDOW_MS;
     wake.consecutiveFailures = 0;
     this.#activeWakes.add(wake);
   }
@@ -236,9 +236,9 @@ export class RetryQueues {
       if (queued?.key.gate != null) recheck({ ...position, dueAtMs: Math.min(queued.position.dueAtMs, nowMs) });
     }
     for (const wake of this.#activeWakes) this.#release(wake, nowMs);
-    if (Math.abs(nowMs - this.#prunedAtMs) < RELAPSE_MS) return;
+    if (Math.abs(nowMs - this.#prunedAtMs) < FLAP_WINDOW_MS) return;
     this.#prunedAtMs = nowMs;
-    for (const [id, wake] of this.#wakes) if (Math.abs(nowMs - wake.untilMs) >= RELAPSE_MS) this.#wakes.delete(id);
+    for (const [id, wake] of this.#wakes) if (Math.abs(nowMs - wake.untilMs) >= FLAP_WINDOW_MS) this.#wakes.delete(id);
     for (const [key, isOld] of this.#trials)
       if (isOld) this.#trials.delete(key);
       else this.#trials.set(key, true);
@@ -266,7 +266,7 @@ export class RetryQueues {
     this.#activeWakes.delete(wake);
   }
 
-  /** Returns the waiting runs that have an alarm, and drops the runs that no longer wait. */
+  /** Returns the waiting runs that have a backlog notification configured, and drops the runs that no longer wait. */
   listWatched(): readonly WatchedRun[] {
     for (const [key, { position }] of this.#watched)
       if (this.#options.queues.find(position.taskId, position.run)?.key.gate == null) this.#watched.delete(key);

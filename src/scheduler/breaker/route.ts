@@ -1,5 +1,5 @@
 import type { TaskId } from '../../tasks/task.ts';
-import { DOWN_FAILURES, DOWN_SLOW_FAILURES, DOWN_SLOW_MS } from '../limits.ts';
+import { ROUTE_DOWN_FAILURES, ROUTE_DOWN_SUSTAINED_FAILURES, ROUTE_DOWN_SUSTAINED_MS } from '../limits.ts';
 import { createGate, type Gate, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { RetryBudget, SlidingWindow } from './retry-budget.ts';
@@ -26,8 +26,8 @@ class FailureStreak {
   }
 
   get isOutage(): boolean {
-    if (this.count >= DOWN_FAILURES && this.#hasSeveralTasks) return true;
-    return this.count >= DOWN_SLOW_FAILURES && this.durationMs >= DOWN_SLOW_MS;
+    if (this.count >= ROUTE_DOWN_FAILURES && this.#hasSeveralTasks) return true;
+    return this.count >= ROUTE_DOWN_SUSTAINED_FAILURES && this.durationMs >= ROUTE_DOWN_SUSTAINED_MS;
   }
 }
 

@@ -15,14 +15,14 @@ import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import {
   BREAKERS_MAX,
   CLEANUP_INTERVAL_MS,
+  EARLY_RETRY_MIN_OUTAGE_MS,
   FAILING_TASKS_MAX,
-  HEALTH_CHECK_GAP_MS,
+  HEALTH_CHECK_MIN_INTERVAL_MS,
   NODE_UNREACHABLE_MS,
   ORIGIN_CACHE_SIZE_MAX,
-  OUTAGE_MIN_MS,
+  ORIGIN_EARLY_RETRY_AFTER_MS,
   ROUTES_MAX,
   SWEEP_INTERVAL_MS,
-  WAKE_ORIGIN_AFTER_MS,
 } from '../limits.ts';
 import { type Gate, targetOf } from '../queues/queue-key.ts';
 import { CircuitBreaker } from './circuit-breaker.ts';
@@ -316,7 +316,7 @@ export class TargetHealth {
         this.#nextAtMs = Math.min(this.#nextAtMs, target?.recoveredAtMs ?? this.#nextAtMs);
       }
     if (use === undefined) return;
-    const endsOutage = use.streak.count > 0 && nowMs - use.streak.sinceMs >= WAKE_ORIGIN_AFTER_MS;
+    const endsOutage = use.streak.count > 0 && nowMs - use.streak.sinceMs >= ORIGIN_EARLY_RETRY_AFTER_MS;
     use.respondedAtMs = nowMs;
     use.streak.count = 0;
     if (use.breaker?.state === 'down' && claimedAtMs >= use.breaker.sinceMs) this.#recover(use.breaker, nowMs);
@@ -337,7 +337,7 @@ export class TargetHealth {
   #checkSoon(task: CallbackTask, nowMs: number): void {
     const check = this.#checkOf(task);
     if (check === null || check.state === 'down') return;
-    check.probeAtMs = Math.min(check.probeAtMs, Math.max(nowMs, check.probedAtMs + HEALTH_CHECK_GAP_MS));
+    check.probeAtMs = Math.min(check.probeAtMs, Math.max(nowMs, check.probedAtMs + HEALTH_CHECK_MIN_INTERVAL_MS));
     this.#nextAtMs = Math.min(this.#nextAtMs, check.probeAtMs);
   }
 
@@ -383,7 +383,7 @@ export class TargetHealth {
     this.#recover(breaker, nowMs);
     const origin = this.#origins.get(breaker.name);
     if (origin !== undefined) origin.firstFailure = null;
-    if (breaker.kind.type === 'health_check' || nowMs - breaker.sinceMs >= OUTAGE_MIN_MS)
+    if (breaker.kind.type === 'health_check' || nowMs - breaker.sinceMs >= EARLY_RETRY_MIN_OUTAGE_MS)
       this.#wakeRetries([...this.namespaceRoutesUnder(breaker.name)], nowMs);
   }
 

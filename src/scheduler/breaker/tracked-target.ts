@@ -1,6 +1,6 @@
 import { type TargetState, transitionTarget } from '../../tasks/lifecycle.ts';
 import type { TargetRecovery } from '../../tasks/outage.ts';
-import { IDLE_TARGET_TTL_MS, RECOVERY_MAX_MS, RECOVERY_QUIET_MS } from '../limits.ts';
+import { IDLE_TARGET_TTL_MS, RECOVERY_IDLE_MS, RECOVERY_MAX_MS } from '../limits.ts';
 import type { Gate } from '../queues/queue-key.ts';
 
 /** The state of an origin, a route or a health check, as the API lists it and notifications report it. */
@@ -65,7 +65,7 @@ export abstract class TrackedTarget {
   /** When the recovery ends. Runs that keep failing for their own reasons extend it by a bounded time only. */
   get recoveredAtMs(): number {
     if (this.state !== 'returning') return Number.POSITIVE_INFINITY;
-    return this.#deliveredAtMs + (this.waiting === 0 ? RECOVERY_QUIET_MS : RECOVERY_MAX_MS);
+    return this.#deliveredAtMs + (this.waiting === 0 ? RECOVERY_IDLE_MS : RECOVERY_MAX_MS);
   }
 
   finishRecovery(): void {

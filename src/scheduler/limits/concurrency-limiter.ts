@@ -7,11 +7,11 @@ import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { YoungMap } from '../../young-map.ts';
 import {
+  DEFAULT_TARGET_CONCURRENCY,
   LOOK_AHEAD_MS,
   PRECLAIM_BONUS_MAX,
   RECENT_FAILURE_WINDOW_MS,
   RESERVED_SLOTS_PER_TARGET,
-  TARGET_CLAIMS_MAX,
   TARGET_QUEUE_LOW_WATERMARK,
   TARGET_QUEUE_MAX,
   TARGET_QUEUE_PER_SLOT,
@@ -120,7 +120,7 @@ type NodeClaim = Exclude<Claim, { state: 'job' }>;
 
 type LimitKey = Pick<PoolKey, 'limit' | 'lane'>;
 
-const FAILING_SHARE = 1 / 2;
+const FAILING_LANE_SHARE = 1 / 2;
 const NO_CLAIMS: readonly Claim[] = [];
 
 export class ConcurrencyLimiter {
@@ -143,7 +143,7 @@ export class ConcurrencyLimiter {
   constructor(options: ConcurrencyLimiterOptions) {
     this.#options = options;
     this.#limits = new RateLimiter(options.limits);
-    this.#failingLimits = new RateLimiter(options.limits, FAILING_SHARE);
+    this.#failingLimits = new RateLimiter(options.limits, FAILING_LANE_SHARE);
   }
 
   /** Advances the time. Preclaims that have become due take their slots, even if that overfills a pool. */
@@ -237,7 +237,10 @@ export class ConcurrencyLimiter {
     return (this.#slotsByNamespace.get(namespace) ?? 0) < FREE_SLOT_MULTIPLIER[priority] * free;
   }
 
-  /** A quarter of the slots that are reserved for on-time runs. */
+  /**
+   * How many reserved slots the runs that are due in one second may take: a quarter of the slots that are reserved for
+   * on-time runs.
+   */
   get reservedPerSecond(): number {
     return this.#capacity.slots / 32;
   }
@@ -448,7 +451,7 @@ export class ConcurrencyLimiter {
     const free = this.#claimsMax(key) - dueClaimsOf(pool) + replaced;
     if (key.lane !== 'failing') return free;
     const concurrency = this.#concurrencyOf({ target: key.target, limit: null, lane: null });
-    return Math.min(free, Math.max(1, Math.floor(FAILING_SHARE * concurrency)) - (pool?.failing ?? 0) + replaced);
+    return Math.min(free, Math.max(1, Math.floor(FAILING_LANE_SHARE * concurrency)) - (pool?.failing ?? 0) + replaced);
   }
 
   #freeInLimit({ limit, lane }: LimitKey, replacing: TaskId | null): number {
@@ -480,7 +483,7 @@ export class ConcurrencyLimiter {
     const worker = receiverNameOf(target);
     if (worker !== null) return this.#options.workers.of(worker);
     const { nodes, members, targets } = this.#capacity;
-    const totalSlots = nodes * slotsPerNode(targets?.[target]?.concurrency ?? TARGET_CLAIMS_MAX, members);
+    const totalSlots = nodes * slotsPerNode(targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY, members);
     return freeTargetSlots({ slots: totalSlots, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
   }
 

@@ -6,7 +6,7 @@ import type { ClaimHolder } from '../../tasks/event.ts';
 import { rateIntervalMs } from '../../tasks/named-limits.ts';
 import type { NamedLimit } from '../../tasks/operation.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { LIMIT_PAUSE_MAX_MS, RATE_OWNER_FAILOVER_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../limits.ts';
+import { RATE_OWNER_CHANGE_PAUSE_MAX_MS, RATE_OWNER_FAILOVER_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../limits.ts';
 import { keyOfHolder } from './claim-holders.ts';
 
 /**
@@ -51,7 +51,7 @@ export class RateLimiter {
     else
       this.#pausedUntilMs.set(
         name,
-        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - CATCH_UP_MAX_MS) +
+        Math.max(this.#pausedUntilMs.get(name) ?? 0, nowMs - RATE_CATCH_UP_MAX_MS) +
           rateIntervalMs(rate, SAFETY_MARGIN_MS) / this.#share,
       );
   }
@@ -81,9 +81,12 @@ export class RateLimiter {
 }
 
 /** How much delay a late turn may make up for. Without this, a rate of hundreds per second would never be reached. */
-const CATCH_UP_MAX_MS = 20;
+const RATE_CATCH_UP_MAX_MS = 20;
 
-/** A safety margin, because the latency to the target varies between callbacks. */
+/**
+ * The safety margin that the leader adds to a rate limit's period, because the latency to the target varies between
+ * callbacks.
+ */
 const SAFETY_MARGIN_MS = 200;
 
 export interface RateOwnersOptions {
@@ -177,6 +180,9 @@ export class RateOwners {
   earliestSendAtMs(limit: string, pauseMs: number): number | null {
     const owner = this.#owners.get(limit);
     if (owner?.key !== keyOfHolder(this.#options.self)) return null;
-    return Math.max(owner.exclusiveFromMs + Math.min(pauseMs, LIMIT_PAUSE_MAX_MS), owner.previousClaimAtMs + pauseMs);
+    return Math.max(
+      owner.exclusiveFromMs + Math.min(pauseMs, RATE_OWNER_CHANGE_PAUSE_MAX_MS),
+      owner.previousClaimAtMs + pauseMs,
+    );
   }
 }

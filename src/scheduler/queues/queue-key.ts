@@ -20,8 +20,9 @@ export interface QueueKey {
   /** Set for the queues of a circuit breaker or a route. */
   readonly gate: Gate | null;
   /**
-   * Whether the runs must not wait in a sender's local queue. If that node is lost, the leader cannot know whether it
-   * sent an `at_most_once` run, and would wait for the report of a job until its deadline.
+   * Whether the runs need a free slot because they must not wait in a sender's local queue. If that node is lost, the
+   * leader cannot know whether it sent an `at_most_once` run, and would wait for the report of a job until its
+   * deadline.
    */
   readonly needsFreeSlot: boolean;
   /** Set for the runs of a task that has used up its share of the target's slots. */
@@ -37,7 +38,9 @@ export interface Gate {
   take(nowMs: number): void;
   /** The number of runs in the gate's queues, maintained by `RunQueues`. */
   waiting: number;
-  /** The earliest due time of the runs that have joined since the gate was last empty, or lost its oldest run. */
+  /**
+   * The earliest due time of the runs that have joined since the gate was last empty, or since its oldest run ended.
+   */
   oldestScheduledAtMs: number;
 }
 
@@ -55,7 +58,7 @@ export function createGate(reason: WaitReason, opensAtMs: Gate['opensAtMs'], tak
   };
 }
 
-/** The key under which a run gets a slot. */
+/** The key of a queue whose runs need a slot of one specific target. */
 export interface SlotKey extends QueueKey {
   readonly target: string;
 }

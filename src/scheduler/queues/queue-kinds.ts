@@ -19,7 +19,7 @@ export const WAIT_REASONS = [
   /** The namespace has used up its share of the slots of all nodes (`--max-in-flight`). */
   'node_concurrency',
   'target_down',
-  /** No request on the route succeeds, so it gets only a few retries a second. */
+  /** No request on the route succeeds, so the route gets only a few retries a second. */
   'retry_budget',
   /** Scheduling is paused, or every node is drained or unreachable. */
   'no_sender',

@@ -1,7 +1,7 @@
 import { Heap } from '../../heap-and-queue.ts';
 import type { DuePosition } from '../../store/state/projection.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { BULK_QUEUES_SHARE, ON_TIME_MS, PINNED_QUEUES_MAX, PREFETCH_ROWS, ROW_LOADS_MAX } from '../limits.ts';
+import { BULK_QUEUES_SHARE, ON_TIME_THRESHOLD_MS, PINNED_QUEUES_MAX, PREFETCH_ROWS, ROW_LOADS_MAX } from '../limits.ts';
 import { PositionHeap } from './position-heap.ts';
 import { NO_ENTRY, type PositionEntry, PositionStore } from './position-store.ts';
 import { isSlotKey, poolIdOf, type QueueKey, queueIdOf, SHARED_QUEUE_KEY } from './queue-key.ts';
@@ -124,7 +124,7 @@ type LimitWaiters = Map<Namespace, Set<Queue>>;
 const compareTimers = (a: QueueTimer, b: QueueTimer): number => a.atMs - b.atMs || a.sequence - b.sequence;
 
 /** How many queues a pool or a limit wakes in one turn. If capacity is left, the next turn wakes more. */
-const WAKES_MAX = 16;
+const QUEUE_WAKES_PER_TURN_MAX = 16;
 
 export class RunQueues {
   readonly #policy: QueuePolicy;
@@ -540,7 +540,7 @@ export class RunQueues {
       if (blocker === 'target_concurrency' && !queue.key.needsFreeSlot && queue.key.lane !== 'failing') break;
       if (blocker === 'target_concurrency' || blocker === 'task_concurrency') continue;
       // The queues of a gate are all woken at once, because a closed gate would block each batch again.
-      if (toReschedule.push(queue) < WAKES_MAX || queue.key.gate !== null) continue;
+      if (toReschedule.push(queue) < QUEUE_WAKES_PER_TURN_MAX || queue.key.gate !== null) continue;
       this.#wokenPools.add(waiters);
       break;
     }
@@ -552,13 +552,13 @@ export class RunQueues {
     const servedAt = (namespace: Namespace): number => namespace.servedAt.get(limit) ?? 0;
     const next: Namespace[] = [];
     for (const namespace of waiters.keys()) {
-      const last = next[WAKES_MAX - 1];
+      const last = next[QUEUE_WAKES_PER_TURN_MAX - 1];
       if (last !== undefined && servedAt(last) <= servedAt(namespace)) continue;
-      next[Math.min(next.length, WAKES_MAX - 1)] = namespace;
+      next[Math.min(next.length, QUEUE_WAKES_PER_TURN_MAX - 1)] = namespace;
       next.sort((a, b) => servedAt(a) - servedAt(b));
     }
     for (const namespace of next)
-      for (const queue of firstFew(waiters.get(namespace) ?? new Set<Queue>(), WAKES_MAX / next.length))
+      for (const queue of takeFirst(waiters.get(namespace) ?? new Set<Queue>(), QUEUE_WAKES_PER_TURN_MAX / next.length))
         this.#schedule(queue);
   }
 
@@ -581,7 +581,10 @@ export class RunQueues {
     const wasMissed = headAtMs <= this.#startedAtMs && !queue.isBulk;
     const { second, count } = queue.namespace.reserved;
     const isCrowded = second === secondOf(headAtMs) && count >= this.#policy.reservedPerSecond();
-    return this.#policy.priorityOf(queue.key, !isCrowded && (wasMissed || this.#nowMs - headAtMs < ON_TIME_MS));
+    return this.#policy.priorityOf(
+      queue.key,
+      !isCrowded && (wasMissed || this.#nowMs - headAtMs < ON_TIME_THRESHOLD_MS),
+    );
   }
 
   #headAtMs({ runs }: Queue): number {
@@ -690,7 +693,7 @@ const limitIdOf = ({ limit, lane }: QueueKey): string => `${limit}${lane === 'fa
 
 const first = <T>(set: ReadonlySet<T>): T | undefined => (set.size === 0 ? undefined : set.values().next().value);
 
-function firstFew<T>(set: ReadonlySet<T>, count: number): readonly T[] {
+function takeFirst<T>(set: ReadonlySet<T>, count: number): readonly T[] {
   const few: T[] = [];
   for (const item of set) if (few.push(item) >= count) break;
   return few;

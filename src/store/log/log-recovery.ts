@@ -90,7 +90,7 @@ function recoverLog(directory: DataDirectory, paths: GroupPaths, corrupt: Corrup
   if (end === undefined)
     throw recoveryError(`its state does not tell reliably at which entry it ends (${state.appliedIndex})`);
   if (!hasOtherVoters(end.configuration, instance)) return false;
-  // Without the guard file, the node might have forgotten a vote and could vote twice in one term (I8).
+  // Without the guard file, the node might have forgotten a vote and could vote twice in one term (invariant I8).
   if (corrupt.guard === undefined) throw recoveryError('the guard file, which has the last vote, cannot be read');
   const hardState = planHardState(corrupt, prefix);
   if (end.term > hardState.term)
@@ -121,7 +121,7 @@ export interface PlannedHardState extends HardState {
   readonly from: 'log' | 'guard' | 'invented';
 }
 
-/** Uses the term and vote of the log or of the guard file, whichever is later (I8). */
+/** Uses the term and vote of the log or of the guard file, whichever is later (invariant I8). */
 export function planHardState(inspection: CorruptInspection, prefix: IntactPrefix | undefined): PlannedHardState {
   const { hardState: log, guard } = inspection;
   if (guard !== undefined && (log === undefined || isLaterHardState(guard, log)))

@@ -57,7 +57,7 @@ export interface LogStore {
   /**
    * Log compaction: discards the entries up to and including `throughIndex`. The base moves immediately, so
    * `configuration` must be the one in effect at that index. Rows are deleted incrementally: each call deletes at most
-   * `maxRows`, and no more bytes than fit into one turn (I10). Returns true if rows remain to be deleted.
+   * `maxRows`, and no more bytes than fit into one turn (invariant I10). Returns true if rows remain to be deleted.
    */
   compact(throughIndex: LogIndex, configuration: Configuration, maxRows: number): boolean;
   /**

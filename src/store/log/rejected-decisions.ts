@@ -2,10 +2,10 @@ import type { LogIndex } from '../../raft/types.ts';
 import { isNonNegativeInteger } from '../checksummed-json.ts';
 
 /**
- * Records which decisions of a log entry had no effect because their precondition failed (I5). The log does not contain
- * this information, but readers of events must skip those decisions. The record is stored next to the state and is not
- * part of the state or its hash. It may therefore cover fewer entries than the state, for example after a snapshot or a
- * run of an older xcron version.
+ * Records which decisions of a log entry had no effect because their precondition failed (invariant I5). The log does
+ * not contain this information, but readers of events must skip those decisions. The record is stored next to the state
+ * and is not part of the state or its hash. It may therefore cover fewer entries than the state, for example after a
+ * snapshot or a run of an older xcron version.
  */
 export interface RejectedDecisions {
   /** The record is complete for all entries after this one. */
@@ -20,7 +20,8 @@ export interface RejectedDecisions {
 }
 
 /**
- * The limit of recorded rejections, which are rare. Above it, the oldest are evicted and `knownAfter` advances (I10).
+ * The maximum number of recorded rejections, which are rare. Above it, the oldest are evicted and `knownAfter` advances
+ * (invariant I10).
  */
 export const REJECTED_DECISIONS_MAX = 4_096;
 

@@ -60,7 +60,8 @@ import { createLogFile, limitDatabaseSize, openLogFile } from './sqlite-log-file
 /**
  * The WAL size at which a checkpoint is due. A checkpoint copies the WAL into the database and fsyncs it. Measured with
  * a different page in every frame: 7 ms for 512 frames (2 MiB; at most 15 ms), 12 ms for 1,024 (at most 37 ms), 72 ms
- * for 4,096 (at most 85 ms). Small turns rewrite the same page and take 1 to 2 ms. I10 allows 50 ms.
+ * for 4,096 (at most 85 ms). Small turns rewrite the same page and take 1 to 2 ms. A turn may take 50 ms (invariant
+ * I10).
  */
 const CHECKPOINT_DUE_FRAMES = 512;
 /** The WAL size at which `persist` runs a checkpoint without waiting for `maintain`. */

@@ -23,7 +23,7 @@ import {
   toSnapshotChunk,
 } from './snapshot-store.ts';
 
-/** The number of old log entries that are deleted per turn after a snapshot was installed (I10). */
+/** The number of old log entries that are deleted per turn after a snapshot was installed (invariant I10). */
 const COMPACT_BATCH_ROWS = 2_000;
 
 interface FileSnapshotOptions {
@@ -107,7 +107,7 @@ interface SnapshotCopies {
  * A snapshot that has not been read for this long is closed, which frees its disk space. A receiver that returns later
  * gets a newer snapshot.
  */
-const COPY_IDLE_MS = 60_000;
+const SNAPSHOT_IDLE_TIMEOUT_MS = 60_000;
 const ID_BYTES = 8;
 
 interface OpenCopy {
@@ -134,7 +134,7 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
   }
 
   const startIdleTimer = (snapshotId: string): Timer =>
-    clock.setTimer(COPY_IDLE_MS, () => {
+    clock.setTimer(SNAPSHOT_IDLE_TIMEOUT_MS, () => {
       const openCopy = openCopies.get(snapshotId);
       // The file is read-only, so a failed close loses nothing.
       if (openCopy !== undefined) release(openCopy).catch(() => undefined);

@@ -62,7 +62,7 @@ export function finishSnapshotInstall(directory: DataDirectory, options: SqliteL
 /**
  * Opens the log in order to reset it. A power failure may also have destroyed the tail of the log. The entries no
  * longer matter, but term and vote do. They are recovered as for any member that has lost its tail (`log-recovery.ts`):
- * from the log or the guard file, whichever is later, and never without the guard file (I8).
+ * from the log or the guard file, whichever is later, and never without the guard file (invariant I8).
  */
 function openToReset(directory: DataDirectory, end: LastIncluded, options: SqliteLogStoreOptions): LogStore {
   try {

@@ -92,13 +92,13 @@ export function rebuildStaleDerivedTables(database: Database.Database, appliedIn
  * Maintains the `missed` table. A misfire writes only the changed rows, and any other change to a definition costs one
  * lookup.
  */
-interface MissedRows {
+interface MissedTableWriter {
   /** Replaces the rows of a task. `missed` contains all skipped due times that are still in the task's event list. */
   put(id: bigint, missed: readonly MissedDueTimes[]): void;
   remove(id: bigint): void;
 }
 
-export function createMissedRows(database: Database.Database): MissedRows {
+export function createMissedTableWriter(database: Database.Database): MissedTableWriter {
   const selectRows = database
     .prepare<[bigint], readonly [at: number, fromAt: number, throughAt: number]>(
       'SELECT at, from_at, through_at FROM missed WHERE task_id = ?',
@@ -126,10 +126,10 @@ export function createMissedRows(database: Database.Database): MissedRows {
 }
 
 /**
- * Uses three statements instead of one, as `projection-queries.ts` does: in a row-value comparison, SQLite uses only
- * the first index column as a range bound.
+ * Prepares the query for missed runs, newest first. It uses three statements instead of one, as `projection-queries.ts`
+ * does: in a row-value comparison, SQLite uses only the first index column as a range bound.
  */
-export function createMissedQuery(
+export function prepareMissedRunsQuery(
   database: Database.Database,
 ): (query: WorkerRequest<'newest-missed'>) => WorkerResponse<'newest-missed'> {
   type Row = readonly [at: number, taskId: TaskId, fromAt: number, throughAt: number];
@@ -158,7 +158,7 @@ export function createMissedQuery(
   };
 }
 
-interface FailingRows {
+interface FailingTableWriter {
   /** `sinceMs` is null if the run is not failing. */
   put(id: bigint, run: number, state: ExecutionState, sinceMs: number | null): void;
   /**
@@ -169,7 +169,7 @@ interface FailingRows {
   remove(id: bigint): void;
 }
 
-export function createFailingRows(database: Database.Database): FailingRows {
+export function createFailingTableWriter(database: Database.Database): FailingTableWriter {
   // The runs of a flush arrive in any order, and an earlier run may end after a later one has succeeded.
   const add = database.prepare<{ id: bigint; run: number; sinceMs: number }>(
     `INSERT INTO failing (id, since, run) SELECT @id, @sinceMs, @run
@@ -194,7 +194,7 @@ export function createFailingRows(database: Database.Database): FailingRows {
   };
 }
 
-export function createFailingQuery(
+export function prepareFailingTasksQuery(
   database: Database.Database,
 ): (query: WorkerRequest<'newest-failing'>) => WorkerResponse<'newest-failing'> {
   const rows = <P extends unknown[]>(bound: string) =>

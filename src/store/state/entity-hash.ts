@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 
 /**
- * The state hash is the sum, modulo 2^64, of the hashes of all rows (I4). A sum is independent of row order, and can be
- * updated for a changed row with one subtraction and one addition.
+ * The state hash is the sum, modulo 2^64, of the hashes of all rows (invariant I4). A sum is independent of row order,
+ * and can be updated for a changed row with one subtraction and one addition.
  */
 
 /**

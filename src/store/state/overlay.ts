@@ -54,7 +54,7 @@ export interface Overlay {
   endBatch(): void;
   /**
    * Freezes the pending changes for a flush. Must be called between two entries, so that the frozen state belongs to
-   * exactly one index (I4).
+   * exactly one index (invariant I4).
    */
   freeze(): FrozenOverlay;
   moveFlushedToCache(shouldYield: () => boolean): boolean;
@@ -92,14 +92,14 @@ export function createOverlay(options: OverlayOptions): Overlay {
     entriesMax: Math.max(1, Math.floor(options.cachedEntitiesMax * share)),
     weightMax: options.cachedBytesMax * share,
   });
-  const tasks = createCollection<Task, TaskChangeInfo>('task', taskWeight, limits(TASK_SHARE), isTaskCached);
+  const tasks = createCollection<Task, TaskChangeInfo>('task', estimateTaskBytes, limits(TASK_SHARE), isTaskCached);
   const executions = createCollection<Execution, ExecutionChangeInfo>(
     'execution',
-    executionWeight,
+    estimateExecutionBytes,
     limits(EXECUTION_SHARE),
     isRunCached,
   );
-  const keys = createCollection<IdempotencyRecord, null>('key', keyWeight, limits(KEY_SHARE));
+  const keys = createCollection<IdempotencyRecord, null>('key', estimateKeyBytes, limits(KEY_SHARE));
   let meta = options.meta;
   let appliedIndex = options.appliedIndex;
   let taskCounts = { ...options.taskCounts };
@@ -286,7 +286,7 @@ interface Collection<V, N> {
   readonly cacheSize: number;
   /** Whether any layer has the key, including as a negative entry. */
   has(key: string): boolean;
-  /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (I4). */
+  /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (invariant I4). */
   get(key: string): V | undefined;
   /** Returns the change for this key in the overlay layer only, or undefined if there is none. */
   pending(key: string): EntityChange<V, N> | undefined;
@@ -428,7 +428,8 @@ function createCollection<V, N>(
  * Lazy materialization of new tasks, which saves memory. Most tasks are not read again before they are flushed. Until
  * then, only the text of the log entry that created them is retained, and many tasks share that text. A read rebuilds
  * the task from the text. As objects, these tasks would survive the young generation of the garbage collector, which
- * would cost more than anything else except socket writes (0009). The worker also builds the rows from this text.
+ * would cost more than anything else except socket writes (decision 0009). The worker thread also builds the rows from
+ * this text.
  */
 interface Creations {
   /** The text of the log entry. Null until the entry is applied, and afterwards if the caller did not pass the text. */
@@ -500,7 +501,7 @@ class CreatedTask implements EntityChange<Task, TaskChangeInfo> {
 
   constructor(task: Task, creations: EntryCreations, note: TaskChangeInfo) {
     this.note = note;
-    this.weight = ENTRY_OVERHEAD_BYTES + taskWeight(task);
+    this.weight = ENTRY_OVERHEAD_BYTES + estimateTaskBytes(task);
     this.#taskId = task.taskId;
     this.#creations = creations;
     this.#task = task;
@@ -603,7 +604,7 @@ const ATTEMPT_BYTES = 200;
 const KEY_BYTES = 200;
 const NUMBER_BYTES = 8;
 
-export function taskWeight({ definition, records, openRuns }: Task): number {
+export function estimateTaskBytes({ definition, records, openRuns }: Task): number {
   const { callback, tags, name } = definition;
   let bytes = TASK_BYTES + records.length * RECORD_BYTES + openRuns.length * NUMBER_BYTES;
   bytes += callback.url.length + (callback.body?.length ?? 0) + (name?.length ?? 0);
@@ -612,11 +613,11 @@ export function taskWeight({ definition, records, openRuns }: Task): number {
   return bytes;
 }
 
-export function executionWeight({ attempts, own }: Execution): number {
+export function estimateExecutionBytes({ attempts, own }: Execution): number {
   let bytes = EXECUTION_BYTES + (own?.body?.length ?? 0);
   for (const { excerpt, error } of attempts) bytes += ATTEMPT_BYTES + (excerpt?.length ?? 0) + (error?.length ?? 0);
   return bytes;
 }
 
-export const keyWeight = ({ key, fingerprint }: IdempotencyRecord): number =>
+export const estimateKeyBytes = ({ key, fingerprint }: IdempotencyRecord): number =>
   KEY_BYTES + key.length + fingerprint.length;

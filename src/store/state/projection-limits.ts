@@ -1,4 +1,4 @@
-/** All resource limits of the projection (I10). */
+/** All resource limits of the projection (invariant I10). */
 
 /** A flush starts when the overlay holds this many entities or bytes. */
 export const FLUSH_AT_ENTITIES = 5_000;
@@ -22,8 +22,8 @@ export const CACHED_ENTITIES_MAX = 32_000;
 export const CACHED_BYTES_MAX = 48 * 2 ** 20;
 
 /**
- * The time budget of a flush per event loop iteration. It is far below the 50 ms of I10, because the same iteration
- * also does other work.
+ * The time budget of a flush per event loop iteration. It is far below the 50 ms that an iteration may take (invariant
+ * I10), because the same iteration also does other work.
  */
 export const FLUSH_TIME_BUDGET_MS = 3;
 /** A flush reads the clock once per this many entities. */

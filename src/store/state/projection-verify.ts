@@ -13,8 +13,8 @@ import type { ProjectionCounts } from './projection.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
 import {
+  caseFoldName,
   executionDueAtOf,
-  foldName,
   hasLabels,
   indexTagsOf,
   missedDueTimesOf,
@@ -214,7 +214,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
         const name = searchableNameOf(definition);
         return (
           equalsColumn(labelled, hasLabels(definition) ? 1 : 0) &&
-          nameOf.get(id) === (name === null ? undefined : foldName(name)) &&
+          nameOf.get(id) === (name === null ? undefined : caseFoldName(name)) &&
           indexTagsOf(definition).every((tag) => isTagged.get(tag, id) === 1) &&
           missedOf(id, task)
         );

@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { createFailingRows, createMissedRows } from './derived-tables.ts';
+import { createFailingTableWriter, createMissedTableWriter } from './derived-tables.ts';
 import { rowHash, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
@@ -16,8 +16,8 @@ import type {
   WorkerRequest,
 } from './projection-protocol.ts';
 import {
+  caseFoldName,
   countsAsHistory,
-  foldName,
   hasLabels,
   indexTagsOf,
   labelsOf,
@@ -40,8 +40,8 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export function createProjectionWrites(database: Database.Database, opened: StateFileMetadata): ProjectionWrites {
   const statements = prepareWrites(database);
-  const missedRows = createMissedRows(database);
-  const failingRows = createFailingRows(database);
+  const missedRows = createMissedTableWriter(database);
+  const failingRows = createFailingTableWriter(database);
   const newTasks = createRowBatch(database, 'tasks (id, state, due_at, finished_at, history, hash, status)', 7);
   const newDefinitions = createRowBatch(database, 'definitions (id, labelled, hash, definition)', 4);
   let state = opened;
@@ -128,7 +128,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
 
   /**
    * Builds the rows of new tasks from the text of the log entry. The rows equal those that the main thread would send,
-   * because its state was built from the same text (I4).
+   * because its state was built from the same text (invariant I4).
    */
   function putCreated({ entry, taskIds }: CreatedTasks): void {
     const wanted = new Set(taskIds);
@@ -170,7 +170,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
 
   function putLabels(id: bigint, labels: TaskLabels): void {
     const name = searchableNameOf(labels);
-    if (name !== null) statements.putName.run(id, foldName(name));
+    if (name !== null) statements.putName.run(id, caseFoldName(name));
     for (const tag of indexTagsOf(labels)) statements.putTag.run(tag, id);
   }
 

@@ -81,7 +81,10 @@ export function missedDueTimesOf({ taskId, records }: Task): readonly MissedDueT
   return missed;
 }
 
-/** Dead letters do not count as history, because they have their own, longer retention period. */
+/**
+ * Whether an execution counts towards the task's history limit. Dead letters do not, because they have their own,
+ * longer retention period.
+ */
 export const countsAsHistory = (execution: Pick<Execution, 'state' | 'endedAtMs'>): boolean =>
   execution.endedAtMs !== null && execution.state !== 'failed';
 
@@ -125,7 +128,7 @@ export function indexTagsOf({ tags, namespace, key, calendars = [] }: TaskLabels
 }
 
 /** Folds case by Unicode's default rules, independently of the locale. */
-export const foldName = (name: string): string => name.toLowerCase();
+export const caseFoldName = (name: string): string => name.toLowerCase();
 
 /** Folds the case of ASCII letters only, as SQLite does. */
-export const foldAscii = (text: string): string => text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+export const caseFoldAscii = (text: string): string => text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());

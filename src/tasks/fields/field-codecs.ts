@@ -195,8 +195,8 @@ function parseDaySpan(value: string, { readInstant }: FieldValidators): DaySpan 
   return { fromDay: fromMs / DAY_MS, throughDay: throughMs / DAY_MS };
 }
 
-/** A list of days off: dates, date ranges and calendar names. */
-export const daysOffField = (
+/** A list of excluded days: dates, date ranges and calendar names. */
+export const excludedDaysField = (
   maxItems: number,
 ): FieldCodec<readonly string[], readonly (DaySpan | string)[], readonly string[]> => ({
   requestSchema: {

@@ -178,8 +178,8 @@ export async function sendWithRetries<T>(client: ApiClient, path: string, body: 
   }
 }
 
-const KEY_BYTES = 16;
+const IDEMPOTENCY_KEY_BYTES = 16;
 
 /** Generates a random Idempotency-Key. Avoids randomUUID, which browsers offer only over HTTPS and on loopback. */
 export const randomIdempotencyKey = (): string =>
-  `ui-${[...crypto.getRandomValues(new Uint8Array(KEY_BYTES))].map((byte) => byte.toString(16).padStart(2, '0')).join('')}`;
+  `ui-${[...crypto.getRandomValues(new Uint8Array(IDEMPOTENCY_KEY_BYTES))].map((byte) => byte.toString(16).padStart(2, '0')).join('')}`;

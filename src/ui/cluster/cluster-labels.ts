@@ -161,7 +161,7 @@ function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel 
 }
 
 export const RECENT_EVENTS_MAX = 20;
-export const RENDER_INTERVAL_MS = 200;
+export const EVENT_RENDER_INTERVAL_MS = 200;
 
 /** Prepends new events, newest first, and keeps at most RECENT_EVENTS_MAX. */
 export function prependEvents(newest: readonly LiveEvent[], before: readonly LiveEvent[]): readonly LiveEvent[] {
@@ -190,7 +190,10 @@ export function formatLastContact({ lag_ms, alive }: Pick<MemberResponse, 'lag_m
   return lag_ms < 1_000 ? `${lag_ms} ms ago` : `${formatDuration(lag_ms)} ago`;
 }
 
-/** Shorter gaps show no warning, because the node may only have been busy for a moment. */
+/**
+ * A member is reported as unreachable only after this long without contact, because it may only have been busy for a
+ * moment.
+ */
 const UNRESPONSIVE_AFTER_MS = 2_000;
 
 export const unresponsiveNodeIds = (

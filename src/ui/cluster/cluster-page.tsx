@@ -19,11 +19,11 @@ import {
   canReplay,
   describeEvent,
   describeFaultTolerance,
+  EVENT_RENDER_INTERVAL_MS,
   formatLastContact,
   formatReplicationLag,
   prependEvents,
   RECENT_EVENTS_MAX,
-  RENDER_INTERVAL_MS,
   unresponsiveNodeIds,
 } from './cluster-labels.ts';
 import { ConnectedWorkers } from './connected-workers.tsx';
@@ -380,7 +380,7 @@ function RecentEvents({ page }: { readonly page: PageContext }) {
           const newest = buffered;
           buffered = [];
           setShown((before) => prependEvents(newest, before));
-        }, RENDER_INTERVAL_MS);
+        }, EVENT_RENDER_INTERVAL_MS);
       },
     });
     return () => {

@@ -9,8 +9,9 @@ import { FormField } from '../components/field.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { addMember, type ClusterOperation, createSnapshot, LOG_LEVELS, setLogLevel, setTrace } from './operation.ts';
 
-const OUTCOME_UNKNOWN = 504;
-const isDefiniteFailure = ({ kind, status }: Problem): boolean => kind === 'refused' && status !== OUTCOME_UNKNOWN;
+const OUTCOME_UNKNOWN_STATUS = 504;
+const isDefiniteFailure = ({ kind, status }: Problem): boolean =>
+  kind === 'refused' && status !== OUTCOME_UNKNOWN_STATUS;
 
 interface OperationDialogProps {
   readonly client: ApiClient;
@@ -82,8 +83,8 @@ export function OperationDialog({ client, operation, onClose, onDone }: Operatio
   );
 }
 
-const NODE_ID = '[a-z0-9\\-]{1,32}';
-const INSTANCE = '[A-Za-z0-9_\\-]{1,64}';
+const NODE_ID_PATTERN = '[a-z0-9\\-]{1,32}';
+const INSTANCE_ID_PATTERN = '[A-Za-z0-9_\\-]{1,64}';
 
 interface AddMemberProps {
   readonly onOperation: (operation: ClusterOperation) => void;
@@ -114,7 +115,7 @@ export function AddMember({ onOperation, command }: AddMemberProps) {
                 <input
                   {...control}
                   required
-                  pattern={NODE_ID}
+                  pattern={NODE_ID_PATTERN}
                   value={nodeId}
                   onInput={(event) => setNodeId(event.currentTarget.value)}
                 />
@@ -128,7 +129,7 @@ export function AddMember({ onOperation, command }: AddMemberProps) {
                 <input
                   {...control}
                   required
-                  pattern={INSTANCE}
+                  pattern={INSTANCE_ID_PATTERN}
                   value={instance}
                   onInput={(event) => setInstance(event.currentTarget.value)}
                 />

@@ -4,7 +4,7 @@ import { Alert } from '../components/alert.tsx';
 import { useReloadOn } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 
-/** The status is also polled, because the live event stream may disconnect. */
+/** The interval for polling the cluster status, as a fallback in case the live event stream disconnects. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;
 const RELOAD_THROTTLE_MS = 250;
 

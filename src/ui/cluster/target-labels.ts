@@ -11,7 +11,7 @@ export function formatDownTargetsTitle(targets: readonly Target[], isTruncated: 
 
 export const targetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
 
-/** Returns the text that follows a target's name, such as `has not answered since 00:48 (502)`. */
+/** Returns the text that follows a target's name, such as `has been down since 00:48 (502)`. */
 export function describeOutage({ state, since, reason }: Target, nowMs: number): string {
   if (state !== 'down' || since === null) return 'answers again';
   const suffix = reason === null ? '' : ` (${describeFailureReason(reason)})`;

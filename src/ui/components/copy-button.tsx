@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { Button } from './button.tsx';
 
-const FEEDBACK_MS = 2_000;
+const FEEDBACK_DURATION_MS = 2_000;
 
 interface CopyButtonProps {
   readonly text: string;
@@ -15,7 +15,7 @@ export function CopyButton({ text, subject, showsSubject = false }: CopyButtonPr
   const [feedback, setFeedback] = useState<string | null>(null);
   useEffect(() => {
     if (feedback === null) return;
-    const timer = setTimeout(() => setFeedback(null), FEEDBACK_MS);
+    const timer = setTimeout(() => setFeedback(null), FEEDBACK_DURATION_MS);
     return () => clearTimeout(timer);
   }, [feedback]);
   const copy = async (): Promise<void> => {

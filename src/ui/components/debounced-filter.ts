@@ -1,6 +1,6 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 
-/** Long enough to span the pause between two keystrokes. */
+/** The delay before typed input is written to the URL. It is long enough to span the pause between two keystrokes. */
 const DEBOUNCE_MS = 250;
 
 /**

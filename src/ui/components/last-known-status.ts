@@ -23,7 +23,7 @@ export interface OtherNode {
   readonly url: string;
 }
 
-/** A normal election takes less than a second, and should not trigger a warning. */
+/** How long the cluster must be leaderless before the page warns. A normal election takes less than a second. */
 const LEADERLESS_WARNING_DELAY_MS = 1_000;
 
 export function isLeaderless(status: LastKnownStatus | null): status is LastKnownStatus {

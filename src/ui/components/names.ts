@@ -7,7 +7,7 @@ export interface LabelledTask {
 }
 
 /**
- * Returns a task's display name, falling back to its key, because programs often create tasks without a name. The
+ * Returns a task's display name, falling back to its key, because applications often create tasks without a name. The
  * namespace is prefixed, because names and keys can repeat across namespaces.
  */
 export const taskLabel = ({ id, namespace, key, name }: LabelledTask): string =>

@@ -62,14 +62,14 @@ export const formatTimeOfDay = (atMs: number): string => formatDateTime(atMs).sl
  * Creates a formatter for the next due time of a blocked task. A time that has passed is shown as the reason for
  * waiting, not as "now".
  */
-const relativeTimeWhile =
+const createBlockedTimeFormatter =
   (reason: string): typeof formatRelativeTime =>
   (atMs, nowMs) => {
     const text = formatRelativeTime(atMs, nowMs);
     return atMs > nowMs && text !== 'now' ? text : `waiting: ${reason}`;
   };
-const relativeTimeWhilePaused = relativeTimeWhile('all scheduling is paused');
-const relativeTimeWhileTargetDown = relativeTimeWhile('its target does not answer');
+const relativeTimeWhilePaused = createBlockedTimeFormatter('all scheduling is paused');
+const relativeTimeWhileTargetDown = createBlockedTimeFormatter('its target does not answer');
 
 export const nextRunFormatter = (isSchedulingPaused: boolean, isTargetDown: boolean): typeof formatRelativeTime =>
   isSchedulingPaused ? relativeTimeWhilePaused : isTargetDown ? relativeTimeWhileTargetDown : formatRelativeTime;

@@ -10,7 +10,7 @@ let current = '';
 let isBack = false;
 /** The scroll position to restore once the page is tall enough. */
 let pending: { readonly top: number; readonly untilMs: number } | null = null;
-/** Restoring the position later than this would move the page while the user is reading it. */
+/** The time limit for restoring a scroll position. A later restore would move the page while the user is reading it. */
 const RESTORE_TIMEOUT_MS = 3_000;
 
 /** Whether the current page was reached with the browser's back or forward button. */

@@ -8,7 +8,7 @@ import { pluralize } from '../components/numbers.ts';
 import { EmptyState } from '../components/placeholders.tsx';
 import { useDisplayZone } from '../components/time-zone.ts';
 import { isSingleFile, type PageContext } from '../page.ts';
-import { Debugger, FILE_BYTES_MAX, PLAYBACK_SPEEDS } from './debugger.ts';
+import { Debugger, PLAYBACK_SPEEDS, TRACE_FILE_BYTES_MAX } from './debugger.ts';
 import { LineDetail } from './detail.tsx';
 import { EventList } from './event-list.tsx';
 import { NodeLanes } from './lanes.tsx';
@@ -273,7 +273,7 @@ async function openFiles(
   files: FileList | null | undefined,
 ): Promise<void> {
   if (files === null || files === undefined || files.length === 0) return;
-  const textOf = async (file: File): Promise<string | null> => (file.size > FILE_BYTES_MAX ? null : file.text());
+  const textOf = async (file: File): Promise<string | null> => (file.size > TRACE_FILE_BYTES_MAX ? null : file.text());
   const read = await Promise.all([...files].map(async (file) => ({ name: file.name, text: await textOf(file) })));
   const proceed = (): void => debug.openFiles(read);
   // Replacing one file by another needs no confirmation.

@@ -2,7 +2,7 @@ import { EMPTY_TRACE_FILTER, matchesTraceFilter, type TraceFilter } from '../../
 import { FoldHistory, type StateAtEntry } from '../../trace/fold-history.ts';
 import type { TraceHeader, TraceLine } from '../../trace/format.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
-import { downtimesOf, isDownAt } from '../../trace/node-downtime.ts';
+import { findNodeDowntimes, isDownAt } from '../../trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../trace/read-trace.ts';
 import { TraceIndex } from '../../trace/trace-index.ts';
 import type { Problem } from '../api/problem.ts';
@@ -28,13 +28,16 @@ const LINES_PER_POLL_MAX = 4_000;
 
 export const PLAYBACK_SPEEDS = [1, 2, 5, 10, 50] as const;
 
-/** A larger file would freeze or crash the page. A complete trace of a node has at most 32 MiB. */
-export const FILE_BYTES_MAX = 256 * 1_024 * 1_024;
-const TOO_LARGE = `It is larger than ${FILE_BYTES_MAX / 1_024 / 1_024} MiB, which is too much for this page.`;
+/**
+ * The maximum size of a trace file; a larger file would freeze or crash the page. A complete trace of one node is at
+ * most 32 MiB.
+ */
+export const TRACE_FILE_BYTES_MAX = 256 * 1_024 * 1_024;
+const FILE_TOO_LARGE_MESSAGE = `It is larger than ${TRACE_FILE_BYTES_MAX / 1_024 / 1_024} MiB, which is too much for this page.`;
 
 interface TraceFile {
   readonly name: string;
-  /** The file content, or null if the file is larger than FILE_BYTES_MAX and was not read. */
+  /** The file content, or null if the file is larger than TRACE_FILE_BYTES_MAX and was not read. */
   readonly text: string | null;
 }
 
@@ -61,7 +64,7 @@ export class Debugger {
   cluster: string | null = null;
   /** The number of lines that this page dropped by sampling. */
   sampledOutLines = 0;
-  /** The end of the part that was last saved to a file. */
+  /** The index after the last trace line that was saved to a file. */
   #savedEnd = 0;
   /** The selected step. The line index does not identify it, because one line may contain several steps. */
   #step: MachineStep | null = null;
@@ -162,7 +165,7 @@ export class Debugger {
     const mergeHeaders = (one: TraceHeader | null, more: TraceHeader): TraceHeader =>
       one === null ? more : { ...one, nodes: [...new Set([...one.nodes, ...more.nodes])] };
     for (const { name, text } of files) {
-      const read = text === null ? { header: null, problem: TOO_LARGE } : readTrace(text);
+      const read = text === null ? { header: null, problem: FILE_TOO_LARGE_MESSAGE } : readTrace(text);
       const prefixFileName = (problem: string): string =>
         files.length === 1 ? problem : `${isolateBidi(name)}: ${problem}`;
       if (read.problem !== null) problems.push(prefixFileName(read.problem));
@@ -373,7 +376,9 @@ const EMPTY_HEADER: TraceHeader = {
  * ignored, because their last known role is stale. Falls back to the first node that is up, then to the first node.
  */
 function leaderAt(trace: TraceIndex, lineIndex: number): string | null {
-  const upNodes = trace.nodes.filter((node) => !downtimesOf(trace, node).some((outage) => isDownAt(outage, lineIndex)));
+  const upNodes = trace.nodes.filter(
+    (node) => !findNodeDowntimes(trace, node).some((outage) => isDownAt(outage, lineIndex)),
+  );
   const steps = upNodes.map((node) => trace.stepAt(node, lineIndex)).filter((step) => step !== null);
   const [leader] = steps.filter(({ role }) => role === 'leader').sort((one, other) => other.term - one.term);
   return leader?.node ?? upNodes[0] ?? trace.nodes[0] ?? null;

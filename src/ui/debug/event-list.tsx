@@ -16,8 +16,8 @@ import { formatTraceTime } from './timestamps.ts';
 const ROW_PX = 26;
 const OVERSCAN_ROWS = 6;
 /**
- * Browsers cannot scroll past this many rows. A longer list shows only its last rows; the user reaches earlier ones
- * with a filter.
+ * The maximum number of rows in the list, because browsers cannot scroll further. A longer list shows only its last
+ * rows; the user reaches earlier ones with a filter.
  */
 const ROWS_MAX = 600_000;
 

@@ -17,7 +17,7 @@ const NO_HIGHLIGHT: Highlight = { state: null, move: null, refused: false, key: 
 /** The maximum number of lines to scan backward for the last transition. */
 const LOOK_BACK_LINES = 20_000;
 
-export function highlightOf(machine: string, debug: Debugger): Highlight {
+export function computeHighlight(machine: string, debug: Debugger): Highlight {
   const { trace } = debug;
   if (trace === null) return NO_HIGHLIGHT;
   switch (machine) {

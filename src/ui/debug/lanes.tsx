@@ -1,5 +1,5 @@
 import type { NoteLine, StepLine, TraceLine } from '../../trace/format.ts';
-import { downtimesOf, isDownAt, type NodeDowntime } from '../../trace/node-downtime.ts';
+import { findNodeDowntimes, isDownAt, type NodeDowntime } from '../../trace/node-downtime.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
 import { timeAfterKeyPress } from './timeline-keys.ts';
@@ -14,7 +14,7 @@ const MARKERS_MAX = 60;
 
 export function NodeLanes({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
   const nowMs = trace.line(debug.lineIndex)?.atMs ?? trace.lastMs;
-  const [fromMs, toMs] = windowOf(debug, trace, nowMs);
+  const [fromMs, toMs] = getVisibleTimeRange(debug, trace, nowMs);
   return (
     <section class="card lanes" aria-label="Nodes">
       {trace.nodes.length === 0 ? <p class="quiet lanes-none">Waiting for data …</p> : null}
@@ -30,9 +30,10 @@ export function NodeLanes({ debug, trace }: { readonly debug: Debugger; readonly
 }
 
 /** Sent callbacks get no marker, because they are not part of the node's lifecycle. */
-const isMarked = (line: TraceLine | undefined): line is NoteLine => line?.what === 'note' && line.kind !== 'sent';
+const hasTimelineMarker = (line: TraceLine | undefined): line is NoteLine =>
+  line?.what === 'note' && line.kind !== 'sent';
 
-function windowOf(debug: Debugger, trace: TraceIndex, nowMs: number): readonly [number, number] {
+function getVisibleTimeRange(debug: Debugger, trace: TraceIndex, nowMs: number): readonly [number, number] {
   if (debug.source !== 'live' || trace.header.source === 'sim')
     return [trace.firstMs, Math.max(trace.lastMs, trace.firstMs + 1)];
   const toMs = debug.isFollowing
@@ -52,7 +53,7 @@ interface LaneProps {
 
 function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
   const step = trace.stepAt(node, debug.lineIndex);
-  const downtimes = downtimesOf(trace, node);
+  const downtimes = findNodeDowntimes(trace, node);
   const downtime = downtimes.find((period) => isDownAt(period, debug.lineIndex)) ?? null;
   const toPercent = (atMs: number): number => (100 * (atMs - fromMs)) / (toMs - fromMs);
   const spans = trace.spansOf(node).map((span, at, all) => {
@@ -63,7 +64,7 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
   const notes = trace.notes
     .filter((lineIndex) => {
       const line = trace.line(lineIndex);
-      return isMarked(line) && line.node === node && line.atMs >= fromMs && line.atMs <= toMs;
+      return hasTimelineMarker(line) && line.node === node && line.atMs >= fromMs && line.atMs <= toMs;
     })
     .slice(-MARKERS_MAX);
   return (
@@ -128,7 +129,7 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
           ))}
         {notes.map((lineIndex) => {
           const line = trace.line(lineIndex);
-          if (!isMarked(line)) return null;
+          if (!hasTimelineMarker(line)) return null;
           return (
             <span key={lineIndex} class="lane-note" style={{ left: `${toPercent(line.atMs)}%` }} title={line.kind} />
           );

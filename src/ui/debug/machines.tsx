@@ -9,7 +9,7 @@ import {
   stateBoundsOf,
 } from './chart-layout.ts';
 import type { Debugger } from './debugger.ts';
-import { explainNoHighlight, type Highlight, highlightOf } from './highlight.ts';
+import { computeHighlight, explainNoHighlight, type Highlight } from './highlight.ts';
 
 /** The diagram layouts of all state machines. */
 const charts = drawn as readonly ChartLayout[];
@@ -21,7 +21,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
   const [isFitted, setFitted] = useState(innerWidth > 700);
   const panHandlers = useDragToPan();
   const box = useRef<HTMLElement>(null);
-  const highlight = highlightOf(name, debug);
+  const highlight = computeHighlight(name, debug);
   const chart = charts.find((one) => one.name === name);
   // Scrolls an oversized diagram to the current state, or to the machine's start point if the state is unknown.
   useLayoutEffect(() => {

@@ -10,8 +10,8 @@ export type ReplayLink =
  * The replay window before an event. An election takes about a second, and the failed node was unresponsive for several
  * seconds before it.
  */
-const BEFORE_MS = 10_000;
-const AFTER_MS = 5_000;
+const REPLAY_BEFORE_EVENT_MS = 10_000;
+const REPLAY_AFTER_EVENT_MS = 5_000;
 
 /** Parses the URL fragment. Returns null if it has no replay parameters, so that the debugger opens normally. */
 export function parseReplayLink(hash: string): ReplayLink | null {
@@ -30,4 +30,4 @@ const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
 
 /** Returns the debugger URL that replays the events around a point in time. */
 export const replayUrl = (atMs: number): string =>
-  `./debug#from=${toIsoString(atMs - BEFORE_MS)}&to=${toIsoString(atMs + AFTER_MS)}`;
+  `./debug#from=${toIsoString(atMs - REPLAY_BEFORE_EVENT_MS)}&to=${toIsoString(atMs + REPLAY_AFTER_EVENT_MS)}`;

@@ -87,7 +87,7 @@ class NodeStatusTracker {
   #term = -1;
 
   constructor(nodes: readonly string[], lines: readonly TraceLine[]) {
-    for (const node of [...nodes].sort()) this.#statuses.set(node, UNKNOWN);
+    for (const node of [...nodes].sort()) this.#statuses.set(node, UNKNOWN_NODE_STATUS);
     for (const node of nodes) {
       const first = lines.find((line) => line.node === node);
       if (first?.what === 'step') this.#recordRole(node, first.before ?? first);
@@ -123,10 +123,10 @@ class NodeStatusTracker {
 
   #applyStep(line: StepLine): void {
     const formerLeader = line.role === 'preCandidate' ? (line.before?.leader ?? null) : null;
-    if (formerLeader !== null) this.#markMissing(nodeIdOf(formerLeader), line.term, UNKNOWN);
+    if (formerLeader !== null) this.#markMissing(nodeIdOf(formerLeader), line.term, UNKNOWN_NODE_STATUS);
     for (const { type, peer } of line.also ?? [])
       if (type === 'absent' && typeof peer === 'string')
-        this.#markMissing(nodeIdOf(peer), line.term, { ...UNKNOWN, role: null });
+        this.#markMissing(nodeIdOf(peer), line.term, { ...UNKNOWN_NODE_STATUS, role: null });
     this.#recordRole(line.node, line);
   }
 
@@ -135,7 +135,8 @@ class NodeStatusTracker {
     this.#statuses.set(node, { role, leader: leaderId, isSelfReported: true });
     if (leaderId === null || term < this.#term || term <= (this.#missingInTerm.get(leaderId) ?? -1)) return;
     if (term > this.#term)
-      for (const [other, { role: was }] of this.#statuses) if (was === 'leader') this.#recordPeerReport(other, UNKNOWN);
+      for (const [other, { role: was }] of this.#statuses)
+        if (was === 'leader') this.#recordPeerReport(other, UNKNOWN_NODE_STATUS);
     this.#term = term;
     this.#recordPeerReport(leaderId, { role: 'leader', leader: leaderId, isSelfReported: false });
   }
@@ -151,4 +152,4 @@ class NodeStatusTracker {
   }
 }
 
-const UNKNOWN: NodeStatus = { role: 'follower', leader: null, isSelfReported: false };
+const UNKNOWN_NODE_STATUS: NodeStatus = { role: 'follower', leader: null, isSelfReported: false };

@@ -6,7 +6,7 @@ import { formatDateTime } from '../components/relative-time.ts';
 import type { PageContext } from '../page.ts';
 import { SequenceDiagram } from '../sandbox/moments.tsx';
 import { NodeHeader } from '../sandbox/node-card.tsx';
-import { nodeStyleOf } from '../sandbox/node-labels.ts';
+import { getNodeStyle } from '../sandbox/node-labels.ts';
 import { PlaybackControls } from '../sandbox/playback-controls.tsx';
 import type { Debugger } from './debugger.ts';
 import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from './historical-trace.ts';
@@ -127,7 +127,7 @@ function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past
         <div class="card world world-past" style={{ '--lanes': last.nodes.length }}>
           <div class="nodes">
             {last.nodes.map((seen) => (
-              <section key={seen.node} class={`node look-${nodeStyleOf(seen)}`} aria-labelledby={`node-${seen.node}`}>
+              <section key={seen.node} class={`node look-${getNodeStyle(seen)}`} aria-labelledby={`node-${seen.node}`}>
                 <NodeHeader status={seen} />
               </section>
             ))}

@@ -1,10 +1,10 @@
 /** The number of arrow key steps across a timeline. The keys follow the WAI-ARIA slider pattern. */
-const STEPS = 60;
+const ARROW_KEY_STEPS = 60;
 const STEPS_PER_PAGE = 10;
 
 /** Returns the time that a key press moves the timeline to, or null if the key does not move it. */
 export function timeAfterKeyPress(key: string, atMs: number, fromMs: number, toMs: number): number | null {
-  const stepMs = (toMs - fromMs) / STEPS;
+  const stepMs = (toMs - fromMs) / ARROW_KEY_STEPS;
   const by: Readonly<Record<string, number>> = {
     ArrowLeft: -stepMs,
     ArrowDown: -stepMs,

@@ -8,7 +8,7 @@ type RunAndTaskCounts = FailureCausesResponse['retriable']['at_least_once'];
 /** Returns a key that uniquely identifies a failure cause. */
 export const causeId = ({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string => `${target} ${reason}`;
 
-/** Describes a failure cause, such as `api.example answers 500`. */
+/** Describes a failure cause, such as `api.example returned 500`. */
 export function describeFailureCause({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string {
   const isStatus = /^\d+$/.test(reason);
   return `${targetName({ target })}${isStatus ? ' answers ' : ': '}${describeFailureReason(reason)}`;

@@ -129,7 +129,7 @@ function NoFailures({ isFiltered, hasMore }: { readonly isFiltered: boolean; rea
 }
 
 /** The value of `open` when the user has collapsed the row. An empty value would expand a lone row automatically. */
-const CLOSED = 'none';
+const ALL_COLLAPSED = 'none';
 
 interface CausesProps extends FailureCausesProps {
   readonly causes: readonly FailureCause[];
@@ -143,7 +143,7 @@ function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesPro
   const [only] = causes.length === 1 ? causes : [];
   const shown = open === '' && only !== undefined ? causeId(only) : open;
   const toggle = (id: string): void => {
-    const next = shown === id ? CLOSED : id;
+    const next = shown === id ? ALL_COLLAPSED : id;
     setOpen(next);
     // Stores the expanded row in the URL, so that back navigation restores it. A real navigation would scroll to the
     // top.

@@ -21,7 +21,10 @@ import { bucketForecast, findPeakMinutes } from './forecast-buckets.ts';
 import { StatisticsPanel } from './statistics.tsx';
 
 const REFRESH_INTERVAL_MS = 10_000;
-/** Slightly longer than the node takes to update its list of failing tasks. */
+/**
+ * The minimum time between event-triggered reloads. It is slightly longer than the node takes to update its list of
+ * failing tasks.
+ */
 const RELOAD_THROTTLE_MS = 2_000;
 
 /** The overview page: current problems, runs in flight, and the forecast. */

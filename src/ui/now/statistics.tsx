@@ -38,7 +38,7 @@ export function StatisticsPanel({ page }: { readonly page: PageContext }) {
   return (
     <section class="stack" aria-labelledby="overview">
       <div class="title-row">
-        <h2 id="overview">{titleOf(window, value)}</h2>
+        <h2 id="overview">{formatWindowTitle(window, value)}</h2>
         <div class="buttons">
           <Button pressed={window === 'hour'} onClick={() => setWindow('hour')}>
             Hour
@@ -58,10 +58,10 @@ export function StatisticsPanel({ page }: { readonly page: PageContext }) {
 const WINDOW_MS = { hour: 3_600_000, day: 86_400_000 } as const;
 
 /**
- * A recently restarted node has no data for the full window, so the title "The last hour" would make its zeros
- * misleading.
+ * Returns the title of the statistics panel. A recently restarted node has no data for the full window, so the title
+ * "The last hour" would make its zeros misleading.
  */
-function titleOf(window: 'hour' | 'day', stats: StatisticsResponse | null): string {
+function formatWindowTitle(window: 'hour' | 'day', stats: StatisticsResponse | null): string {
   const sinceMs = stats === null ? 0 : Date.parse(stats.since);
   if (Date.now() - sinceMs < WINDOW_MS[window])
     return `Since this node started, ${formatRelativeTime(sinceMs, Date.now())}`;

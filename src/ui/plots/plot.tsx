@@ -29,8 +29,8 @@ export interface PlotProps {
 }
 
 /** The SVG viewBox size, not pixels. The SVG is stretched to its container, so all text is rendered outside it. */
-const WIDTH = 600;
-const HEIGHT = 100;
+const VIEWBOX_WIDTH = 600;
+const VIEWBOX_HEIGHT = 100;
 
 export function Plot({
   title,
@@ -82,28 +82,32 @@ export function Plot({
         <svg
           ref={svg}
           class="plot-drawing"
-          viewBox={`0 0 ${WIDTH} ${HEIGHT}`}
+          viewBox={`0 0 ${VIEWBOX_WIDTH} ${VIEWBOX_HEIGHT}`}
           preserveAspectRatio="none"
           role="img"
           aria-label={summary}
         >
           {[0, 0.5, 1].map((at) => (
-            <path key={at} class="plot-line-quiet" d={`M0 ${at * HEIGHT}H${WIDTH}`} />
+            <path key={at} class="plot-line-quiet" d={`M0 ${at * VIEWBOX_HEIGHT}H${VIEWBOX_WIDTH}`} />
           ))}
           {kind === 'bars' ? (
             <Bars series={series} max={max} count={times.length} />
           ) : (
             series.map(({ name, tone, values }) => (
-              <path key={name} class={`plot-line plot-${tone}`} d={linePath(values, max, WIDTH, HEIGHT)} />
+              <path
+                key={name}
+                class={`plot-line plot-${tone}`}
+                d={linePath(values, max, VIEWBOX_WIDTH, VIEWBOX_HEIGHT)}
+              />
             ))
           )}
           {times.map((time, at) => (
             <rect
               key={time}
               class={onPick === undefined ? 'plot-touch' : 'plot-touch plot-pick'}
-              x={(at * WIDTH) / times.length}
-              width={WIDTH / times.length}
-              height={HEIGHT}
+              x={(at * VIEWBOX_WIDTH) / times.length}
+              width={VIEWBOX_WIDTH / times.length}
+              height={VIEWBOX_HEIGHT}
             >
               <title>{tooltipOf(time, at, series, format)}</title>
             </rect>
@@ -128,15 +132,15 @@ function Bars({
   readonly max: number;
   readonly count: number;
 }) {
-  const step = WIDTH / count;
+  const step = VIEWBOX_WIDTH / count;
   const below = new Array<number>(count).fill(0);
   return series.map(({ name, tone, values }) => {
     let d = '';
     for (const [at, value] of values.entries()) {
       if (value === null || value === 0) continue;
-      const from = HEIGHT - ((below[at] ?? 0) / max) * HEIGHT;
+      const from = VIEWBOX_HEIGHT - ((below[at] ?? 0) / max) * VIEWBOX_HEIGHT;
       below[at] = (below[at] ?? 0) + value;
-      const to = HEIGHT - ((below[at] ?? 0) / max) * HEIGHT;
+      const to = VIEWBOX_HEIGHT - ((below[at] ?? 0) / max) * VIEWBOX_HEIGHT;
       d += `M${at * step + step * 0.1} ${from}V${to}H${(at + 1) * step - step * 0.1}V${from}Z`;
     }
     return <path key={name} class={`plot-bar plot-${tone}`} d={d} />;

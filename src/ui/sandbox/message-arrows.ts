@@ -45,7 +45,7 @@ export class MessageArrows {
     if (line.what !== 'step') return;
     for (const message of line.got ?? []) {
       const found = [...this.#inFlight].find(
-        ([{ from, to }, sent]) => from === message.peer && to === line.node && isSame(sent, message),
+        ([{ from, to }, sent]) => from === message.peer && to === line.node && isSameMessage(sent, message),
       )?.[0];
       if (found === undefined) continue;
       found.arrivedAt = moment;
@@ -89,5 +89,5 @@ const CATEGORY_BY_KIND: Readonly<Record<string, MessageArrow['category']>> = {
   appended: 'task',
 };
 
-const isSame = (one: TracedMessage, other: TracedMessage): boolean =>
+const isSameMessage = (one: TracedMessage, other: TracedMessage): boolean =>
   one.kind === other.kind && one.term === other.term && JSON.stringify(one.says) === JSON.stringify(other.says);

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
 import type { MessageArrow } from './message-arrows.ts';
-import { nodeStyleOf } from './node-labels.ts';
+import { getNodeStyle } from './node-labels.ts';
 import type { ScenarioMoment } from './sandbox.ts';
 
 type NarratedMoment = Pick<ScenarioMoment, 'atMs' | 'node' | 'sentence' | 'nodes'>;
@@ -49,13 +49,13 @@ function MomentRow({ moment, time, hint }: MomentRowProps) {
       {nodes.map((one, nth) => (
         <span
           key={one.node}
-          class={`lane-line look-${nodeStyleOf(one)}${one.isCutOff ? ' lane-cut' : ''}`}
+          class={`lane-line look-${getNodeStyle(one)}${one.isCutOff ? ' lane-cut' : ''}`}
           style={{ '--nth': nth }}
           aria-hidden="true"
         />
       ))}
       <span class="moment-time small quiet number">{time}</span>
-      <div class={`moment-says${status === undefined ? '' : ` look-${nodeStyleOf(status)}`}`}>
+      <div class={`moment-says${status === undefined ? '' : ` look-${getNodeStyle(status)}`}`}>
         <p>
           <Sentence sentence={sentence} node={node} />
         </p>

@@ -79,15 +79,15 @@ export class Narrator {
     if (sent.some(({ kind }) => kind === 'vote')) {
       const why = state.isTransferee ? '' : 'Most would, so ';
       state.isTransferee = false;
-      return `${why}${node} votes for itself and asks the others for their votes.${this.#explainOnce(ONE_VOTE)}`;
+      return `${why}${node} votes for itself and asks the others for their votes.${this.#explainOnce(ONE_VOTE_EXPLANATION)}`;
     }
     if (before === undefined) return null;
     if (role === 'leader' && before.role !== 'leader') {
       const voter = got.find(({ kind, says }) => kind === 'vote-answer' && says.granted === true)?.peer;
       if (this.#scope === 'leaders')
-        return `${node} has a majority of the votes${voter === undefined ? '' : ` with that of ${voter}`}. It leads now.${this.#explainOnce(ONE_WINNER)}`;
+        return `${node} has a majority of the votes${voter === undefined ? '' : ` with that of ${voter}`}. It leads now.${this.#explainOnce(ONE_WINNER_EXPLANATION)}`;
       const whose = voter === undefined ? '' : `, its own and that of ${voter}`;
-      return `${node} has two of three votes${whose}. It leads now.${this.#explainOnce(ONE_MAJORITY)}`;
+      return `${node} has two of three votes${whose}. It leads now.${this.#explainOnce(MAJORITY_EXPLANATION)}`;
     }
     if (role === 'preCandidate' && before.role !== 'preCandidate') {
       const { downLeader } = state;
@@ -112,7 +112,8 @@ export class Narrator {
     return responses.map(({ kind, peer, says }) => {
       const isVote = kind === 'vote-answer';
       if (says.granted === true && isVote) return `${line.node} votes for ${peer}.`;
-      if (says.granted === true) return `${line.node} would vote for ${peer}.${this.#explainOnce(NO_LEADER)}`;
+      if (says.granted === true)
+        return `${line.node} would vote for ${peer}.${this.#explainOnce(NO_LEADER_EXPLANATION)}`;
       return `${line.node} ${isVote ? 'does' : 'would'} not vote for ${peer}: ${explainVoteRejection(state, line, peer)}.`;
     });
   }
@@ -187,10 +188,10 @@ interface NodeState {
 
 const VOTE_REQUEST_KINDS: ReadonlySet<string> = new Set(['pre-vote', 'vote']);
 
-const NO_LEADER = 'It hears no leader either.';
-const ONE_VOTE = 'Every node has one vote in each election.';
-const ONE_MAJORITY = 'That is a majority, so nobody else can win this election.';
-const ONE_WINNER = 'Nobody else can win this election.';
+const NO_LEADER_EXPLANATION = 'It hears no leader either.';
+const ONE_VOTE_EXPLANATION = 'Every node has one vote in each election.';
+const MAJORITY_EXPLANATION = 'That is a majority, so nobody else can win this election.';
+const ONE_WINNER_EXPLANATION = 'Nobody else can win this election.';
 const LEADER_COMPLETENESS =
   'A node votes only for one that has all that it has itself, so no later leader misses this.';
 const COMMIT_BEFORE_RESPONSE = 'Nobody gets this answer before the task is safe.';

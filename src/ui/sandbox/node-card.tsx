@@ -1,5 +1,5 @@
 import { Button } from '../components/button.tsx';
-import { describeNodeRole, nodeStyleOf } from './node-labels.ts';
+import { describeNodeRole, getNodeStyle } from './node-labels.ts';
 import type { NodeView } from './sandbox.ts';
 import type { SandboxActionKind } from './scenario.ts';
 
@@ -20,7 +20,7 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
     </Button>
   );
   return (
-    <section class={`node look-${nodeStyleOf(status)}`} aria-labelledby={`node-${node}`} data-node={node}>
+    <section class={`node look-${getNodeStyle(status)}`} aria-labelledby={`node-${node}`} data-node={node}>
       <NodeHeader status={status} />
       <p class="node-disk small quiet">
         {tasks.length === 0 ? 'No tasks yet' : <span class="node-disk-label">On its disk: </span>}

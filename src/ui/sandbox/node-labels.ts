@@ -3,7 +3,7 @@ import type { NodeView } from './sandbox.ts';
 /** The style of a node. Its lane, its badge and its narration share one colour. */
 export type NodeStyle = 'unknown' | 'off' | 'leads' | 'asks' | 'follows';
 
-export function nodeStyleOf({ role, isUnknown = false }: NodeView): NodeStyle {
+export function getNodeStyle({ role, isUnknown = false }: NodeView): NodeStyle {
   if (isUnknown) return 'unknown';
   if (role === null) return 'off';
   if (role === 'leader') return 'leads';

@@ -18,10 +18,10 @@ import { SimulatedClients } from './simulated-clients.ts';
 const CLUSTER_SHAPE = { nodes: 3, voters: 3, tickMs: 5, compactAfterEntries: 1_000_000 };
 const SLOW_DISK_FACTOR = 100;
 /**
- * Longer than an election timeout plus a write to a slow disk. If nothing is narrated for this long, the cluster is
- * idle.
+ * The cluster counts as idle if nothing is narrated for this long. It is longer than an election timeout plus a write
+ * to a slow disk.
  */
-const IDLE_MS = 500;
+const IDLE_THRESHOLD_MS = 500;
 
 export interface NodeView {
   readonly node: string;
@@ -109,9 +109,11 @@ export class Sandbox {
     }
   }
 
-  /** Runs the simulation until a sentence is narrated. Returns false if the cluster stays idle for IDLE_MS. */
+  /**
+   * Runs the simulation until a sentence is narrated. Returns false if the cluster stays idle for IDLE_THRESHOLD_MS.
+   */
   #runUntilNarrated(): boolean {
-    const untilUs = this.#nowUs + IDLE_MS * 1_000;
+    const untilUs = this.#nowUs + IDLE_THRESHOLD_MS * 1_000;
     while (this.#planned.length > 0 || this.#world.queue.nextMs * 1_000 <= untilUs) {
       this.#processNext();
       if (this.#narrate()) return true;

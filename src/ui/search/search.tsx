@@ -13,7 +13,7 @@ import { registerSearchOpener } from './open-search.ts';
 import { type SearchResults, searchTasksAndRuns } from './query.ts';
 import { type SearchResult, searchPagesAndActions } from './results.ts';
 
-/** Long enough to span the pause between two keystrokes. */
+/** The delay before typed text is searched. It is long enough to span the pause between two keystrokes. */
 const DEBOUNCE_MS = 200;
 
 /** The global search. Ctrl-K or ⌘K opens it on every page, even while an input has the focus. */

@@ -19,8 +19,8 @@ import {
   describeAttempt,
   excerptTitle,
   formatElapsed,
+  getRetryAdvice,
   nextAttemptFormatter,
-  remedyOf,
   startDelayMs,
 } from './run-labels.ts';
 
@@ -164,7 +164,7 @@ interface AttemptItemProps {
 
 function AttemptItem({ attempt, isOpen, times }: AttemptItemProps) {
   const took = attemptDurationMs(attempt);
-  const remedy = remedyOf(attempt);
+  const remedy = getRetryAdvice(attempt);
   return (
     <li class="attempt">
       <span class={`attempt-mark attempt-${attempt.result}`} aria-hidden="true" />

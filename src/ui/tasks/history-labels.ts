@@ -13,7 +13,7 @@ const RECORD_LABELS: Readonly<Record<string, string>> = {
   ExecutionRequested: 'Started by hand',
 };
 
-const SKIPPED = 'DueTimesSkipped';
+const SKIPPED_RECORD_TYPE = 'DueTimesSkipped';
 
 export function describeHistoryRecord(record: TaskRecord): string {
   const { type, changed = [] } = record;
@@ -21,13 +21,13 @@ export function describeHistoryRecord(record: TaskRecord): string {
   const describeField = (field: string): string =>
     `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
   if (changed.length > 0) return `Changed: ${changed.map(describeField).join(', ')}`;
-  if (type !== SKIPPED) return RECORD_LABELS[type] ?? type;
+  if (type !== SKIPPED_RECORD_TYPE) return RECORD_LABELS[type] ?? type;
   if (isMissed(record) || record.reason !== undefined) return `Left out: ${describeSkipReason(record.reason)}`;
   return 'Skipped by hand';
 }
 
 /** Whether a history record describes missed due times. A manual skip does not count as missed. */
-export const isMissed = ({ type, by }: TaskRecord): boolean => type === SKIPPED && by === 'schedule';
+export const isMissed = ({ type, by }: TaskRecord): boolean => type === SKIPPED_RECORD_TYPE && by === 'schedule';
 
 const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   no_sender: 'no node could send it',
@@ -39,7 +39,7 @@ const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   calendar_changed: 'a calendar was changed',
 };
 
-/** Older versions did not record a reason. */
+/** Describes why due times were skipped. The reason is missing in records from older versions. */
 const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
 
 /** Describes which due times were skipped, and why. The number of skipped due times is not stored. */

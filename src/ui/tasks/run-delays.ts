@@ -4,7 +4,7 @@ import { formatElapsed, startDelayMs } from './run-labels.ts';
 
 /** Explains what delayed a run and for how long, as far as its timestamps show. */
 
-/** Shorter delays are normal, and are not explained. */
+/** The shortest start delay that the dashboard explains. Shorter delays are normal. */
 export const NOTABLE_DELAY_MS = 1_000;
 
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);

@@ -33,7 +33,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 };
 
 /** Returns advice on how to retry a run that was given up, or null. The caller appends a link to the failures page. */
-export const remedyOf = ({ error }: Pick<Attempt, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
+export const getRetryAdvice = ({ error }: Pick<Attempt, 'error'>): string | null => REMEDIES[error ?? ''] ?? null;
 
 /** The conditions that prevent a due task from being sent. */
 export interface RunBlockers {

@@ -30,12 +30,12 @@ export function NewestRun({ runs, ...blockers }: RunBlockers & { readonly runs: 
     <time
       dateTime={newest.ended_at ?? newest.scheduled_at}
       title={formatDateTimeWithZone(atMs)}
-      class={isBad(newest) ? 'run-words run-words-bad' : 'run-words'}
+      class={hasFailed(newest) ? 'run-words run-words-bad' : 'run-words'}
     >
       {describeLatestRun(newest, formatRelativeTime(atMs, nowMs), blockers)}
     </time>
   );
 }
 
-const isBad = ({ state, status, error }: RecentRun): boolean =>
+const hasFailed = ({ state, status, error }: RecentRun): boolean =>
   state === 'failed' || state === 'unknown' || (state === 'waiting' && (status !== null || error !== null));

@@ -16,7 +16,7 @@ export function validateScheduleLength(schedule: string): string | null {
 export const dependsOnZone = (schedule: string): boolean => !/^\s*(@every\s|\d{4}-|\d{10}(\d{3})?\s*$)/.test(schedule);
 
 /** Returns the time of a one-off schedule, or null for any other schedule. */
-export function onceAtMs(schedule: string): number | null {
+export function parseOneOffScheduleMs(schedule: string): number | null {
   if (/^[0-9]{10}$/.test(schedule)) return Number(schedule) * 1_000;
   if (/^[0-9]{13}$/.test(schedule)) return Number(schedule);
   const ms = /^[0-9]{4}-/.test(schedule) ? Date.parse(schedule) : Number.NaN;
@@ -34,6 +34,6 @@ export const scheduleInTenMinutes = (nowMs: number): string =>
  * task.
  */
 export function rescheduleIfPast(schedule: string, nowMs: number): string {
-  const atMs = onceAtMs(schedule);
+  const atMs = parseOneOffScheduleMs(schedule);
   return atMs === null || atMs > nowMs ? schedule : scheduleInTenMinutes(nowMs);
 }

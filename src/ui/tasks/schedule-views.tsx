@@ -1,11 +1,11 @@
 import type { Preview, Task } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { Timestamp } from '../components/timestamp.tsx';
-import { dependsOnZone, onceAtMs } from './schedule-text.ts';
+import { dependsOnZone, parseOneOffScheduleMs } from './schedule-text.ts';
 
 /** Shows a cron expression with its time zone, or the time of a one-off schedule. */
 export function ScheduleText({ task }: { readonly task: Pick<Task, 'schedule' | 'timezone'> }) {
-  const onceMs = task.timezone === null ? onceAtMs(task.schedule) : null;
+  const onceMs = task.timezone === null ? parseOneOffScheduleMs(task.schedule) : null;
   if (onceMs !== null) {
     return (
       <span class="once" title={task.schedule}>
@@ -29,7 +29,7 @@ export function ScheduleText({ task }: { readonly task: Pick<Task, 'schedule' | 
 }
 
 /** Whether the schedule's time zone and the display time zone show the same wall-clock time. */
-const isSameClock = (at: string, local: string): boolean =>
+const isSameWallClockTime = (at: string, local: string): boolean =>
   local.slice(0, 19).replace('T', ' ') === formatDateTime(Date.parse(at));
 
 interface SchedulePreviewProps {
@@ -52,7 +52,7 @@ export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
               <span class="quiet small">
                 <Timestamp at={at} />
               </span>
-              {isSameClock(at, local) || !dependsOnZone(schedule) ? null : (
+              {isSameWallClockTime(at, local) || !dependsOnZone(schedule) ? null : (
                 <span class="time-elsewhere quiet small number">{local.slice(11, 19)} in the schedule’s time zone</span>
               )}
               {note === undefined ? null : <span class="time-note small">{note}</span>}

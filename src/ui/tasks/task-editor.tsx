@@ -278,13 +278,13 @@ const ConcurrentChanges = ({ changes, form, onAccept }: ConcurrentChangesProps) 
   </Alert>
 );
 
-const QUOTED_CHARS = 200;
+const VALUE_EXCERPT_CHARS_MAX = 200;
 const quoted = (text: string) =>
   text === '' ? (
     'empty'
   ) : (
     <code>
-      <bdi>{text.length > QUOTED_CHARS ? `${text.slice(0, QUOTED_CHARS)} …` : text}</bdi>
+      <bdi>{text.length > VALUE_EXCERPT_CHARS_MAX ? `${text.slice(0, VALUE_EXCERPT_CHARS_MAX)} …` : text}</bdi>
     </code>
   );
 
@@ -300,7 +300,7 @@ interface FieldsProps {
 }
 
 /** Returns the first error at or below a JSON Pointer. Errors for a single header or tag have their own sub-path. */
-const problemUnder = (problems: FieldsProps['problems'], path: string): string | undefined =>
+const findErrorUnderPath = (problems: FieldsProps['problems'], path: string): string | undefined =>
   Object.entries(problems).find(([at]) => at === path || at.startsWith(`${path}/`))?.[1];
 
 const EXAMPLES: readonly (readonly [words: string, schedule: () => string])[] = [
@@ -469,7 +469,7 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
       </FormField>
       <FormField
         label="Headers"
-        problem={problemUnder(problems, '/callback/headers')}
+        problem={findErrorUnderPath(problems, '/callback/headers')}
         hint="One header on each line, such as “x-team: billing”. Everyone who can open this page can read them."
       >
         {(control) => (
@@ -502,7 +502,7 @@ function NameFields({ form, change, problems }: FieldsProps) {
             />
           )}
         </FormField>
-        <FormField label="Tags" problem={problemUnder(problems, '/tags')} hint="Separated by commas.">
+        <FormField label="Tags" problem={findErrorUnderPath(problems, '/tags')} hint="Separated by commas.">
           {(control) => (
             <input
               {...control}
@@ -561,21 +561,21 @@ function PolicyFields({ form, change, problems }: FieldsProps) {
   );
 }
 
-const MORE_POLICIES = POLICY_FIELDS.filter(({ label }) => label !== undefined);
+const ADVANCED_POLICY_FIELDS = POLICY_FIELDS.filter(({ label }) => label !== undefined);
 
 /** The advanced policy fields. The section is expanded if any of them is set or invalid. */
 function MorePolicies({ form, change, problems }: FieldsProps) {
-  const isSet = MORE_POLICIES.some(({ name, defaultText }) => form[name] !== defaultText);
+  const isSet = ADVANCED_POLICY_FIELDS.some(({ name, defaultText }) => form[name] !== defaultText);
   return (
     <details
       class="card more-policies"
-      open={isSet || MORE_POLICIES.some(({ name }) => problemUnder(problems, `/${name}`) !== undefined)}
+      open={isSet || ADVANCED_POLICY_FIELDS.some(({ name }) => findErrorUnderPath(problems, `/${name}`) !== undefined)}
     >
       <summary>More about the schedule, outages, limits and notices</summary>
       <div class="form-part two">
-        {MORE_POLICIES.filter(({ choiceLabels }) => choiceLabels !== undefined).map(
+        {ADVANCED_POLICY_FIELDS.filter(({ choiceLabels }) => choiceLabels !== undefined).map(
           ({ name, label = '', choiceLabels = {} }) => (
-            <FormField key={name} label={label} problem={problemUnder(problems, `/${name}`)}>
+            <FormField key={name} label={label} problem={findErrorUnderPath(problems, `/${name}`)}>
               {(control) => (
                 <select
                   {...control}
@@ -592,9 +592,9 @@ function MorePolicies({ form, change, problems }: FieldsProps) {
             </FormField>
           ),
         )}
-        {MORE_POLICIES.filter(({ choiceLabels }) => choiceLabels === undefined).map(
+        {ADVANCED_POLICY_FIELDS.filter(({ choiceLabels }) => choiceLabels === undefined).map(
           ({ name, label = '', example, defaultText }) => (
-            <FormField key={name} label={label} problem={problemUnder(problems, `/${name}`)}>
+            <FormField key={name} label={label} problem={findErrorUnderPath(problems, `/${name}`)}>
               {(control) => (
                 <input
                   {...control}

@@ -1,7 +1,7 @@
 import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { TaskWithBody } from '../api/responses.ts';
-import { changedPolicyMembers, DEFAULT_POLICIES, type PolicyForm, policiesOf } from './policy-form.ts';
+import { changedPolicyMembers, DEFAULT_POLICIES, type PolicyForm, toPolicyForm } from './policy-form.ts';
 import { validateScheduleLength } from './schedule-text.ts';
 
 /** The values of the task form, all as text. */
@@ -140,7 +140,7 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
     attempts: String(retry.attempts),
     backoff: retry.backoff,
     backoffMax: retry.backoff_max,
-    ...policiesOf(task),
+    ...toPolicyForm(task),
   };
 }
 

@@ -29,7 +29,7 @@ import type { PageContext } from '../page.ts';
 import { taskListUrl } from '../route.ts';
 import { RunChart, RunList } from './executions.tsx';
 import { describeHistoryRecord, formatDueTimeRange, isMissed } from './history-labels.ts';
-import { describePolicies, policiesOf } from './policy-form.ts';
+import { describePolicies, toPolicyForm } from './policy-form.ts';
 import { describeRunDetails } from './run-labels.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
 import { TaskActions } from './task-actions.tsx';
@@ -171,7 +171,7 @@ function TaskDetails({
         <dd>{task.timeout} for each attempt</dd>
         <dt>Delivery</dt>
         <dd>{task.delivery.replaceAll('_', ' ')}</dd>
-        {describePolicies(policiesOf(task)).map(([label, description]) => (
+        {describePolicies(toPolicyForm(task)).map(([label, description]) => (
           <Fragment key={label}>
             <dt>{label}</dt>
             <dd>{description}</dd>

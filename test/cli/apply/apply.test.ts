@@ -94,7 +94,7 @@ test('apply changes nothing if one task is invalid, and reports its line', async
   assert.deepEqual(states(), []);
 });
 
-test('apply warns about tasks taken from a renamed set, and says how to cancel the rest', async (t) => {
+test('after a task set is renamed, apply warns about tasks moved from the old set and says how to cancel the rest', async (t) => {
   const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   const renamed = FILE.slice(0, FILE.indexOf('  - key: often')).replace('set: billing', 'set: money');
@@ -115,7 +115,7 @@ tasks:
     callback: {url: "http://127.0.0.1:9000/mail"}
 `;
 
-test('apply reports tasks taken over from another owner, and --keep-foreign leaves them unchanged', async (t) => {
+test('apply reports tasks that belonged to another task set or to none, and --keep-foreign leaves them unchanged', async (t) => {
   const { run, file, api } = await setUpApply(t);
   const [first = ''] = MAIL.split('  - key: often');
   await run(['apply', file], first);
@@ -178,7 +178,7 @@ test('apply sends a file that exceeds the request size limit in several batches'
   assert.match(out, /^20 created /m, err);
 });
 
-test('apply rejects --prune without a set, and a file without tasks', async (t) => {
+test('apply rejects --prune without a task set name, and a file without tasks', async (t) => {
   const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   assert.equal((await run(['apply', file, '--prune'], FILE.replace('set: billing\n', ''))).code, 2);

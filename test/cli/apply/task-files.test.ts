@@ -160,13 +160,13 @@ test('a task file may give a Unix timestamp as a number, and long numbers stay e
   assert.match(task?.json ?? '', /"id":289057701458138645/);
 });
 
-test('the set becomes a tag on each task, and --set overrides the set in the file', () => {
+test('the task set name becomes a tag on each task, and --set overrides the name in the file', () => {
   const text = 'set: billing\ntasks:\n  - key: a\n    tags: [x]\n    schedule: "@daily"\n';
   assert.match(parseTasks('a.yaml', text)[0]?.json ?? '', /"tags":\["x","set:billing"\]/);
   assert.match(parseTasks('a.yaml', text, 'other')[0]?.json ?? '', /"tags":\["x","set:other"\]/);
 });
 
-test('a task locates a field by its line, or by the task’s line if the field is missing', () => {
+test('a parsed task reports the line number of a field, or its own first line if the field is missing', () => {
   const [task] = parseTasks('a.yaml', '- key: a\n  schedule: "@daily"\n  callback:\n    url: nowhere\n');
   assert.equal(task?.locate('/callback/url'), 'a.yaml:4');
   assert.equal(task?.locate('/timezone'), 'a.yaml:1');

@@ -118,7 +118,7 @@ describe('parseCrontabFile', () => {
   test('a crontab whose comment names its path in /etc/cron.d has a user column', () => {
     const commandsOf = (text: string) => parseCrontabFile(text).tasks.map(({ command }) => command);
     const lines = '*/5 * * * * deploy /srv/run\n@daily deploy /srv/clean up';
-    const questionIn = (text: string) => parseCrontabFile(text, { path: 'jobs' }).question ?? '';
+    const questionIn = (text: string) => parseCrontabFile(text, { path: 'jobs' }).ambiguityError ?? '';
     assert.deepEqual(commandsOf(`# /etc/cron.d/app: crontab fragment for the app\n${lines}`), [
       '/srv/run',
       '/srv/clean up',
@@ -145,9 +145,12 @@ describe('parseCrontabFile', () => {
       ['5 4 * * 0 build PATH=/opt/bin make', 'build', 'PATH=/opt/bin make'],
     ] as const;
     for (const [text, word, command] of ambiguousCases) {
-      const { tasks, question } = parseCrontabFile(text, { path: 'jobs' });
+      const { tasks, ambiguityError } = parseCrontabFile(text, { path: 'jobs' });
       assert.deepEqual(tasks, []);
-      assert.ok(question?.includes(`is "${word}" the user`) && /--users or --no-users$/.test(question), question);
+      assert.ok(
+        ambiguityError?.includes(`is "${word}" the user`) && /--users or --no-users$/.test(ambiguityError),
+        ambiguityError,
+      );
       const resolved = [true, false].map((users) =>
         parseCrontabFile(text, { users }).tasks.map((task) => task.command),
       );
@@ -175,7 +178,7 @@ describe('parseCrontabFile', () => {
       ],
     );
   });
-  test('six fields that could have seconds first or the year last are rejected with both readings', () => {
+  test('a six-field crontab line that could have seconds first or the year last is rejected with both interpretations', () => {
     const ambiguousSchedules = ['*/30 * * * * *', '0 9 * * 1-5 *', '0 0 1 * * *'];
     for (const line of ambiguousSchedules) {
       const five = line.slice(0, -2);
@@ -319,7 +322,7 @@ describe('parseCrontabFile', () => {
     );
   });
 
-  test('a real-world crontab parses into 27 tasks, including @reboot for the node to reject', () => {
+  test('a real-world crontab parses into 27 tasks, including an @reboot line that the node rejects later', () => {
     const { tasks, refused } = parseCrontabFile(
       readFileSync(new URL('../../fixtures/crontab-real.txt', import.meta.url), 'utf8'),
     );

@@ -141,7 +141,7 @@ describe('task import', () => {
     );
   });
 
-  test('task import retries with the same key after an overload or a lost response', async (t) => {
+  test('task import retries with the same idempotency key after an overload or a lost response', async (t) => {
     const attempts = new Map<string, number>();
     const created = new Set<string>();
     const node = await startFakeNode(t, (request) => {

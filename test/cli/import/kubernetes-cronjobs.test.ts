@@ -76,7 +76,7 @@ describe('importing Kubernetes CronJobs', () => {
     }
   });
 
-  test('in a CronJob, a step such as */2 restricts a day field, as it does in Kubernetes', () => {
+  test('a CronJob step such as */2 becomes an explicit range if both day fields are set, to match Kubernetes', () => {
     const schedules = ['0 0 */2 * 1', '0 0 */2 * *', 'TZ=Asia/Tokyo 5 4 1 * */3'].map(
       (line) => buildTasks(INVOICES.replace('15 6 * * 1-5', line))[0]?.schedule,
     );

@@ -52,7 +52,7 @@ describe('importing systemd timers', () => {
     assert.deepEqual(summarize(text), [['*/20 * * * *', 'Asia/Tokyo', 'systemctl start b@x.service']]);
   });
 
-  test('unsupported timer triggers are rejected with their line, or ignored beside a recurring one', () => {
+  test('unsupported systemd timer triggers are rejected with their line, or ignored if the timer also has a recurring one', () => {
     assert.match(parseErrors('[Timer]\nOnBootSec=5min')[0] ?? '', /^2: OnBootSec=5min: this is no time/);
     assert.match(parseErrors('[Timer]\nOnUnitInactiveSec=1h')[0] ?? '', /^2: .*write OnUnitActiveSec/);
     assert.match(parseErrors('[Timer]\nOnCalendar=Fri *-*-13')[0] ?? '', /^2: .*no line for Fri on certain dates/);

@@ -7,7 +7,7 @@ import { UNDECODABLE_MARKER } from '../../../src/text-encoding.ts';
 const hosts = ['192.0.2.2:8899', '192.0.2.1:8899', '192.0.2.3:8899'];
 const secret = 'cluster_secret = "" # the same on all nodes; "openssl rand -hex 32" prints a good one';
 
-test('the peer_hosts replacement gives each machine its own node id, regardless of the list order', () => {
+test('the configuration suggested for the legacy peer_hosts gives each machine its own node id, in any host order', () => {
   const common = ['peers = ["n1", "n2", "n3"]', 'nats_url = "nats://192.0.2.1:4222" # where nats-server runs', secret];
   assert.deepEqual(formatPeerMigrationConfig(hosts, ['127.0.0.1', '192.0.2.2']).split('\n'), [
     'node_id = "n2"',
@@ -19,12 +19,12 @@ test('the peer_hosts replacement gives each machine its own node id, regardless 
   ]);
 });
 
-test('the peer_hosts replacement lists all node ids if this machine is not among the hosts', () => {
+test('the configuration suggested for the legacy peer_hosts lists all node ids if this machine is not among the hosts', () => {
   const [first] = formatPeerMigrationConfig(hosts, ['127.0.0.1']).split('\n');
   assert.equal(first, 'node_id = "n1" # "n1" on 192.0.2.1:8899, "n2" on 192.0.2.2:8899, "n3" on 192.0.2.3:8899');
 });
 
-test('the peer_hosts replacement omits the cluster secret if all nodes are on one machine', () => {
+test('the configuration suggested for the legacy peer_hosts omits the cluster secret if all nodes share one machine', () => {
   const lines = formatPeerMigrationConfig(['127.0.0.1:1', '127.0.0.1:2'], ['127.0.0.1']);
   assert.match(lines, /^node_id = "n1" # "n1" on 127\.0\.0\.1:1, .*\n.*\nnats_url = "nats:\/\/127\.0\.0\.1:4222"$/);
   assert.match(formatPeerMigrationConfig(['[fd00::1]:1', '[fd00::2]:1'], []), /nats:\/\/\[fd00::1\]:4222/);

@@ -406,7 +406,7 @@ describe('the API token setting (I11)', () => {
       secret,
     );
   });
-  test('the API token comes from the higher source, and a token plus a token file in one source is an error', () => {
+  test('the API token comes from the source with higher precedence, and a token plus a token file in one source is an error', () => {
     const environment = { XCRON_API_TOKEN: 'other' };
     assert.equal(
       loadValidConfiguration({ files, flags: { apiTokenFile: 'token.txt' }, environment }).values.apiToken,

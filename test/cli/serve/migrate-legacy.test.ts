@@ -21,7 +21,7 @@ raft_dir = "./data/"
 peer_hosts = [] # host for cluster mode machines
 `;
 
-test('a node migrates the pending tasks of the original xcron once it has exited, and keeps their ids', async (t) => {
+test('a node migrates the pending tasks of the legacy xcron after that process has exited, and keeps their ids', async (t) => {
   const directory = createTemporaryDirectory(t);
   const target = await startHttpTarget(t);
   writeFileSync(join(directory, 'xcron.toml'), ORIGINAL_CONFIG);
@@ -58,7 +58,7 @@ test('a node migrates the pending tasks of the original xcron once it has exited
   assert.equal((await callOriginalApi(waiting)).code, 1006);
 });
 
-test('the original -conf flag selects the configuration file in every form that Go accepts', async (t) => {
+test('the legacy -conf flag selects the configuration file in every syntax that Go’s flag parser accepts', async (t) => {
   const file = join(createTemporaryDirectory(t), 'xcron.toml');
   writeFileSync(file, ORIGINAL_CONFIG.replace('http_port = 0', 'http_port = 9911'));
   for (const flag of [['-conf', file], [`-conf=${file}`], ['--conf', file], [`--conf=${file}`]]) {

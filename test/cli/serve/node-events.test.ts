@@ -51,7 +51,7 @@ test('admin operations are logged with their actor and outcome, as a warning unl
   assert.deepEqual([lines[5]?.members, lines[5]?.feature_level], [['n1 voter'], 5]);
 });
 
-test('the warning about a queue names the queue, its depth, its age and the reason', () => {
+test('the backlog warning includes the queue’s name, depth and age, and the reason why it is blocked', () => {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const log = pino({ base: null, timestamp: false }, { write: (line: string) => lines.push(JSON.parse(line)) });
   const { queueBehind } = createNodeEventLogger(log, '/var/lib/xcron', assert.fail, {
@@ -73,7 +73,7 @@ test('the warning about a queue names the queue, its depth, its age and the reas
   });
 });
 
-test('failed fencing cancels the restart after a full disk, and logs the remedy', () => {
+test('a node that fails to fence itself cancels its pending restart after a full disk, and logs the remedy', () => {
   const remedies: string[] = [];
   const log = pino({ level: 'error' }, { write: (line: string) => remedies.push(String(JSON.parse(line).remedy)) });
   let mayRestart = (): boolean => assert.fail('no restart is pending');

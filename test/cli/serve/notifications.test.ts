@@ -95,7 +95,7 @@ test('a failure notification is signed, and sent only once until the task succee
   assert.equal(defaultTarget.received.length, 1);
 });
 
-test('a notification task inherits the tags of its task, but listing and bulk actions by tag skip it', async (t) => {
+test('the internal task that sends a notification inherits its task’s tags, but lists and bulk actions by tag skip it', async (t) => {
   const directory = createTemporaryDirectory(t);
   const target = await startHttpTarget(t, (_, response) => response.writeHead(400).end());
   // The 503 keeps the notification pending for the rest of the test.

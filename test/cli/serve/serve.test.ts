@@ -142,7 +142,7 @@ describe('xcron serve', () => {
     assert.match(err, /"msg":"stopped"[\s\S]*no server/);
   });
 
-  test('an unusable data directory exits with 74 and a remedy, and the recommended commands work', async (t) => {
+  test('xcron serve exits with 74 and a remedy for an unusable data directory, and the recommended commands work', async (t) => {
     const directory = createTemporaryDirectory(t);
     const store = (...args: readonly string[]) =>
       runCliInProcess(['store', ...args, '--data-dir', join(directory, 'd')]);

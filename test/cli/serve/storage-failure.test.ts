@@ -18,7 +18,7 @@ test('diagnoseStorageError recognizes disk errors, and returns null for bugs', (
   assert.equal(diagnoseStorageError(Object.assign(new Error('x'), { code: 'SQLITE_CONSTRAINT' })), null);
 });
 
-test('the rescue advice is given only for errors that may indicate corruption', () => {
+test('store rescue is recommended only for storage errors that may indicate corruption', () => {
   const errorWithCode = (code: string) => Object.assign(new Error(code), { code });
   const remedyOf = (error: Error): string => diagnoseStorageError(error, 'data')?.remedy ?? '';
   const refused = (code: string) =>
@@ -30,7 +30,7 @@ test('the rescue advice is given only for errors that may indicate corruption', 
   assert.match(remedyOf(errorWithCode('EMFILE')), /more open files/);
 });
 
-test('a data format of another xcron version is reported on a single line', () => {
+test('the error for a data directory from another xcron version is printed on a single line', () => {
   const printed: string[] = [];
   const terminal = {
     out() {},

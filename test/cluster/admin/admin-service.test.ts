@@ -68,7 +68,7 @@ test('a repeated pause-scheduling is not acknowledged before the pause is in eff
     assert.deepEqual(await Promise.all([first, meanwhile, second]), ['done', 'done', 'done']);
   }));
 
-test('when all nodes are drained concurrently, one drain is refused so that a sender remains', () =>
+test('when all nodes are drained concurrently, one drain is rejected so that a node can still send callbacks', () =>
   withCluster(async (cluster) => {
     const drains = cluster
       .nodes()
@@ -91,7 +91,7 @@ test('scheduling stays paused after a failover', () =>
     assert.equal(cluster.sent.length, sent);
   }));
 
-test('a drained node gets no claims until it is undrained', () =>
+test('a drained node is assigned no runs until it is undrained', () =>
   withCluster(async (cluster) => {
     const drained = followerOf(cluster);
     const { node } = leaderOf(cluster);
@@ -176,7 +176,7 @@ test('transfer-leadership reports done when the requesting node is chosen as the
     );
   }));
 
-test('a transfer-leadership without a target does not transfer again when retried with the same id', () =>
+test('transfer-leadership without a transferee does not transfer again when retried with the same request id', () =>
   withCluster(async (cluster) => {
     const { nodeId, node } = leaderOf(cluster);
     const request = { type: 'transfer-leadership', to: null } as const;

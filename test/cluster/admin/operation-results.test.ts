@@ -52,7 +52,7 @@ test('every node’s audit log records the result of each operation, including a
     assert.notEqual(leaderOf(cluster).nodeId, nodeId);
   }));
 
-test('adding an absent member warns, and a refused promotion returns the same reason when retried', () =>
+test('adding a member that is not running returns a warning, and a rejected promotion gives the same reason on retry', () =>
   withCluster(async (cluster) => {
     const { node } = followerOf(cluster);
     const add = { type: 'add-member', nodeId: 'n9', instance: 'i9', kind: 'learner' } as const;
@@ -68,7 +68,7 @@ test('adding an absent member warns, and a refused promotion returns the same re
     await waitForAudit(cluster, ['add-member done', 'promote-member refused', 'remove-member done']);
   }));
 
-test('add-member gives no warning if the new member starts during the wait', () =>
+test('add-member returns no warning if the new member starts while the operation waits for it', () =>
   withCluster(async (cluster) => {
     const add = { type: 'add-member', nodeId: 'n4', instance: 'i4', kind: 'worker' } as const;
     const { node } = leaderOf(cluster);
@@ -81,7 +81,7 @@ test('add-member gives no warning if the new member starts during the wait', () 
     assert.deepEqual(await adding, { outcome: 'done', changed: true });
   }));
 
-test('the next leader records the result when a leader removes itself', () =>
+test('when a leader removes itself, the next leader records the operation’s result in the audit log', () =>
   withCluster(async (cluster) => {
     const removed = leaderOf(cluster);
     const remove = { type: 'remove-member', nodeId: removed.nodeId, acceptLostMajority: false } as const;
@@ -93,7 +93,7 @@ test('the next leader records the result when a leader removes itself', () =>
     );
   }));
 
-test('an operation stays open in the audit log if its leader dies before recording the result', () =>
+test('an operation has no outcome in the audit log if the leader dies before recording the result', () =>
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const silent = followerOf(cluster);

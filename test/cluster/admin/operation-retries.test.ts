@@ -103,7 +103,7 @@ test('a node that became leader through a transfer reports the retried transfer 
   });
 });
 
-test('a feature level error names members of unknown level, and advises an upgrade only for old ones', async () => {
+test('a feature_level_too_low error names members whose level is unknown, and advises an upgrade only for outdated ones', async () => {
   for (const [levels, expectedMessage] of [
     [null, /whether n2, n3 can read operations/],
     [7, /finish the upgrade first/],

@@ -21,7 +21,7 @@ test('removing the last node that can send callbacks is refused', () => {
   assert.equal(validateRemoval('n2', createContext(['n1'], ['n3'])), 'would_lose_majority');
 });
 
-test('removing a member is allowed if it sends nothing, or if the loss of the majority is accepted', () => {
+test('removing a member is allowed if it sends no callbacks, or if accept_lost_majority is set', () => {
   assert.equal(validateRemoval('n2', createContext(['n1', 'n2', 'n3'])), 'go');
   assert.equal(validateRemoval('n3', createContext(['n1', 'n2'], ['n3'])), 'go');
   assert.equal(validateRemoval('n3', createContext(['n1', 'n2']), true), 'go');
@@ -33,7 +33,7 @@ test('removing a member is allowed if it sends nothing, or if the loss of the ma
   );
 });
 
-test('set-target sets and clears a concurrency, for a limited number of targets', () => {
+test('set-target sets and clears a concurrency limit, up to a maximum number of targets', () => {
   const context = createContext([]);
   const set = (
     target: string,

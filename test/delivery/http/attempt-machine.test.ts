@@ -27,7 +27,7 @@ test('the attempt’s transition table matches the XState machine on every path'
   }
 });
 
-test('an attempt never leaves a final state, and is never withheld once its request is written', () => {
+test('an attempt never leaves a final state, and is never marked as withheld (unsent) once its request is written', () => {
   for (const state of ['responded', 'failed', 'withheld'] as const) {
     for (const type of ATTEMPT_EVENTS) assert.equal(nextAttemptState(state, type), null);
   }

@@ -169,7 +169,7 @@ test('a response with conflicting Content-Length headers is rejected (RFC 9112 Â
   }
 });
 
-test('a huge response body is read only up to the limit, and its status still counts', async (t) => {
+test('a huge response body is read only up to the limit, and the HTTP status still determines the outcome', async (t) => {
   for (const status of [200, 500]) {
     let written = 0;
     const target = await startHttpTarget(t, (_request, response) => {

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BusiestTargets, TARGETS_COUNTED_MAX, TARGETS_LISTED_MAX } from '../../../src/delivery/http/busiest-targets.ts';
+import {
+  BusiestTargets,
+  METRICS_TARGETS_MAX,
+  TRACKED_TARGETS_MAX,
+} from '../../../src/delivery/http/busiest-targets.ts';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
 
 const response = (status: number, tookMs = 100): CallbackOutcome => {
@@ -33,9 +37,9 @@ test('BusiestTargets replaces a formerly busy target with currently busy ones', 
   };
   call('http://before', 9_000);
   for (let round = 0; round < 900; round += 1)
-    for (let host = 0; host < TARGETS_LISTED_MAX; host += 1) call(`http://now${host}`, 1);
+    for (let host = 0; host < METRICS_TARGETS_MAX; host += 1) call(`http://now${host}`, 1);
   const listed = busiest.read().map(({ target }) => target);
-  assert.equal(listed.length, TARGETS_LISTED_MAX);
+  assert.equal(listed.length, METRICS_TARGETS_MAX);
   assert.ok(!listed.includes('http://before'));
 });
 
@@ -43,12 +47,12 @@ test('BusiestTargets stays bounded for any number of hosts, and listed counters 
   const busiest = new BusiestTargets();
   let before = new Map<string, number>();
   for (let round = 1; round <= 50; round += 1) {
-    for (let host = 0; host < TARGETS_COUNTED_MAX; host += 1) {
+    for (let host = 0; host < TRACKED_TARGETS_MAX; host += 1) {
       busiest.record(`http://once${round}-${host}`, response(200));
       if (host % 100 === 0) busiest.record(`http://often${host}`, response(200));
     }
     const now = new Map(busiest.read().map(({ target, results }) => [target, results.succeeded]));
-    assert.equal(now.size, TARGETS_LISTED_MAX);
+    assert.equal(now.size, METRICS_TARGETS_MAX);
     for (const [target, count] of before) assert.ok((now.get(target) ?? count) >= count, target);
     assert.equal(now.get('http://often0'), round);
     before = now;

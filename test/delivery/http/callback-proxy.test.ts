@@ -117,7 +117,7 @@ test('the SSRF guard checks the target before the proxy is contacted', async (t)
   assert.deepEqual(requests, []);
 });
 
-test('a probe opens a tunnel for HTTPS, and connects only to the proxy for plain HTTP', async (t) => {
+test('through a proxy, a connection probe opens a tunnel for HTTPS, and connects only to the proxy for plain HTTP', async (t) => {
   const { requests, url } = await startProxy(t, 'me:pw');
   const certified = createSelfSigned('hook.example');
   const { port } = await listen(t, createTlsServer(certified));

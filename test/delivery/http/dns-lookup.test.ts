@@ -61,7 +61,7 @@ test('any number of hanging DNS lookups do not block lookups of healthy names', 
   );
 });
 
-test('a waiting name is resolved as soon as its name servers recover', async (t) => {
+test('a queued DNS lookup is resolved as soon as the name servers for its host recover', async (t) => {
   const { request, resolved, probed, recovered } = createLookupFixture(t, 2);
   request('dead0');
   request('dead1');
@@ -86,7 +86,7 @@ test('no name server is probed while lookups complete normally', async (t) => {
   assert.deepEqual([timers.length, probed], [49, []]);
 });
 
-test('a waiting name is resolved when a hanging lookup ends, unless no caller still needs it', async (t) => {
+test('a queued DNS lookup starts when a hanging lookup ends, unless no caller still needs it', async (t) => {
   const { request, end, started } = createLookupFixture(t, 2);
   let isAwaited = true;
   request('dead0');
@@ -102,7 +102,7 @@ test('a waiting name is resolved when a hanging lookup ends, unless no caller st
   assert.deepEqual(started, ['dead0', 'dead2', 'dead1']);
 });
 
-test('names that hang despite responsive servers use most reserved slots once, and only a few afterwards', async (t) => {
+test('DNS lookups that hang despite responsive name servers get most reserved slots the first time, and few afterwards', async (t) => {
   let nowMs = 0;
   const clock: Clock = {
     ...systemClock,

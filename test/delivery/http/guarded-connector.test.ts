@@ -247,7 +247,7 @@ function startRace(...addresses: string[]) {
   };
 }
 
-test('a slow connection attempt continues while the next addresses are tried, and can still win', () => {
+test('a slow connection attempt continues while the host’s other addresses are tried, and is used if it connects first', () => {
   const { clock, results, tried, emitConnect, socket } = startRace('a', 'b', 'c');
   clock.pass(CONNECTION_ATTEMPT_DELAY_MS - 1);
   assert.equal(tried(), 'a');
@@ -262,7 +262,7 @@ test('a slow connection attempt continues while the next addresses are tried, an
   assert.deepEqual(results, [{ socket: socket(0), errors: [] }]);
 });
 
-test('a failed address starts the next one immediately, and the last failure reports all errors', () => {
+test('when connecting to one address fails, the next is tried immediately, and the final error lists all failures', () => {
   const { clock, results, tried, emitError } = startRace('a', 'b', 'c');
   emitError(0);
   assert.equal(tried(), 'a b');
@@ -274,7 +274,7 @@ test('a failed address starts the next one immediately, and the last failure rep
   assert.deepEqual(results, [{ socket: null, errors: ['no a', 'no c', 'no b'] }]);
 });
 
-test('aborting a connection race destroys its sockets and starts no further attempt', () => {
+test('aborting parallel connection attempts destroys their sockets and starts no further attempt', () => {
   const { clock, results, tried, stop, emitConnect, emitError } = startRace('a', 'b', 'c');
   clock.pass(CONNECTION_ATTEMPT_DELAY_MS);
   stop();

@@ -59,7 +59,7 @@ test('the error for a missing secret, or one that makes the URL too long, names 
   assert.equal(pathOf('https://a.example/<long>'), 'with long in its place: the URL is too long');
 });
 
-test('a URL secret that the target echoes is replaced with its reference', () => {
+test('a URL secret that the target echoes in its response is replaced with the secret’s placeholder', () => {
   for (const name of ['slack', 'bot', 'odd', 'copied']) {
     const prepared = prepareRequest(`https://a.example/x?token=<${name}>`);
     assert.ok(prepared.ok);

@@ -47,7 +47,7 @@ test('on shutdown, idle workers are disconnected immediately and busy ones after
   await Promise.all([busy, closed]);
 });
 
-test('a callback that races with a worker’s shutdown goes to the next worker, or is withheld if there is none', async (t) => {
+test('a callback that races with a worker’s shutdown goes to the next worker, or is returned unsent if there is none', async (t) => {
   const receivers = new Receivers(systemClock);
   const sender = createTestSender(t, { receivers });
   const started: string[] = [];
@@ -70,7 +70,7 @@ test('a callback that races with a worker’s shutdown goes to the next worker, 
   assert.deepEqual(started, ['/crossing']);
 });
 
-test('a worker that sends heartbeats has until its deadline, and a silent one only until its timeout', async (t) => {
+test('a callback to a worker may run until its deadline if the worker sends heartbeats, and otherwise until its timeout', async (t) => {
   const clock = createSteppedClock(Date.now());
   const receivers = new Receivers(clock);
   const sender = createTestSender(t, { clock, receivers });

@@ -20,18 +20,18 @@ function readExcerpt(body: Uint8Array, complete = true, chunkBytes = 7): string 
   return reader.text(complete);
 }
 
-test('the excerpt is null for an empty body, and complete for a short one', () => {
+test('the response excerpt is null for an empty body, and complete for a short one', () => {
   assert.equal(readExcerpt(Buffer.from('')), null);
   assert.equal(readExcerpt(Buffer.from('{"error":"né"}\u0000\u001b')), '{"error":"né"}\u0000\u001b');
 });
 
-test('the excerpt drops a multi-byte character that crosses the size limit', () => {
+test('the response excerpt drops a multi-byte character that crosses the size limit', () => {
   const body = Buffer.from(`${'x'.repeat(EXCERPT_BYTES_MAX - 1)}é and more`);
   assert.equal(readExcerpt(body), 'x'.repeat(EXCERPT_BYTES_MAX - 1));
   assert.equal(readExcerpt(Buffer.from('abc😀').subarray(0, 5), false), 'abc');
 });
 
-test('the excerpt replaces invalid UTF-8 bytes and stays within the size limit', () => {
+test('the response excerpt replaces invalid UTF-8 bytes and stays within the size limit', () => {
   assert.equal(readExcerpt(Buffer.from([0x61, 0xff, 0x62])), 'a\ufffdb');
   assert.equal(readExcerpt(Buffer.from('abcé').subarray(0, 4)), 'abc\ufffd');
   const text = readExcerpt(Buffer.alloc(5_000, 0xff)) ?? '';
@@ -196,7 +196,7 @@ const INVALID_HEADS: Readonly<Record<string, readonly string[]>> = {
 };
 
 for (const [name, heads] of Object.entries(INVALID_HEADS)) {
-  test(`a complete response with a malformed head counts by its status: ${name}`, async (t) => {
+  test(`a complete response with malformed headers is still evaluated by its status code: ${name}`, async (t) => {
     for (const head of heads) {
       const body = /chunked/i.test(head) ? '2\r\nok\r\n0\r\n\r\n' : 'ok';
       for (const status of ['200 OK', ' 200 OK', '500 No']) {
@@ -210,7 +210,7 @@ for (const [name, heads] of Object.entries(INVALID_HEADS)) {
     }
   });
 
-  test(`a truncated response with a malformed head is an error: ${name}`, async (t) => {
+  test(`a truncated response with malformed headers is an error: ${name}`, async (t) => {
     for (const head of heads) {
       const body = /chunked/i.test(head) ? '2\r\nok\r\n' : 'o';
       for (const end of ['end', 'resetAndDestroy'] as const) {
@@ -250,7 +250,7 @@ test('a connection is not reused after a response with both Content-Length and c
   }
 });
 
-test('normalizeHead leaves a head with ambiguous framing unchanged, so that undici rejects it', () => {
+test('normalizeHead leaves response headers with ambiguous framing unchanged, so that undici rejects them', () => {
   for (const head of [
     'HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\n\r\n',
     'HTTP/1.1 200 OK\r\ncontent-length: 2\r\ncontent-length: 3\r\n\r\n',
@@ -262,7 +262,7 @@ test('normalizeHead leaves a head with ambiguous framing unchanged, so that undi
   }
 });
 
-test('any response head is normalized in linear time', () => {
+test('any response header block is normalized in linear time', () => {
   const lines = ['a:b\r\n', 'content-length:1\r\n', 'transfer-encoding:chunked\r\n', ' c\r\n', 'a', ' ', ',', '\u0001'];
   for (const line of lines) {
     const head = `HTTP/1.1 200 OK\r\ncontent-length:${line.repeat(60_000 / line.length)}\r\nbad\r\n\r\n`;
@@ -297,7 +297,7 @@ test('a response is normalized identically for any chunking, and its body is unc
   );
 });
 
-test('the head normalizer does not buffer non-HTTP data or a head over the size limit', () => {
+test('the response header normalizer does not buffer non-HTTP data or headers over the size limit', () => {
   assert.equal(readNormalized(['SSH-2.0-OpenSSH_9.2\r\n']), 'SSH-2.0-OpenSSH_9.2\r\n');
   const long = ['HTTP/1.1 200 OK\r\nx: ', ...Array.from({ length: 11 }, () => 'y'.repeat(100))];
   assert.equal(readNormalized(long), long.join(''));

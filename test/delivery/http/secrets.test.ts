@@ -151,7 +151,7 @@ describe('reading secrets', () => {
 });
 
 describe('signing callbacks', () => {
-  test('a signed callback verifies with the reference library and with xcron’s, for each key of the secret', async (t) => {
+  test('a signed callback verifies with the Standard Webhooks library and with xcron’s, for each key of the secret', async (t) => {
     const { secrets, write, expireCache } = createSecretsFixture(t);
     const target = await startHttpTarget(t);
     const sender = createTestSender(t, { secrets });
@@ -175,7 +175,7 @@ describe('signing callbacks', () => {
     }
   });
 
-  test('a signed callback verifies with a line-wrapped key, and with each of several keys that look wrapped', async (t) => {
+  test('signing works with one line-wrapped key, and with several keys on separate lines that resemble one wrapped key', async (t) => {
     const { secrets, write, warnings } = createSecretsFixture(t);
     const target = await startHttpTarget(t);
     const sender = createTestSender(t, { secrets });

@@ -63,7 +63,7 @@ test('a target never gets more connections than its concurrency, and its queue d
   assert.equal(target.sockets(), 3);
 });
 
-test('nodes divide a target’s concurrency, and each gets at least one slot', async (t) => {
+test('a target’s concurrency limit is divided among the nodes, and each node gets at least one slot', async (t) => {
   const target = await startManualTarget(t);
   let nodes = 3;
   const sender = createTestSender(t, { limits: { perTargetMax: 7 }, sharedBy: () => nodes });
@@ -100,7 +100,7 @@ test('a target’s own concurrency overrides the default, and is divided among t
   assert.deepEqual(countByKind(await Promise.all(outcomes)), { response: 30 });
 });
 
-test('the sender withholds an attempt when its target’s queue is full, and throws beyond acceptedMax', async (t) => {
+test('the sender returns an attempt unsent when its target’s queue is full, and throws beyond acceptedMax attempts', async (t) => {
   const target = await startManualTarget(t);
   const other = await startManualTarget(t);
   const sender = createTestSender(t, {
@@ -361,7 +361,7 @@ test('a node at the maximum in-flight limit can serve the maximum target concurr
   assert.equal(inFlightOf('another'), perTargetMax);
 });
 
-test('a named limit leaves slots of its target to other limits and to tasks without a limit', () => {
+test('tasks under a shared concurrency limit leave slots of their target to other limits and to tasks without one', () => {
   const perTargetMax = 64;
   const queue = createFairQueue<string>({ inFlightMax: 512, perTargetMax });
   const addAll = (limit: string): void => {
@@ -394,7 +394,7 @@ test('the DNS lookup concurrency is half of the libuv thread pool', () => {
   assert.deepEqual(lookups, [2, 16, 32, 1, 1, 512]);
 });
 
-test('the fair queue’s work per request does not grow with the number of origins', () => {
+test('the fair queue’s cost per request does not grow with the number of origins', () => {
   const [origins, requests] = [3_000, 9_000];
   let checks = 0;
   const concurrencyOf = (): undefined => {
@@ -418,14 +418,14 @@ test('the fair queue’s work per request does not grow with the number of origi
   assert.ok(checks < 50 * requests, `${checks} checks`);
 });
 
-test('the sender’s limits grow with its slots, and never shrink below what an older leader assumes', () => {
+test('the sender’s queue and connection limits scale with its slots, and never fall below what an older leader assumes', () => {
   assert.deepEqual(scaleSenderLimits(4), { ...SENDER_LIMITS, inFlightMax: 4 });
   const { acceptedMax, perTargetAcceptedMax, idleConnectionsMax, perTargetMax } = scaleSenderLimits(4_096);
   assert.deepEqual([acceptedMax, perTargetAcceptedMax, idleConnectionsMax, perTargetMax], [32_768, 8_192, 4_096, 64]);
   for (const slots of [4, 513, IN_FLIGHT_MAX]) validateSenderLimits({ ...scaleSenderLimits(slots), lookupsMax: 1 });
 });
 
-test("a target's concurrency does not raise the node's limit", async (t) => {
+test('a target’s concurrency limit does not raise the node’s in-flight limit', async (t) => {
   const target = await startManualTarget(t);
   const targets = () => ({ [new URL(target.url).origin]: { concurrency: 5_000 } });
   const sender = createTestSender(t, { limits: scaleSenderLimits(4), targets });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { test } from 'node:test';
-import { parseSimpleHead, startsWithBytes } from '../../../src/http/connections/fast-path.ts';
+import { parseFastPathHead, startsWithBytes } from '../../../src/http/connections/fast-path.ts';
 import { type ConnectionLimits, FAST_PATH_HEAD_BYTES_MAX } from '../../../src/http/limits.ts';
 import { createTestServer, type TestServer } from '../test-server.ts';
 
@@ -186,9 +186,9 @@ const headOf = (lines: readonly string[]): Buffer => Buffer.from(`${lines.join('
 const withHeader = (line: string): Buffer => headOf([...LINES, line]);
 const replaceLine = (at: number, line: string): Buffer => headOf(LINES.with(at, line));
 
-test('the fast path parses a simple request head and lowercases the header names', () => {
+test('the fast path parses the request line and headers of a simple request, and lowercases the header names', () => {
   const received = withHeader('Idempotency-Key: a b');
-  const head = parseSimpleHead(received);
+  const head = parseFastPathHead(received);
   assert.ok(head !== null);
   assert.deepEqual(head.headers, {
     host: 'localhost:8000',
@@ -238,5 +238,5 @@ const unsupportedHeads: readonly (readonly [string, Buffer])[] = [
 ];
 for (const [name, received] of unsupportedHeads) {
   test(`a request with ${name} falls back from the fast path to node:http`, () =>
-    assert.equal(parseSimpleHead(received), null));
+    assert.equal(parseFastPathHead(received), null));
 }

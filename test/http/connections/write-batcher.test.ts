@@ -50,7 +50,7 @@ describe('batching writes while connections arrive', () => {
     assert.ok(checkIdle());
   });
 
-  test('a batch runs at its time limit, which starts after the first event loop iteration', () => {
+  test('a write batch runs at its time limit, which is measured from the end of the first event loop iteration', () => {
     const { enqueue, acceptConnection, turn, executed } = createFixture();
     acceptConnection();
     enqueue('a');

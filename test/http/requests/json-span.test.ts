@@ -94,7 +94,7 @@ test('callback.body is extracted verbatim from any document', () => {
   );
 });
 
-test('the span scanner needs no stack for deep nesting and is linear for duplicate keys', () => {
+test('the raw JSON scanner handles deep nesting without recursion, and duplicate keys in linear time', () => {
   const depth = 100_000;
   const deep = `{"callback":{"body":${'['.repeat(depth)}${']'.repeat(depth)}}}`;
   assert.equal(rawJsonAt(deep, ['callback', 'body'])?.length, depth * 2);

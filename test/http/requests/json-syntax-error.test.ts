@@ -41,7 +41,7 @@ describe('JSON syntax errors report their position and cause', () => {
     );
   });
 
-  test('the error locator scans valid JSON to the end, and stays within the text for invalid JSON', () => {
+  test('the JSON syntax error locator scans valid JSON to the end, and reports a position within the text for invalid JSON', () => {
     const texts = fc
       .array(fc.constantFrom(...'{}[]",:01-.e \\untrfasl\n'), { maxLength: 10 })
       .map((all) => all.join(''));
@@ -55,7 +55,7 @@ describe('JSON syntax errors report their position and cause', () => {
     );
   });
 
-  test('the error locator handles a long text in a single pass', () => {
+  test('the JSON syntax error locator handles a long text in a single pass', () => {
     const items = '{"a":{},"b":["x\\n"]},'.repeat(50_000);
     assert.equal(findJsonSyntaxError(`[${items}]`).at, items.length);
   });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import compilerOf from '@fastify/ajv-compiler';
 import { createTestServer } from '../test-server.ts';
 
-test('every body and query schema is valid against the meta-schema, which nodes do not check', () => {
+test('every body and query schema is a valid JSON Schema, because nodes skip that check at run time', () => {
   // This compiler validates schemas against the meta-schema, which `lazyValidatorCompiler` skips.
   const compile = compilerOf()({}, { customOptions: { strict: false } });
   const { routes } = createTestServer().http;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/http/responses/error-catalogue.ts';
 
-test('every catalogue entry has well-formed texts, an error status and a number from 1000 to 1099', () => {
+test('every error catalogue entry has well-formed texts, an error status and a legacy number from 1000 to 1099', () => {
   for (const code of ERROR_CODES) {
     const { number, status, title, meaning, remedy } = ERROR_CATALOGUE[code];
     assert.match(code, /^[a-z]+(?:_[a-z0-9]+)*$/);

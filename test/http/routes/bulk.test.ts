@@ -52,7 +52,7 @@ describe('POST /v1/tasks/bulk', () => {
     );
   });
 
-  test('a key repeated in a later batch waits for the earlier batch, so the last write wins', async () => {
+  test('in a bulk write, a task key repeated in a later batch waits for the earlier batch, so the last write wins', async () => {
     const server = createTestServer();
     const { submitMany } = server.node;
     const batches: (() => void)[] = [];
@@ -109,7 +109,7 @@ describe('POST /v1/tasks/bulk', () => {
     assert.equal(server.node.tasks.size, 2);
   });
 
-  test('with idempotency_keys, a bulk write returns full tasks, and a single create can replay one', async () => {
+  test('with idempotency_keys, a bulk write returns full tasks, and a single create with one of the keys replays its result', async () => {
     const server = createTestServer();
     const texts = [task({ name: 'a' }), task({ schedule: 'never' }), task({ name: 'c' })];
     const bulkBody = { tasks: texts, idempotency_keys: ['1', '2', '3'] };
@@ -142,7 +142,7 @@ describe('POST /v1/tasks/bulk', () => {
     assert.equal(fullTasks.length, Math.ceil(PAGE_CHARS_MAX / JSON.stringify(fullTasks[0]?.task).length));
   });
 
-  test('a bulk write creates nothing if its Idempotency-Key is too long with the last task’s suffix', async () => {
+  test('a bulk write creates nothing if its Idempotency-Key becomes too long once the last task’s index is appended', async () => {
     const server = createTestServer();
     const headers = { 'idempotency-key': 'k'.repeat(IDEMPOTENCY_KEY_CHARS_MAX - '/99'.length) };
     const tasks = Array.from({ length: BULK_TASKS_MAX }, () => task());
@@ -169,7 +169,7 @@ describe('POST /v1/tasks/bulk', () => {
     assert.match(tooLong.text, new RegExp(`at most ${BULK_BODY_BYTES_MAX} bytes`));
   });
 
-  test('a bulk item with too many members is rejected before schema validation', async () => {
+  test('a bulk item with too many JSON members is rejected before schema validation', async () => {
     const tags = Array.from({ length: 80_000 }, () => 0);
     const [item] = await write(createTestServer(), { tasks: [task({ tags })] });
     assert.equal(item?.error?.code, 'validation_failed');

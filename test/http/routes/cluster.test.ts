@@ -42,7 +42,7 @@ test('an admin operation without input needs no request body', async () => {
   assert.deepEqual((await inject('POST', pathOf('resume'))).json, { changed: true });
 });
 
-test('admin routes reject draining the last sender, unknown members, other nodes and a live restore', async () => {
+test('admin routes reject draining the last sending node, unknown members, requests for another node and a live restore', async () => {
   const { inject } = createTestServer();
   assertProblem(await inject('POST', pathOf('drain'), { json: { node_id: 'n1' } }), 'would_leave_no_sender');
   for (const operationName of ['drain', 'undrain', 'remove', 'promote'])

@@ -41,7 +41,7 @@ test('a target’s concurrency and health check are set and removed independentl
   assertProblem(await set(API, {}), 'validation_failed');
 });
 
-test('a URL path scopes the health check, and causes a warning only together with a concurrency', async () => {
+test('set-target with a URL path scopes the health check to that path, and warns only if a concurrency is also set', async () => {
   const { set } = createApi();
   assert.deepEqual((await set(`${API}/billing`, { health_check: UP })).json, { changed: true });
   const { warning } = jsonBodyOf(await set(`${API}/billing`, { health_check: UP, concurrency: 5 }));

@@ -51,7 +51,7 @@ test('createTask parses any content type as JSON, except in browser requests', a
   assert.equal(node.tasks.size, 2);
 });
 
-test('createTask derives the schedule kind from format and ignores type', async () => {
+test('the legacy createTask derives the schedule kind from the format field and ignores the type field', async () => {
   const { inject, node } = createTestServer();
   for (const type of [1, 2]) {
     assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type, format: '1893456000' } }), 0);
@@ -81,7 +81,7 @@ test('the original API ignores letter case, unknown fields and trailing text', a
     assert.notEqual(jsonBodyOf(await inject('POST', '/xcron/createTask', { text })).code, 0, text);
 });
 
-test('lenient parsing does not apply to /v1 when the base path is /xcron', async () => {
+test('the lenient JSON parsing of the legacy API does not apply to /v1, even if the base path is /xcron', async () => {
   const { inject, node } = createTestServer({ basePath: '/xcron' });
   const task = { schedule: '@daily', name: 'a', callback: { url: 'https://example.com/', method: 'PUT' } };
   const response = await inject('POST', '/xcron/v1/tasks', { json: task });
@@ -199,7 +199,7 @@ for (const [name, text, number, message] of refusals) {
   });
 }
 
-test('createTask returns 1004 when the node is unavailable and 1005 for an unknown outcome', async () => {
+test('the legacy createTask returns code 1004 when the node is unavailable, and 1005 for an unknown outcome', async () => {
   const { inject, node } = createTestServer();
   node.stubOutcome({ outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 300 });
   const refused = await inject('POST', '/xcron/createTask', { json: TASK });
@@ -211,7 +211,7 @@ test('createTask returns 1004 when the node is unavailable and 1005 for an unkno
   assert.deepEqual(jsonBodyOf(unknown).data, { task_id: '77' });
 });
 
-test('queryTask and deleteTask return 1006 for unknown and malformed IDs', async () => {
+test('the legacy queryTask and deleteTask return code 1006 (not found) for unknown and malformed IDs', async () => {
   const { inject } = createTestServer();
   for (const id of ['1', '0', '-1', 'abc', '9223372036854775808', '']) {
     assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${encodeURIComponent(id)}`), 1006);
@@ -221,7 +221,7 @@ test('queryTask and deleteTask return 1006 for unknown and malformed IDs', async
   assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: 1.5 } }), 1000);
 });
 
-test('deleteTask finds a migrated task by its old ID, and returns 1004, not 1006, if that lookup fails', async () => {
+test('deleteTask finds a migrated task by its old ID, and reports a failed lookup as unavailable (1004), not as missing', async () => {
   const { inject, node } = createTestServer();
   const task = { key: '651485250592964609', schedule: '@daily', callback: { url: 'https://example.com/' } };
   assert.equal((await inject('POST', '/v1/tasks', { json: task })).status, 201);

@@ -7,7 +7,7 @@ import { createTestServer, type TestServer } from '../test-server.ts';
 const scrape = async ({ inject }: TestServer, prefix: string): Promise<readonly string[]> =>
   (await inject('GET', '/metrics')).text.split('\n').filter((line) => line.startsWith(prefix));
 
-test('a scrape reads the queues once and exports depth and age with escaped labels', async (t) => {
+test('a metrics scrape reads the queues once and exports their depth and age with escaped labels', async (t) => {
   const server = createTestServer();
   const { node, clock } = server;
   const queueMetrics = t.mock.method(node, 'queueMetrics');

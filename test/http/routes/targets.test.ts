@@ -5,7 +5,7 @@ import { listTargetsOperation } from '../../../src/admin/target-operations.ts';
 import type { TargetList } from '../../../src/client/types.ts';
 import { estimateJsonBytes } from '../../../src/rpc/messages.ts';
 import type { AttemptResult } from '../../../src/scheduler/breaker/target-health.ts';
-import { DOWN_FAILURES } from '../../../src/scheduler/limits.ts';
+import { ROUTE_DOWN_FAILURES } from '../../../src/scheduler/limits.ts';
 import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from '../../../src/service/limits.ts';
 import { QUEUES_LISTED_MAX } from '../../../src/service/target-queries.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
@@ -29,7 +29,7 @@ function recordFailure({ node, clock }: TestServer, url: string, result: Attempt
 
 /** Opens the circuit breaker of the URL's route with gateway errors, and sets its backlog to `waiting` runs. */
 function openBreaker(server: TestServer, url: string, waiting: number): void {
-  const failed = Array.from({ length: DOWN_FAILURES }, () => recordFailure(server, url, BAD_GATEWAY));
+  const failed = Array.from({ length: ROUTE_DOWN_FAILURES }, () => recordFailure(server, url, BAD_GATEWAY));
   const use = server.node.targetHealth.namespaceRouteOf(failed[0]?.definition ?? assert.fail('no task'));
   assert.ok(use !== undefined);
   use.gate.waiting = waiting;
@@ -112,7 +112,7 @@ test('/v1/targets has one entry per target with its queues, and lists overflow q
   assert.deepEqual([overflow?.queued, overflow?.queues.map(({ blocked_by }) => blocked_by)], [7, [null]]);
 });
 
-test('20,000 queues yield a bounded response with true totals that keeps the configured targets', async () => {
+test('with 20,000 queues, /v1/targets is truncated, but has correct totals and still lists the configured targets', async () => {
   const server = createTestServer();
   await server.inject('PUT', '/v1/targets', { json: { url: 'https://idle.example', concurrency: 5 } });
   for (let depth = 1; depth <= 1_000; depth += 1)
@@ -128,7 +128,7 @@ test('20,000 queues yield a bounded response with true totals that keeps the con
   assert.ok(estimateJsonBytes(await server.node.targets()) < TARGET_LIST_BYTES_MAX * 1.01);
 });
 
-test('a down target that is truncated from the list does not reappear as up', async () => {
+test('a down target that is cut from the truncated /v1/targets list is not listed as up instead', async () => {
   const server = createTestServer();
   for (let at = 1; at <= TARGET_LIST_MAX + 1; at += 1) openBreaker(server, `https://t${at}.example/in`, at);
   server.node.queues.push(createQueueStats({ target: 'https://t1.example/in', kind: 'circuit_breaker' }));

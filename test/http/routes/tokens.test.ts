@@ -43,7 +43,7 @@ test('each role can use exactly the routes that it is permitted to use', async (
   }
 });
 
-test('token routes require admin, cluster changes operator, and task runs editor', () => {
+test('token routes require the admin role, cluster changes the operator role, and running a task the editor role', () => {
   const needed = (role: Role) =>
     createServerWithToken()
       .http.routes.filter((route) => route.isPublic !== true && requiredRole(route) === role)
@@ -81,7 +81,7 @@ test('a token’s value is never exposed after creation, its name appears in eve
   assertProblem(await inject('DELETE', '/v1/tokens/toString', { headers: ADMIN }), 'token_not_found');
 });
 
-test('a node without its own token still rejects revoked cluster tokens', async () => {
+test('a node that has no API token of its own still rejects revoked cluster tokens', async () => {
   const server = createTestServer();
   const headers = await createToken(server, { role: 'viewer' });
   assertProblem(await server.inject('POST', '/v1/tasks', { headers, json: TASK }), 'forbidden');
@@ -92,7 +92,7 @@ test('a node without its own token still rejects revoked cluster tokens', async 
   assert.equal((await server.inject('GET', '/v1/tasks', { headers: ADMIN })).status, 200);
 });
 
-test('a node that joins its cluster after it starts listening verifies cluster tokens', async () => {
+test('a node verifies cluster tokens even if it joined its cluster after its HTTP server started', async () => {
   const one = createServerWithToken();
   const headers = await createToken(one, { role: 'viewer' });
   let hasJoined = false;

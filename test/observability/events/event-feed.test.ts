@@ -88,7 +88,7 @@ function duplicateLastEntry(): void {
   opened.close();
 }
 
-test('the event feed omits decisions that had no effect, before and after a restart', async () => {
+test('the event feed omits conditional writes that were rejected when applied, before and after a restart', async () => {
   const now = subscribe('now');
   const taskId = await createIdleTask();
   await waitForEvents(now, 1);
@@ -126,7 +126,7 @@ test('the TaskCreated event includes the namespace if the task has one', async (
   now.subscription.close('done');
 });
 
-test('a paused subscriber resumes in the middle of an entry without missing events', async () => {
+test('a paused event subscriber resumes in the middle of a log entry without missing events', async () => {
   const slow = subscribe('now', ({ kind }) => kind === 'TaskCreated', 100);
   const count = FEED_RECENT_EVENTS_MAX + 1_000;
   const taskIds = await Promise.all(Array.from({ length: count }, () => createIdleTask()));
@@ -177,7 +177,7 @@ test('the event feed reports compacted events as a gap and delivers all later ev
   behind.subscription.close('done');
 });
 
-test('the event feed reports a gap for an unknown event id, and refuses foreign or malformed ids', async () => {
+test('the event feed reports a gap for an unknown event id, and rejects malformed ids and those of another cluster', async () => {
   const now = subscribe('now');
   const [cluster = '', term = '', index = ''] = now.subscription.id.split('-');
   now.subscription.close('done');

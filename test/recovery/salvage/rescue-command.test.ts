@@ -86,7 +86,7 @@ describe('xcron store rescue', () => {
     return new Map(tasks.map((task) => [task.taskId, task] as const));
   }
 
-  test('with only a half-destroyed state, rescue saves the intact tasks and lists the others', async () => {
+  test('if only a partly destroyed state file remains, rescue saves the intact tasks and lists the others', async () => {
     await makeStore(false);
     for (const file of [
       paths.log,
@@ -115,7 +115,7 @@ describe('xcron store rescue', () => {
     assert.ok(restored.ok, JSON.stringify(restored));
   });
 
-  test('without a log, rescue recovers tasks lost from a corrupt state from the earlier snapshot', async () => {
+  test('without a log, rescue uses the earlier snapshot to recover tasks that are missing from a corrupt state', async () => {
     await makeStore(true);
     for (const file of [paths.log, paths.wal]) rmSync(file, { force: true });
     const bytes = readFileSync(paths.state);
@@ -203,7 +203,7 @@ describe('xcron store rescue', () => {
     return assert.fail('behind each page, the first entry creates no task');
   }
 
-  test('a task created by the unverifiable entry after a lost page is marked doubtful and paused', async () => {
+  test('rescue pauses a task and marks it as doubtful if the entry that created it follows a lost page and cannot be verified', async () => {
     const { bytes, at } = await findEntryAfterLostPage();
     bytes.write(':9001', bytes.indexOf(':9000', at));
     writeFileSync(paths.log, bytes);

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConcurrencyLimiter } from '../../../src/scheduler/limits/concurrency-limiter.ts';
 import {
+  DEFAULT_TARGET_CONCURRENCY,
   LOOK_AHEAD_MS,
   RECENT_FAILURE_WINDOW_MS,
-  TARGET_CLAIMS_MAX,
   TARGET_QUEUE_MAX,
   TASK_SLOTS_MIN,
 } from '../../../src/scheduler/limits.ts';
@@ -21,7 +21,7 @@ const key = (target: string, more: Partial<SlotKey> = {}): SlotKey => ({
 const [a, b] = [key('http://a'), key('http://b')];
 const n1 = { nodeId: 'n1', incarnation: 1 };
 /** The claim limit of a target: its concurrency plus the senders' local queue. */
-const CLAIMS_MAX = TARGET_CLAIMS_MAX + TARGET_QUEUE_MAX;
+const CLAIMS_MAX = DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX;
 
 function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
   const freed: string[] = [];
@@ -60,7 +60,7 @@ test('claims queued at senders hold no slots, and their total is capped at the n
   const { limiter, acquire } = setUp();
   for (const host of [1, 2, 3]) acquire(key(`http://${host}`), CLAIMS_MAX);
   assert.equal(limiter.admits(null, 'backlog'), true);
-  assert.equal(limiter.free(a), TARGET_CLAIMS_MAX);
+  assert.equal(limiter.free(a), DEFAULT_TARGET_CONCURRENCY);
 });
 
 test('the pools of one origin hold no more slots than its concurrency', () => {
@@ -71,10 +71,10 @@ test('the pools of one origin hold no more slots than its concurrency', () => {
 
 test('a task gets half of the target slots that other tasks leave free', () => {
   const { limiter, acquire } = setUp();
-  assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2);
+  assert.equal(limiter.freeForTask(a, id(1)), DEFAULT_TARGET_CONCURRENCY / 2);
   for (let run = 1; run <= 20; run += 1) limiter.acquire(a, n1, id(1), run);
-  assert.equal(limiter.freeForTask(a, id(1)), TARGET_CLAIMS_MAX / 2 - 20);
-  assert.equal(limiter.freeForTask(a, id(2)), (TARGET_CLAIMS_MAX - 20) / 2);
+  assert.equal(limiter.freeForTask(a, id(1)), DEFAULT_TARGET_CONCURRENCY / 2 - 20);
+  assert.equal(limiter.freeForTask(a, id(2)), (DEFAULT_TARGET_CONCURRENCY - 20) / 2);
   acquire(a, 200);
   assert.equal(limiter.freeForTask(a, id(2)), TASK_SLOTS_MIN);
   assert.equal(limiter.blockerOf({ ...a, taskId: id(1) }), 'task_concurrency');
@@ -123,8 +123,8 @@ test('a target gets one extra preclaim for each request that it has recently com
 });
 
 test('while a run needs a free slot, the senders’ local queues for its pool are not refilled', () => {
-  assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), TARGET_CLAIMS_MAX);
-  assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), TARGET_CLAIMS_MAX);
+  assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), DEFAULT_TARGET_CONCURRENCY);
+  assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), DEFAULT_TARGET_CONCURRENCY);
 });
 
 test('a named limit spans targets and namespaces, counts jobs, and ignores the run that is being replaced', () => {
@@ -155,11 +155,11 @@ test('a rate limit has a next token only while its concurrency is not reached', 
 test('the failing lane gets half of the slots of a target, and leaves the rest to other runs', () => {
   const { limiter, acquire } = setUp();
   const failing = { ...a, lane: 'failing' } as const;
-  assert.equal(limiter.free(failing), TARGET_CLAIMS_MAX / 2);
-  acquire(failing, TARGET_CLAIMS_MAX / 2 - 1);
+  assert.equal(limiter.free(failing), DEFAULT_TARGET_CONCURRENCY / 2);
+  acquire(failing, DEFAULT_TARGET_CONCURRENCY / 2 - 1);
   limiter.acquire(failing, n1, id(1), 1);
   assert.deepEqual([limiter.blockerOf(failing), limiter.freeForPreclaims(failing)], ['target_concurrency', 0]);
-  assert.ok(limiter.free({ ...a, needsFreeSlot: true }) >= TARGET_CLAIMS_MAX / 2);
+  assert.ok(limiter.free({ ...a, needsFreeSlot: true }) >= DEFAULT_TARGET_CONCURRENCY / 2);
   limiter.release(id(1), 1);
   assert.equal(limiter.free(failing), 1);
   assert.equal(setUp({ targets: { 'http://a': { concurrency: 1 } } }).limiter.free(failing), 1);

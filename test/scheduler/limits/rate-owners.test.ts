@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RateOwners } from '../../../src/scheduler/limits/rate-limiter.ts';
-import { LIMIT_PAUSE_MAX_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
+import { RATE_OWNER_CHANGE_PAUSE_MAX_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
 import type { NamedLimit } from '../../../src/tasks/operation.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 
@@ -62,7 +62,7 @@ test('a long rate interval counts from the previous owner’s last claim, if tha
   const { claimAt, earliestSendAtMs } = createOwners();
   const hourMs = 3_600_000;
   claimAt(10_000, n1);
-  assert.equal(earliestSendAtMs(hourMs)[0], SEND_LEASE_EXPIRY_WAIT_MS + LIMIT_PAUSE_MAX_MS);
+  assert.equal(earliestSendAtMs(hourMs)[0], SEND_LEASE_EXPIRY_WAIT_MS + RATE_OWNER_CHANGE_PAUSE_MAX_MS);
   claimAt(20_000, n2);
   assert.equal(earliestSendAtMs(hourMs)[1], 10_000 + hourMs);
 });
