@@ -35,7 +35,8 @@ export const attemptMachine = setup({ types: { events: {} as AttemptEvent } }).c
   initial: 'waiting',
   states: {
     waiting: {
-      description: 'Waits for a connection: an idle one at once, or a new one (DNS, TCP, TLS).',
+      description:
+        'The attempt waits for a connection: an idle one is reused immediately, or a new one is opened (DNS, TCP, TLS).',
       on: { released: 'requesting', refused: 'withheld', cancelled: 'withheld', failed: 'failed', timedOut: 'failed' },
     },
     requesting: {
@@ -47,10 +48,10 @@ export const attemptMachine = setup({ types: { events: {} as AttemptEvent } }).c
       on: { ended: 'responded', failed: 'failed', timedOut: 'failed', cancelled: 'failed' },
     },
     responded: {
-      description: 'A complete response, whatever its status. The task’s policy decides what the status means.',
+      description: 'A complete response arrived, with any status. The task’s policy decides what the status means.',
       type: 'final',
     },
-    failed: { description: 'No complete response.', type: 'final' },
+    failed: { description: 'No complete response arrived.', type: 'final' },
     withheld: { description: 'Nothing was sent.', type: 'final' },
   },
 });

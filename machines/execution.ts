@@ -55,16 +55,16 @@ export const executionMachine = createMachine({
     },
     held: {
       description:
-        'Claimed by one node before the due time. The node waits for that time, and then sends the request, even if nobody leads.',
+        'One node has claimed the run before its due time. The node sends the request at that time, even if the cluster has no leader.',
       on: { FALL_DUE: 'attempting', ...OPEN_ATTEMPT_TRANSITIONS },
     },
     attempting: {
-      description: 'An attempt is claimed by one incarnation of one node. The request may be on its way.',
+      description: 'An attempt is claimed by one incarnation of one node. The request may be in flight.',
       on: OPEN_ATTEMPT_TRANSITIONS,
     },
     running: {
       description:
-        'The target has accepted the run and reports later how it ends. If it is silent for too long, the attempt has failed.',
+        'The target has accepted the run and will report the outcome later. If it does not report in time, the attempt fails.',
       on: {
         AWAIT: 'running',
         SUCCEED: 'succeeded',
@@ -75,20 +75,23 @@ export const executionMachine = createMachine({
       },
     },
     waiting: {
-      description: 'Waits for the time of the next attempt.',
+      description: 'The run waits for its next attempt.',
       on: { CLAIM: 'attempting', SKIP: 'skipped', CANCEL: 'cancelled', REVIVE: 'waiting' },
     },
-    succeeded: { description: 'The target answered 2xx, or reported success.', type: 'final' },
+    succeeded: { description: 'The target responded with 2xx, or reported success.', type: 'final' },
     failed: {
       description:
-        'No attempts are left, or the answer says that retrying is pointless. It is a dead letter, unless a person has it tried again.',
+        'No attempts are left, or the response is not retryable. The run is a dead letter unless a user retries it.',
       on: { REVIVE: 'waiting' },
     },
-    skipped: { description: 'The misfire or overlap policy skipped it.', type: 'final' },
+    skipped: { description: 'The misfire or overlap policy skipped the run.', type: 'final' },
     cancelled: {
-      description: 'Its task was cancelled, paused or given another schedule before it could end.',
+      description: 'The task was cancelled, paused or rescheduled before the run finished.',
       type: 'final',
     },
-    unknown: { description: 'At-most-once only: it may have been sent, and is never sent again.', type: 'final' },
+    unknown: {
+      description: 'At-most-once only: the request may have been sent, and is never sent again.',
+      type: 'final',
+    },
   },
 });

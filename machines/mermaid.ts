@@ -37,9 +37,9 @@ function nameOf(guard: unknown): string | null {
 /** Renders `docs/machines.md`: a diagram and a table of state descriptions for each machine. */
 export function renderMachinesPage(machines: Readonly<Record<string, AnyStateMachine>>): string {
   const sections = [
-    '# The machines',
+    '# State machines',
     '',
-    'Every state that something in xcron can be in, drawn from the machines that the nodes run (`machines/`).',
+    'These diagrams show all states in xcron. They are generated from the state machines that the nodes run (`machines/`).',
     '',
   ];
   for (const [name, machine] of Object.entries(machines)) {

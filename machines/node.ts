@@ -41,26 +41,27 @@ export const nodeMachine = setup({
   initial: 'booting',
   states: {
     booting: {
-      description: 'Opening the data directory.',
+      description: 'The node is opening the data directory.',
       on: { OPENED: 'recovering', STOP: 'stopped', ...failureTransitions },
     },
     recovering: {
-      description: 'Replaying the log, waiting for a leader, or catching up with it.',
+      description: 'The node is replaying the log, waiting for a leader, or catching up with it.',
       on: { READY: 'serving', STOP: 'draining', ...failureTransitions },
     },
     serving: {
-      description: 'Takes requests and sends callbacks.',
+      description: 'The node accepts requests and sends callbacks.',
       on: { LEADER_LOST: 'recovering', STOP: 'draining', ...failureTransitions },
     },
     draining: {
-      description: 'Stopping: not ready, claims nothing new, and lets the requests in flight end.',
+      description:
+        'Graceful shutdown: the node is not ready, claims no new runs, and waits for in-flight requests to finish.',
       on: { DRAINED: 'stopped', ...failureTransitions },
     },
     storageFailed: {
-      description: 'The disk refused a write. Only reads work until there is space again and the node is restarted.',
+      description: 'A disk write failed. Only reads work until there is space again and the node is restarted.',
       on: { STOP: 'stopped' },
     },
-    halted: { description: 'An invariant is broken, so the process ends.', type: 'final' },
+    halted: { description: 'An invariant was violated, so the process exits.', type: 'final' },
     stopped: { type: 'final' },
   },
 });

@@ -120,7 +120,7 @@ export const raftRoleMachine = setup({
   initial: 'follower',
   states: {
     recovering: {
-      description: 'Lost part of its log. It takes entries, but has no vote until it has caught up.',
+      description: 'The member has lost part of its log. It accepts entries, but does not vote until it has caught up.',
       on: {
         CAUGHT_UP: 'follower',
         // REMOVED is ignored here. While catching up, this member may replay an old configuration from before it was
@@ -131,7 +131,7 @@ export const raftRoleMachine = setup({
     },
     learner: {
       description:
-        'Takes entries and never campaigns. It does vote when asked, because it may have been promoted without knowing it yet.',
+        'The member accepts entries and never campaigns. It does respond to vote requests, because it may have been promoted without knowing it yet.',
       on: {
         PROMOTED: 'follower',
         REMOVED: 'removed',
@@ -142,7 +142,8 @@ export const raftRoleMachine = setup({
       },
     },
     follower: {
-      description: 'Takes entries from the leader of its term. Starts an election when it hears no leader.',
+      description:
+        'The member accepts entries from the leader of its term. It starts an election when it loses contact with the leader.',
       on: {
         ELECTION_DUE: { target: 'preCandidate', actions: 'forgetLeader' },
         CAMPAIGN_NOW: 'candidate',
@@ -155,7 +156,8 @@ export const raftRoleMachine = setup({
       },
     },
     preCandidate: {
-      description: 'Asks whether it could win an election, without raising anyone’s term.',
+      description:
+        'The member runs a pre-vote to check whether it could win an election, without increasing any node’s term.',
       entry: { type: 'askPreVotes', params: ({ context }) => ({ term: context.term + 1 }) },
       on: {
         PRE_VOTES_WON: 'candidate',
@@ -171,7 +173,7 @@ export const raftRoleMachine = setup({
       },
     },
     candidate: {
-      description: 'Stands for election in a new term.',
+      description: 'The member campaigns for leadership in a new term.',
       entry: ['raiseTermAndVoteForSelf', persistAction, { type: 'askVotes', params: termOf }],
       on: {
         VOTES_WON: 'leader',
@@ -197,7 +199,7 @@ export const raftRoleMachine = setup({
     },
     removed: {
       description:
-        'No longer a member, as far as it knows, so it never campaigns. It takes entries and votes like a learner, because it may have been added again.',
+        'The node’s configuration no longer includes it, so it never campaigns. It accepts entries and votes like a learner, because it may have been added again.',
       on: {
         // Replication resumes at the end of this member's log, so a re-added member still has every entry that it
         // acknowledged.

@@ -17,14 +17,14 @@ export const targetMachine = createMachine({
   id: 'target',
   initial: 'up',
   states: {
-    up: { description: 'Its runs are sent when they are due.', on: { FALL: 'down' } },
+    up: { description: 'The target’s runs are sent when they are due.', on: { FALL: 'down' } },
     down: {
       description:
         'An origin is unreachable or a health check fails, so a circuit breaker holds the runs. Or a route gets only gateway errors and timeouts, so its retries are paced.',
       on: { ANSWER: 'returning' },
     },
     returning: {
-      description: 'It has recovered. The runs that have waited are released with slow start.',
+      description: 'The target has recovered. Its backlog is released with slow start.',
       on: { FALL: 'down', CATCH_UP: 'up' },
     },
   },

@@ -23,7 +23,7 @@ export const taskMachine = createMachine({
   initial: 'scheduled',
   states: {
     scheduled: {
-      description: 'Has a next due time, or an execution that is still open.',
+      description: 'The task has a next due time, or a run that is still open.',
       on: {
         FIRE: 'scheduled',
         UPDATE: 'scheduled',
@@ -33,7 +33,7 @@ export const taskMachine = createMachine({
       },
     },
     paused: {
-      description: 'Nothing is sent, not even retries. Due times that pass during the pause are not made up for.',
+      description: 'Nothing is sent, not even retries. Due times that pass during the pause are skipped.',
       on: {
         UPDATE: 'paused',
         RESUME: 'scheduled',
@@ -43,11 +43,11 @@ export const taskMachine = createMachine({
     },
     completed: {
       description:
-        'Has fired for the last time. It is removed after a while; until then it can be run again, corrected, or given new due times.',
+        'The task has fired for the last time. It is removed after its retention period; until then it can be run again, updated, or given new due times.',
       on: { FIRE: 'scheduled', UPDATE: 'completed', REOPEN: 'scheduled' },
     },
     cancelled: {
-      description: 'Deleted by its owner. Its open executions were cancelled with it.',
+      description: 'A client deleted the task. Its open runs were cancelled with it.',
       type: 'final',
     },
   },

@@ -67,7 +67,7 @@ export function createServerSentEventReader(): ServerSentEventReader {
         }
       }
       if (buffer.length + data.reduce((sum, one) => sum + one.length, 0) > EVENT_CHARS_MAX)
-        throw new RangeError('an event without an end');
+        throw new RangeError('a server-sent event exceeds the size limit');
       return events;
     },
   };

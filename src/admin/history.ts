@@ -24,26 +24,26 @@ const nullableString = (description: string) => Type.Unsafe<string | null>({ typ
 
 const itemSchema = Type.Object(
   {
-    at: Type.String({ format: 'date-time', description: 'When it happened, the last time.' }),
-    times: Type.Integer({ minimum: 1, description: 'How often this happened with nothing else in between.' }),
-    first_at: Type.String({ format: 'date-time', description: 'When it happened for the first of these times.' }),
+    at: Type.String({ format: 'date-time', description: 'When the event last occurred.' }),
+    times: Type.Integer({ minimum: 1, description: 'How many times in a row the event occurred.' }),
+    first_at: Type.String({ format: 'date-time', description: 'When the first of these consecutive events occurred.' }),
     kind: Type.Unsafe<(typeof KINDS)[number]>({ type: 'string', enum: [...KINDS] }),
-    what: Type.String({ description: 'What happened, in words.' }),
-    why: nullableString('Why it happened, in words; for an operation, what came of it.'),
-    node_id: nullableString('The node that it is about, if it is about one.'),
-    by: nullableString('Who asked for it, as in the audit. Null if nobody did.'),
+    what: Type.String({ description: 'A human-readable description of the event.' }),
+    why: nullableString('A human-readable cause of the event; for an operation, its outcome.'),
+    node_id: nullableString('The node that the event concerns, if any.'),
+    by: nullableString('Who requested the change, as shown in the audit log. Null if it was not requested.'),
     term: Type.Unsafe<number | null>({
       type: ['integer', 'null'],
       description: 'The term that a new leader began.',
     }),
-    before: nullableString('The leader before, as far as the new one knew it.'),
+    before: nullableString('The previous leader, if the new leader knew it.'),
     cause: Type.Unsafe<(typeof LEADERSHIP_CAUSES)[number] | null>({
       type: ['string', 'null'],
       enum: [...LEADERSHIP_CAUSES, null],
       description:
-        'Why there is a new leader. The one before handed over (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had heard of none since its start.',
+        'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had not seen a leader since it started.',
     }),
-    request_id: nullableString('The id under which the audit has this operation.'),
+    request_id: nullableString('The id of this operation in the audit log.'),
   },
   noAdditionalProperties,
 );
@@ -103,7 +103,7 @@ export const historyOperation: AdminOperation = {
   access: 'read',
   scope: 'cluster',
   summary:
-    'List what happened to the cluster and why, newest first: leaders, starts of nodes, changes of members, and what operators asked for; it survives restarts',
+    'List cluster events and their causes, newest first: leader elections, node starts, membership changes and admin operations; the history survives restarts',
   input: Type.Object({}, noAdditionalProperties),
   output: Type.Object({ items: Type.Array(itemSchema) }, noAdditionalProperties),
   errors: [],
@@ -119,8 +119,8 @@ interface HistoryDescription {
 /** Formats the `by` field of the audit log. Without named tokens, the actor cannot be identified. */
 function describeActor(by: string): string {
   if (by === 'anonymous') return 'somebody';
-  if (by === 'nats') return 'somebody over NATS';
-  return by === 'token' ? 'somebody with the token of the nodes' : by.replace(/^token:/, '');
+  if (by === 'nats') return 'somebody via NATS';
+  return by === 'token' ? 'somebody with the node token' : by.replace(/^token:/, '');
 }
 
 export function describeClusterRecord(record: ClusterRecord): HistoryDescription {
@@ -128,7 +128,7 @@ export function describeClusterRecord(record: ClusterRecord): HistoryDescription
     case 'leader':
       return {
         what: `${record.nodeId} became the leader${record.before === record.nodeId ? ' again' : ''}`,
-        why: `${describeLeadershipCause(record)}${record.silentMs >= 1_000 ? `. Nobody led for ${formatRoughDuration(record.silentMs)}` : ''}`,
+        why: `${describeLeadershipCause(record)}${record.silentMs >= 1_000 ? `. The cluster had no leader for ${formatRoughDuration(record.silentMs)}` : ''}`,
       };
     case 'start':
       return { what: `${record.nodeId} was started`, why: null };
@@ -153,46 +153,48 @@ function describeLeadershipCause({
   if (before === nodeId) return 'it had lost contact with most voters for a while';
   switch (cause) {
     case 'handed_over':
-      return by == null ? `${before} handed over` : `${before} handed over, because ${describeActor(by)} asked for it`;
+      return by == null
+        ? `${before} transferred leadership`
+        : `${before} transferred leadership, because ${describeActor(by)} requested it`;
     case 'drained':
-      return `${before} handed over, because ${describeActor(by ?? 'anonymous')} drained it`;
+      return `${before} transferred leadership, because ${describeActor(by ?? 'anonymous')} drained it`;
     case 'stopped':
-      return `${before} handed over, because it was being stopped`;
+      return `${before} transferred leadership, because it was shutting down`;
     case 'removed':
       return `${before} was removed from the cluster${by == null ? '' : ` by ${describeActor(by)}`}`;
     case 'process_ended':
       return `the process of ${before} had ended: it crashed, or was killed`;
     case 'silent':
-      return `${before} was silent for too long: it was overloaded or cut off, or its machine had failed`;
+      return `${before} was unresponsive for too long: it was overloaded or partitioned, or its machine had failed`;
     case 'none_known':
-      return `it had just been started, and heard of no leader`;
+      return `it had just started and found no leader`;
     default:
       return unreachable(cause);
   }
 }
 
 function describeMemberChange({ nodeId, kind, change, by }: MemberChange): HistoryDescription {
-  const requestedBy = by === null ? null : `${describeActor(by)} asked for it`;
+  const requestedBy = by === null ? null : `${describeActor(by)} requested it`;
   switch (change) {
     case 'known':
       return { what: `${nodeId} was a ${kind} when this history began`, why: null };
     case 'joined':
-      return { what: `${nodeId} joined as a ${kind}`, why: requestedBy ?? 'it was started to join' };
+      return { what: `${nodeId} joined as a ${kind}`, why: requestedBy ?? 'it was started to join the cluster' };
     case 'returned':
-      return { what: `${nodeId} came back as a ${kind}`, why: requestedBy ?? 'its data directory was empty' };
+      return { what: `${nodeId} rejoined as a ${kind}`, why: requestedBy ?? 'its data directory was empty' };
     case 'promoted':
       return { what: `${nodeId} became a ${kind}`, why: requestedBy ?? 'it had caught up with the others' };
     case 'removed':
       return {
-        what: kind === 'voter' ? `${nodeId} was removed, and voted no more` : `${nodeId} was removed`,
-        why: requestedBy ?? 'the cluster was begun anew without it',
+        what: kind === 'voter' ? `${nodeId} was removed as a voter` : `${nodeId} was removed`,
+        why: requestedBy ?? 'the cluster was rebuilt without it',
       };
     case 'stopped':
       return { what: `${nodeId} was stopped`, why: null };
     case 'silent':
-      return { what: `${nodeId} stopped answering`, why: 'it hung, was cut off, or had ended' };
+      return { what: `${nodeId} stopped responding`, why: 'it hung, was partitioned, or had exited' };
     case 'answers':
-      return { what: `${nodeId} answered again`, why: null };
+      return { what: `${nodeId} responded again`, why: null };
     default:
       return unreachable(change);
   }
@@ -206,7 +208,7 @@ function describeOperationRecord({ operation, by, ended }: OperationRecord): His
     case 'refused':
       return { what, why: `refused: ${ended.end.reason}` };
     default:
-      return { what, why: 'what came of it is not known' };
+      return { what, why: 'the outcome is unknown' };
   }
 }
 
@@ -254,7 +256,7 @@ function describeOperation(operation: ClusterOperation): string {
     case 'revoke-token':
       return `revoke the token ${operation.name}`;
     case 'compact-log':
-      return `shorten the log of ${operation.nodeId}`;
+      return `compact the log of ${operation.nodeId}`;
     case 'back-up':
       return `back up ${operation.nodeId}`;
     case 'set-log-level':

@@ -46,12 +46,12 @@ export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): 
   if (v !== PROTOCOL_VERSION)
     return malformed(`"v" is ${JSON.stringify(v)}; this node supports version ${PROTOCOL_VERSION}`);
   if (requestId !== undefined && !isRequestId(requestId)) {
-    return malformed(`"request_id" is not a text of 1 to ${REQUEST_ID_CHARS_MAX} visible ASCII characters`);
+    return malformed(`"request_id" is not a string of 1 to ${REQUEST_ID_CHARS_MAX} visible ASCII characters`);
   }
   const validator = getValidator(operation);
   if (!validator.Check(input)) {
     const [first] = validator.Errors(input);
-    return malformed(first === undefined ? 'the input does not fit' : formatValidationError(first));
+    return malformed(first === undefined ? 'the input does not match the schema' : formatValidationError(first));
   }
   return ok({ requestId: requestId === undefined ? null : buildCommandId(operation, requestId, input), input });
 }

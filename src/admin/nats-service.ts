@@ -84,7 +84,7 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
     if (operation === undefined) {
       return adminFailure(
         'validation_failed',
-        `no such verb; available are ${operations.map(({ name }) => name).join(', ')}`,
+        `unknown operation; the available operations are ${operations.map(({ name }) => name).join(', ')}`,
       );
     }
     if (inFlight.size >= NATS_OPERATIONS_IN_FLIGHT_MAX) {
@@ -92,7 +92,10 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
       return { ok: false, error: { code: 'overloaded', detail, retryAfterMs: OVERLOADED_RETRY_MS } };
     }
     const running = execute(operation, data).catch((error: unknown) =>
-      adminFailure('outcome_unknown', `it ended with an error: ${error instanceof Error ? error.message : 'unknown'}`),
+      adminFailure(
+        'outcome_unknown',
+        `the operation failed with an error: ${error instanceof Error ? error.message : 'unknown'}`,
+      ),
     );
     inFlight.add(running);
     return running.finally(() => inFlight.delete(running));
@@ -106,7 +109,7 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
     let body = new TextEncoder().encode(serializeAdminResponse(nodeId, outcome));
     const bytesMax = maxMessageBodyBytes(connection);
     if (body.length > bytesMax) {
-      const detail = `the answer has ${body.length} bytes, but these NATS servers allow only ${bytesMax} in a message: ask for less, or use HTTP`;
+      const detail = `the response has ${body.length} bytes, but these NATS servers allow only ${bytesMax} in a message: request less data, or use HTTP`;
       outcome = adminFailure('validation_failed', detail);
       body = new TextEncoder().encode(serializeAdminResponse(nodeId, outcome));
     }
@@ -134,7 +137,7 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
     else if (serviceConnection !== null) {
       void serviceConnection.close();
       serviceConnection = null;
-      events.unavailable('this node belongs to no cluster');
+      events.unavailable('this node is not a member of a cluster');
     }
     pollTimer = clock.setTimer(
       serviceConnection === null ? NON_MEMBER_POLL_INTERVAL_MS : MEMBERSHIP_POLL_INTERVAL_MS,

@@ -26,13 +26,13 @@ const nodeIdField = {
   node_id: Type.Optional(
     Type.String({
       pattern: '^[a-z0-9-]{1,32}$',
-      description: 'the node that is meant; by default the one that receives the request',
+      description: 'the node to run the operation on; by default the one that receives the request',
     }),
   ),
 };
 const auditFields = {
-  node_id: Type.String({ description: 'The node that has carried it out.' }),
-  audited: Type.Boolean({ description: 'Whether the audit has recorded it.' }),
+  node_id: Type.String({ description: 'The node that executed the operation.' }),
+  audited: Type.Boolean({ description: 'Whether the operation was recorded in the audit log.' }),
 };
 
 interface NodeOperationSpec {
@@ -69,7 +69,7 @@ function defineNodeOperation({
         const url = members.find((member) => member.nodeId === params.node_id)?.httpUrl;
         return adminFailure(
           'other_node',
-          `this is ${nodeId}: ask ${String(params.node_id)}${url == null ? '' : ` at ${url}`}`,
+          `this node is ${nodeId}: send the request to ${String(params.node_id)}${url == null ? '' : ` at ${url}`}`,
         );
       }
       return runIdempotently(context, async () => {
@@ -111,7 +111,7 @@ function runIdempotently({ node, requestId }: AdminContext, work: () => Promise<
 export const nodeOperations: readonly AdminOperation[] = [
   defineNodeOperation({
     name: 'snapshot',
-    summary: 'Save a copy of the state now, and remove the log entries that no member needs any more',
+    summary: 'Take a snapshot of the state now, and remove the log entries that no member needs any more',
     errors: ['compaction_refused'],
     operation: (nodeId) => ({ type: 'compact-log', nodeId }),
     async execute(_input, { node }) {
@@ -121,13 +121,13 @@ export const nodeOperations: readonly AdminOperation[] = [
   }),
   defineNodeOperation({
     name: 'backup',
-    summary: 'Write a backup of the whole state into the data directory of this node, while it runs',
+    summary: 'Write a backup of the entire state into the data directory of this node, without stopping the node',
     output: {
       file: Type.String({ description: 'The path of the backup on that node.' }),
-      bytes: Type.Integer({ description: 'Its size.' }),
+      bytes: Type.Integer({ description: 'The size of the backup in bytes.' }),
       index: Type.Integer({ description: 'The newest log entry that it contains.' }),
       state_hash: Type.String({ description: 'The hash of the state that it contains.' }),
-      made_at: Type.String({ description: 'When it was made.' }),
+      made_at: Type.String({ description: 'When the backup was created.' }),
     },
     errors: ['backup_refused'],
     operation: (nodeId) => ({ type: 'back-up', nodeId }),
@@ -143,8 +143,8 @@ export const nodeOperations: readonly AdminOperation[] = [
     summary: 'Change the log level of this node until it is restarted',
     input: { level: Type.Unsafe<LogLevel>({ type: 'string', enum: [...LOG_LEVELS] }) },
     output: {
-      level: Type.String({ description: 'The level from now on.' }),
-      before: Type.String({ description: 'The level until now.' }),
+      level: Type.String({ description: 'The new log level.' }),
+      before: Type.String({ description: 'The previous log level.' }),
     },
     operation: (nodeId, { level }) => ({ type: 'set-log-level', nodeId, level: String(level) }),
     async execute({ level }, { host }) {
@@ -157,7 +157,7 @@ export const nodeOperations: readonly AdminOperation[] = [
     name: 'trace',
     summary: 'Start or stop recording a trace of consensus on this node',
     input: { on: Type.Boolean({ description: 'True starts the recording, and false stops it.' }) },
-    output: { on: Type.Boolean({ description: 'Whether the node records from now on.' }) },
+    output: { on: Type.Boolean({ description: 'Whether tracing is now enabled on the node.' }) },
     operation: (nodeId, { on }) => ({ type: 'set-trace', nodeId, on: on === true }),
     async execute({ on }, { node }) {
       node.tracer.setEnabled(on === true);

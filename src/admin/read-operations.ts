@@ -19,31 +19,31 @@ export const memberSchema = Type.Object(
     node_id: Type.String({ description: 'The id of the member.' }),
     instance: Type.String({ description: 'The id of its data directory.' }),
     kind: Type.Unsafe<string>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
-    role: nullable('string', 'Its role in consensus, such as `leader`. Null if this node does not know it.'),
+    role: nullable('string', 'Its Raft role, such as `leader`. Null if this node does not know it.'),
     drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
-    http_url: nullable('string', 'The address at which others reach it. Null if it reports none.'),
-    match_index: nullable('integer', 'The newest entry that it is known to have.'),
-    lag_ms: nullable('number', 'How long ago it was last heard, in milliseconds.'),
-    alive: Type.Boolean({ description: 'Whether it was heard lately.' }),
+    http_url: nullable('string', 'The address at which other nodes reach it. Null if it reports none.'),
+    match_index: nullable('integer', 'The index of the newest log entry that the member is known to have.'),
+    lag_ms: nullable('number', 'The time since the last contact with the member, in milliseconds.'),
+    alive: Type.Boolean({ description: 'Whether the member has responded recently.' }),
   },
   noAdditionalProperties,
 );
 
 export const clusterStatusSchema = Type.Object(
   {
-    cluster_id: Type.String({ description: 'The id that the cluster got when it was formed.' }),
-    node_id: Type.String({ description: 'The node that answers.' }),
+    cluster_id: Type.String({ description: 'The id that was assigned to the cluster at bootstrap.' }),
+    node_id: Type.String({ description: 'The node that sent this response.' }),
     state: Type.String({ description: 'Its state, such as `recovering` or `serving`.' }),
-    ready: Type.Boolean({ description: 'Whether it takes work.' }),
-    reason: nullable('string', 'Why it takes no work.'),
+    ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
+    reason: nullable('string', 'Why the node does not accept requests.'),
     warnings: Type.Optional(
       Type.Array(Type.String(), {
         description: 'Problems that an operator should know about, although the node works.',
       }),
     ),
-    role: Type.String({ description: 'Its role in consensus, such as `leader`.' }),
-    term: Type.Integer({ minimum: 0, description: 'The term of consensus. Each election begins a new one.' }),
-    leader_id: nullable('string', 'Null while nobody leads.'),
+    role: Type.String({ description: 'Its Raft role, such as `leader`.' }),
+    term: Type.Integer({ minimum: 0, description: 'The current Raft term. Each election begins a new one.' }),
+    leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
     commit_index: Type.Integer({ minimum: 0, description: 'The newest entry that is committed.' }),
     applied_index: Type.Integer({ minimum: 0, description: 'The newest entry that this node has applied.' }),
     scheduling: Type.Unsafe<string>({ type: 'string', enum: ['running', 'paused'] }),
@@ -58,7 +58,7 @@ export const clusterStatusSchema = Type.Object(
     members: Type.Array(memberSchema),
     join_command: nullable(
       'string',
-      'Starts another node of this cluster; credentials are left out. Null if this node runs without NATS.',
+      'The command that starts another node of this cluster; credentials are omitted. Null if this node runs without NATS.',
     ),
   },
   noAdditionalProperties,
@@ -113,7 +113,7 @@ const membersOperation: AdminOperation = {
   name: 'members',
   access: 'read',
   scope: 'cluster',
-  summary: 'List the members; only the leader knows how far each one is',
+  summary: 'List the members; only the leader knows the replication progress of each one',
   input: emptyInput,
   output: Type.Object({ items: Type.Array(memberSchema) }, noAdditionalProperties),
   errors: [],
@@ -125,25 +125,25 @@ const auditOperation: AdminOperation = {
   access: 'read',
   scope: 'cluster',
   summary:
-    'List the operations that were requested and their outcomes, newest first, as far as this node has applied the log',
+    'List the operations that were requested and their outcomes, newest first, up to the last log entry that this node has applied',
   input: emptyInput,
   output: Type.Object(
     {
       items: Type.Array(
         Type.Object(
           {
-            at: Type.String({ description: 'When it was requested.' }),
+            at: Type.String({ description: 'When the operation was requested.' }),
             by: Type.String({ description: 'Who requested it, such as `token:ci`.' }),
             request_id: Type.String({
-              description: 'The id of the request. A repeated request with the same id is not carried out again.',
+              description: 'The id of the request. A repeated request with the same id is not executed again.',
             }),
             operation: Type.String({ description: 'The kind of the operation.' }),
-            details: Type.Unsafe<unknown>({ type: 'object', description: 'What was asked for.' }),
+            details: Type.Unsafe<unknown>({ type: 'object', description: 'The parameters of the operation.' }),
             outcome: Type.Unsafe<string | null>({
               type: ['string', 'null'],
               enum: ['done', 'refused', 'unknown', null],
               description:
-                'Null while the operation is in progress, and also if the node that carried it out was lost, so that nobody knows.',
+                'Null while the operation is in progress, and also if the node that executed it was lost before the outcome was recorded.',
             }),
             reason: nullable('string', 'Why it was refused.'),
             ended_at: nullable('string', 'When its outcome was recorded.'),
@@ -195,21 +195,24 @@ const readTraceOperation: AdminOperation = {
   access: 'read',
   exposesAllTasks: true,
   scope: 'node',
-  summary: 'Read the trace of consensus that this node has recorded',
+  summary: 'Read the consensus trace that this node has recorded',
   input: Type.Object(
     {
       after: Type.Optional(
-        Type.Integer({ minimum: 0, description: 'Only lines after this one. By default all that are kept.' }),
+        Type.Integer({
+          minimum: 0,
+          description: 'Return only the records after this number. By default, all retained records are returned.',
+        }),
       ),
       limit: Type.Optional(
-        Type.Integer({ minimum: 1, maximum: TRACE_PAGE_MAX, description: 'How many lines to return at most.' }),
+        Type.Integer({ minimum: 1, maximum: TRACE_PAGE_MAX, description: 'The maximum number of records to return.' }),
       ),
       watch_ms: Type.Optional(
         Type.Integer({
           minimum: 1,
           maximum: TRACE_WATCH_MS_MAX,
           description:
-            'Record a trace for this long from now, if none is being recorded. It continues as long as somebody asks again in time.',
+            'Record a trace for this long from now, if none is being recorded. Recording continues as long as a client repeats the request within that time.',
         }),
       ),
     },
@@ -218,13 +221,16 @@ const readTraceOperation: AdminOperation = {
   output: Type.Object(
     {
       on: Type.Boolean({ description: 'Whether a trace is being recorded.' }),
-      dropped: Type.Integer({ minimum: 0, description: 'How many of the requested lines are no longer kept.' }),
+      dropped: Type.Integer({
+        minimum: 0,
+        description: 'The number of requested records that are no longer retained.',
+      }),
       newest: Type.Integer({
         minimum: 0,
-        description: 'The number of the newest line. If `items` ends before it, there are more lines to read.',
+        description: 'The number of the newest record. If `items` ends before it, there are more records to read.',
       }),
       header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
-      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The lines.' }),
+      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The trace records.' }),
     },
     noAdditionalProperties,
   ),

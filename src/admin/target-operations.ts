@@ -49,19 +49,19 @@ const targetSchema = Type.Object(
     waiting: Type.Integer({
       minimum: 0,
       description:
-        'How many runs wait behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
+        'The number of runs that are waiting behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
     }),
-    oldest_scheduled_at: nullable<string>('string', 'When the first of them was due.'),
-    concurrency: nullable<number>('integer', 'How many requests it gets at a time. Null for the usual number.'),
+    oldest_scheduled_at: nullable<string>('string', 'When the oldest waiting run was due.'),
+    concurrency: nullable<number>('integer', 'The concurrency limit of the target. Null for the default.'),
     connected: Type.Optional(
       Type.Object(
         {
-          places: Type.Integer({ description: 'How many callbacks they take at a time.' }),
-          since: Type.String({ format: 'date-time', description: 'Since when one of them is connected.' }),
+          places: Type.Integer({ description: 'The total number of concurrency slots of the connected workers.' }),
+          since: Type.String({ format: 'date-time', description: 'The time since which a worker has been connected.' }),
         },
         {
           ...noAdditionalProperties,
-          description: 'The connected programs of `xcron://NAME`. Absent if there are none.',
+          description: 'The connected workers of `xcron://NAME`. Absent if there are none.',
         },
       ),
     ),
@@ -108,7 +108,7 @@ const listSchema = Type.Object(
       ),
     ),
     health_checks: Type.Optional(healthChecksSchema),
-    more: Type.Boolean({ description: 'Whether there are more than these.' }),
+    more: Type.Boolean({ description: 'Whether the list is truncated.' }),
   },
   noAdditionalProperties,
 );

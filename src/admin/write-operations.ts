@@ -39,7 +39,7 @@ const changedSchema = Type.Object(
     changed: Type.Boolean({ description: 'False if nothing had to be changed.' }),
     warning: Type.Optional(
       Type.String({
-        description: 'The change was made, but there is a problem, for example that an added member does not answer.',
+        description: 'The change was made, but there is a problem, for example that an added member does not respond.',
       }),
     ),
   },
@@ -90,7 +90,7 @@ function toAdminOutcome(outcome: OperationOutcome): AdminOutcome {
     case 'unavailable':
       return adminUnavailable(outcome);
     case 'unknown':
-      return adminFailure('outcome_unknown', 'it may have been done: check the status before you try again');
+      return adminFailure('outcome_unknown', 'the operation may have succeeded: check the status before you try again');
   }
 }
 
@@ -111,7 +111,7 @@ const runTaskOperation: AdminOperation = {
   output: Type.Object(
     {
       task_id: Type.String({ description: 'The id of the task.' }),
-      run_count: Type.Integer({ description: 'Number of runs that were started, with this one.' }),
+      run_count: Type.Integer({ description: 'Number of runs that were started, including this one.' }),
     },
     noAdditionalProperties,
   ),
@@ -131,7 +131,14 @@ const runTaskOperation: AdminOperation = {
       case 'unavailable':
         return adminUnavailable(outcome);
       case 'unknown':
-        return { ok: false, error: { code: 'outcome_unknown', detail: 'it may run', taskId: outcome.taskId } };
+        return {
+          ok: false,
+          error: {
+            code: 'outcome_unknown',
+            detail: 'the run may or may not have been started',
+            taskId: outcome.taskId,
+          },
+        };
     }
   },
 };
@@ -155,7 +162,7 @@ export const setTargetOperation: AdminOperation = {
         minimum: 1,
         maximum: TARGET_CONCURRENCY_MAX,
         description:
-          'How many requests all nodes together send to the origin at a time. Null for the usual number, which is 64. Unchanged if absent. Required without `health_check`.',
+          'The maximum number of concurrent requests to the origin, across all nodes. Null restores the default of 64. Unchanged if absent. Required without `health_check`.',
       }),
     ),
     health_check: Type.Optional(
@@ -188,7 +195,7 @@ export const setTargetOperation: AdminOperation = {
     const outcome = await submitOperation(operation, context);
     const ignoresPath = concurrency !== undefined && pathname + search !== '/';
     const subject = healthCheck === undefined ? 'this' : 'the concurrency';
-    const warning = `${subject} holds for all of ${target}, not only for the path that you gave`;
+    const warning = `${subject} applies to all of ${target}, not only to the path that you gave`;
     return toAdminOutcome(outcome.outcome === 'done' && ignoresPath ? { ...outcome, warning } : outcome);
   },
 };
@@ -208,7 +215,8 @@ function parseHealthCheck(
 export const writeOperations: readonly AdminOperation[] = [
   defineWriteOperation({
     name: 'add',
-    summary: 'Add a waiting node to the cluster, as a learner, which becomes a voter by itself, or as a worker',
+    summary:
+      'Add a waiting node to the cluster, as a learner, which is promoted to voter automatically, or as a worker node',
     input: strictObject({
       node_id: nodeId,
       instance: Type.String({
@@ -239,7 +247,7 @@ export const writeOperations: readonly AdminOperation[] = [
     input: strictObject({
       node_id: nodeId,
       accept_lost_majority: confirmationFlag(
-        'Remove it even if too few of the remaining voters answer to form a majority, or if all other nodes are drained and nobody would send callbacks.',
+        'Remove the member even if too few of the remaining voters are reachable to form a quorum, or if all other nodes are drained and no node would send callbacks.',
       ),
     }),
     errors: ['member_not_found', 'would_lose_majority', 'would_leave_no_sender'],
@@ -251,7 +259,7 @@ export const writeOperations: readonly AdminOperation[] = [
   }),
   defineWriteOperation({
     name: 'transfer',
-    summary: 'Hand leadership over to the given voter, or to the most suitable one',
+    summary: 'Transfer leadership to the given voter, or to the most suitable one',
     input: strictObject({ node_id: Type.Optional(nodeId) }),
     errors: ['member_not_found'],
     operation: (input) => ({
@@ -261,7 +269,7 @@ export const writeOperations: readonly AdminOperation[] = [
   }),
   defineWriteOperation({
     name: 'drain',
-    summary: 'Give a node no new callbacks and no leadership; it finishes those that it has',
+    summary: 'Drain a node: it gets no new callbacks and no leadership, and finishes the callbacks that it has claimed',
     input: strictObject({
       node_id: nodeId,
       accept_no_sender: confirmationFlag(
@@ -284,25 +292,25 @@ export const writeOperations: readonly AdminOperation[] = [
   }),
   defineWriteOperation({
     name: 'pause',
-    summary: 'Pause all scheduling; after the answer nothing is sent until it is resumed',
+    summary: 'Pause all scheduling; after the response, no callback is sent until scheduling is resumed',
     operation: () => ({ type: 'pause-scheduling' }),
   }),
   defineWriteOperation({
     name: 'resume',
-    summary: 'Resume all scheduling; the misfire policies decide about due times that were missed',
+    summary: 'Resume all scheduling; the misfire policies apply to missed due times',
     operation: () => ({ type: 'resume-scheduling' }),
   }),
   defineWriteOperation({
     name: 'set-limit',
     summary:
-      'Create or change a limit that tasks share: how many of their callbacks may be in progress at once, or start per second, minute or hour',
+      'Create or change a shared concurrency or rate limit: how many callbacks of its tasks may be in flight at once, or start per second, minute or hour',
     input: strictObject({
       name: limitName,
       concurrency: Type.Optional(
         Type.Integer({
           minimum: 1,
           maximum: 10_000,
-          description: 'How many callbacks may be in progress at the same time.',
+          description: 'The maximum number of concurrent callbacks.',
         }),
       ),
       rate: Type.Optional(
@@ -323,7 +331,7 @@ export const writeOperations: readonly AdminOperation[] = [
   }),
   defineWriteOperation({
     name: 'remove-limit',
-    summary: 'Remove a limit; tasks that name it then run without it',
+    summary: 'Remove a limit; tasks that reference it then run without it',
     input: strictObject({ name: limitName }),
     operation: (input) => ({ type: 'remove-limit', name: toText(input.name) }),
   }),
@@ -340,7 +348,7 @@ export const restoreOperation: AdminOperation = {
   access: 'admin',
   scope: 'cluster',
   summary: 'Explain how to restore a backup, which is never possible while the cluster runs',
-  successDescription: 'This never comes, because the request is always refused.',
+  successDescription: 'Never returned, because the request is always refused.',
   input: Type.Object({}, { additionalProperties: false }),
   output: Type.Object({}, { additionalProperties: false }),
   errors: ['live_restore_refused'],

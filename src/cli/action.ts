@@ -33,5 +33,5 @@ export const EXIT = {
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 export const EXIT_CODES_HELP = `Exit codes:
-  0 done · 1 refused · 2 usage or configuration · 3 no node or no leader
-  4 outcome unknown · 70 invariant broken · 74 storage`;
+  0 success · 1 rejected · 2 usage or configuration · 3 no node or no leader
+  4 outcome unknown · 70 invariant violated · 74 storage error`;

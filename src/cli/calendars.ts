@@ -11,25 +11,27 @@ const FILE_BYTES_MAX = 1_024 * 1_024;
 
 /** Adds `xcron calendar`, which manages the calendars of excluded days that tasks reference in `except`. */
 export function addCalendarCommands(program: Command, run: ActionRunner): void {
-  const calendar = program.command('calendar').description('keep calendars of days off, which tasks name in "except"');
+  const calendar = program
+    .command('calendar')
+    .description('manage holiday calendars, which tasks reference in "except"');
   const addSubcommand = (name: string, description: string): Command =>
     addTaskServerOptions(calendar.command(name)).description(description).option('--json', "print the API's JSON");
 
-  addSubcommand('set', 'create or replace a calendar; the next runs of its tasks move at once')
-    .argument('<NAME>', 'its name, such as de-holidays')
-    .argument('<FILE>', 'an .ics file, or a list with a day or a range in each line; - for standard input')
+  addSubcommand('set', 'create or replace a calendar; tasks that use it are rescheduled immediately')
+    .argument('<NAME>', 'name of the calendar, such as de-holidays')
+    .argument('<FILE>', 'an .ics file, or a list with one day or range per line; - for standard input')
     .action((name: string, file: string, options: CalendarOptions) =>
       run((context) => setCalendar(name, file, options, context)),
     );
   addSubcommand('list', 'list the calendars').action((options: CalendarOptions) =>
     run((context) => listCalendars(options, context)),
   );
-  addSubcommand('show', 'print the days of a calendar, one range in each line')
+  addSubcommand('show', 'print the days of a calendar, one range per line')
     .argument('<NAME>', 'name of the calendar')
     .action((name: string, options: CalendarOptions) =>
       run((context) => sendAndPrint({ method: 'GET', path: calendarPath(name) }, options, context, readDays)),
     );
-  addSubcommand('remove', 'remove a calendar that no task names any more')
+  addSubcommand('remove', 'remove a calendar that no task references')
     .argument('<NAME>', 'name of the calendar')
     .action((name: string, options: CalendarOptions) =>
       run((context) =>

@@ -84,7 +84,7 @@ export function findStrayText(value: string): StrayText | null {
 function describeStrayText(stray: string): string {
   if (/\p{Quotation_Mark}|`/u.test(stray)) return 'a quotation mark';
   if (/[;,]/.test(stray)) return stray.includes(';') ? 'a semicolon' : 'a comma';
-  return /\p{Cf}/u.test(stray) ? 'an invisible character' : 'a blank';
+  return /\p{Cf}/u.test(stray) ? 'an invisible character' : 'whitespace';
 }
 
 /**
@@ -108,6 +108,6 @@ export function tomlErrorHint(line: string): string {
   if (/^\s*[\w-]+\s*:/.test(line)) return '; TOML uses an equals sign: key = value';
   const [, value = ''] = /^\s*[\w"'-]+\s*=\s*(.*)$/.exec(line) ?? [];
   if (/^"[^"]*\\/.test(value)) return "; write a path with backslashes in single quotation marks: 'C:\\data'";
-  if (/^[^"'[{\s]/.test(value) && !/^(?:[\d+-]|true\b|false\b)/.test(value)) return '; write a text in quotation marks';
+  if (/^[^"'[{\s]/.test(value) && !/^(?:[\d+-]|true\b|false\b)/.test(value)) return '; put strings in quotation marks';
   return '';
 }

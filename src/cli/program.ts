@@ -45,10 +45,10 @@ function translateConfFlag(args: readonly string[]): readonly string[] {
 /** Builds the commander program with all commands and their help texts. The documentation is also generated from it. */
 export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' | 'err'>): Command {
   const program = new TypoAwareCommand('xcron')
-    .description('Calls a URL at the right time, and never forgets: a scheduler of HTTP callbacks.')
+    .description('A self-hosted, durable scheduler for cron jobs and delayed jobs, delivered as HTTP callbacks.')
     .version(readPackageManifest().version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
-    .helpCommand('help [command]', 'print the help of a command')
+    .helpCommand('help [command]', 'print the help for a command')
     .addHelpText('after', `\n${FIRST_STEPS_HELP}\n\n${EXIT_CODES_HELP}`)
     .exitOverride()
     .configureOutput({
@@ -105,8 +105,8 @@ const addQuotingHint = (problem: string): string =>
   problem.replace(
     /^(too many arguments for '(?:create|update|preview)')\. Expected (\d+) arguments? but got (\d+): (.*?)\.?\s*$/s,
     (_, prefix: string, expected: string, got: string, words: string) =>
-      `${prefix}: ${truncateText(words, ARGUMENTS_SHOWN_CHARS_MAX)} (${got} in place of ${expected}). ` +
-      "A schedule, or any text with blanks, needs quotation marks, such as '*/5 * * * *'.\n",
+      `${prefix}: ${truncateText(words, ARGUMENTS_SHOWN_CHARS_MAX)} (${got} instead of ${expected}). ` +
+      "A schedule, or any text with spaces, needs quotation marks, such as '*/5 * * * *'.\n",
   );
 
 const FIRST_STEPS_HELP = `First steps:

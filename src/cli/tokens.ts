@@ -7,23 +7,23 @@ import { getField, getText } from './client/task-responses.ts';
 import { formatTable, toPrintable } from './terminal.ts';
 
 export function addTokenCommands(program: Command, run: ActionRunner): void {
-  const token = program.command('token').description('manage who may use the API of a cluster');
+  const token = program.command('token').description('manage the API tokens of a cluster');
 
   addServerOptions(token.command('create'))
     .description('create a token and print it; it cannot be shown again')
-    .argument('<NAME>', 'name of the token; the audit shows it')
+    .argument('<NAME>', 'name of the token; it appears in the audit log')
     .addOption(
       new Option(
         '--role <ROLE>',
-        'receiver only gets callbacks; viewer reads; editor also changes tasks; operator also changes the cluster; admin also manages tokens',
+        'receiver only receives runs as a worker; viewer reads; editor also changes tasks; operator also changes the cluster; admin also manages tokens',
       )
         .choices([...ROLES])
         .makeOptionMandatory(),
     )
-    .option('--tag <TAG...>', 'the token only reaches tasks with one of these tags')
-    .option('--namespace <NAME>', 'the token only reaches the tasks of this namespace')
-    .option('--receive <NAME...>', 'for the role receiver: the callbacks of xcron://NAME/ that a program may get')
-    .option('--expires <WHEN>', 'a duration such as 12h or 90d, or an instant such as 2027-12-31T00:00:00Z')
+    .option('--tag <TAG...>', 'restrict the token to tasks with one of these tags')
+    .option('--namespace <NAME>', 'restrict the token to the tasks in this namespace')
+    .option('--receive <NAME...>', 'for the receiver role: allow a worker to receive the callbacks for xcron://NAME/')
+    .option('--expires <WHEN>', 'a duration such as 12h or 90d, or a timestamp such as 2027-12-31T00:00:00Z')
     .option('--json', "print the API's JSON")
     .action((name: string, options: CreateTokenOptions) => run((context) => createToken(name, options, context)));
 
@@ -33,15 +33,15 @@ export function addTokenCommands(program: Command, run: ActionRunner): void {
     .action((options: TokenOptions) => run((context) => listTokens(options, context)));
 
   addServerOptions(token.command('revoke'))
-    .description('revoke tokens; when the command ends, no node accepts them any more')
+    .description('revoke tokens; once the command returns, no node accepts them')
     .argument('<NAME...>', 'names of the tokens')
-    .option('--json', "print the API's JSON, one token a line")
+    .option('--json', "print the API's JSON, one token per line")
     .action((names: readonly string[], options: TokenOptions) =>
       run((context) => revokeTokens(names, options, context)),
     );
 
   addServerOptions(token.command('whoami'))
-    .description('show what your own token may do')
+    .description('show the permissions of the current token')
     .option('--json', "print the API's JSON")
     .action((options: TokenOptions) => run((context) => showOwnToken(options, context)));
 }
@@ -69,7 +69,7 @@ function toExpiryInstant(when: string): string {
 
 /** Printed if the node accepted an admin request that carried no token. */
 const OPEN_NODE_WARNING =
-  'This token restricts nobody yet: the node takes every request without a token, too. Set XCRON_API_TOKEN on every node.';
+  'This token does not restrict access yet: the node also accepts every request without a token. Set XCRON_API_TOKEN on every node.';
 
 async function createToken(name: string, options: CreateTokenOptions, context: CommandContext): Promise<ExitCode> {
   const { role, tag, namespace, receive: receivers, expires } = options;

@@ -23,7 +23,7 @@ export function readPackageManifest(): PackageManifest {
       return { version: String(manifest.version), isClone: manifest.private === true, root: dirname(file) };
     }
     const parent = new URL('../', directory);
-    if (parent.href === directory.href) throw new Error('no package.json above the command line');
+    if (parent.href === directory.href) throw new Error('no package.json found in any parent directory of the CLI');
     directory = parent;
   }
 }

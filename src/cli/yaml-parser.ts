@@ -58,16 +58,15 @@ export function describeJsonError(text: string): (TextSyntaxError & { readonly c
 
 function describeYamlError(message: string, line: string, isMisread: boolean): string {
   if (isMisread) return describeUnicodeSpace(line);
-  if (/^ *\t\s*[\w-]/.test(line)) return 'the line begins with a tab, and YAML takes only spaces there';
-  if (/^\s*```/.test(line))
-    return 'a line of backticks, which chats put around code: keep only what stands between them';
-  if (message.includes('reserved character `')) return 'a backtick, which chats put around code: remove it';
+  if (/^ *\t\s*[\w-]/.test(line)) return 'the line begins with a tab, but YAML allows only spaces for indentation';
+  if (/^\s*```/.test(line)) return 'this line is a Markdown code fence: keep only the text between the fences';
+  if (message.includes('reserved character `')) return 'unexpected backtick, probably from Markdown: remove it';
   return message.startsWith('Implicit keys')
-    ? 'this line names no field, or lacks the blank behind the colon: write "name: value"'
+    ? 'this line has no field name, or no space after the colon: write "name: value"'
     : message;
 }
 
-const MISREAD_WHITESPACE_MESSAGE = 'a blank is misread';
+const MISREAD_WHITESPACE_MESSAGE = 'a Unicode space is not parsed as whitespace';
 
 interface ParseAttempt {
   readonly documents: readonly Document[];

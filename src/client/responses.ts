@@ -13,18 +13,18 @@ export type ExecutionState =
   | 'unknown';
 
 export interface LastRun {
-  /** The target gets it as webhook-id. */
+  /** The id of the run, which the target receives as webhook-id. */
   readonly id: string;
   readonly state: ExecutionState;
-  /** When it was due. */
+  /** When the run was due. */
   readonly scheduled_at: string;
-  /** Null while the execution runs or waits for its next attempt. */
+  /** When the run ended. Null while it is running or waiting for its next attempt. */
   readonly ended_at: string | null;
-  /** The HTTP status of the last answer. */
+  /** The HTTP status of the last response. */
   readonly status: number | null;
-  /** Why there was no answer. */
+  /** The error, if no response was received. */
   readonly error: string | null;
-  /** How many attempts there were. */
+  /** The number of attempts. */
   readonly attempts: number;
 }
 
@@ -33,12 +33,12 @@ export interface Task {
   readonly id: string;
   /** The namespace of the task. Null if it has none. */
   readonly namespace: string | null;
-  /** A key that its owner chose; no other scheduled or paused task of its namespace has it. */
+  /** A client-chosen key that is unique among the scheduled and paused tasks of the namespace. */
   readonly key: string | null;
   readonly name: string | null;
   readonly tags: readonly string[];
   readonly schedule: string;
-  /** Null if the schedule needs none. */
+  /** Null if the schedule needs no time zone. */
   readonly timezone: string | null;
   readonly dst: 'once' | 'skip' | 'both' | null;
   readonly callback: {
@@ -51,7 +51,7 @@ export interface Task {
     readonly body?: unknown;
   };
   readonly retry: {
-    /** How many attempts are made at most. */
+    /** The maximum number of attempts. */
     readonly attempts: number;
     readonly backoff: string;
     readonly backoff_max: string;
@@ -59,7 +59,7 @@ export interface Task {
   /** How long one attempt may take. */
   readonly timeout: string;
   readonly misfire: 'latest' | 'skip' | 'all';
-  /** How many missed runs `all` sends at most. */
+  /** The maximum number of missed runs that `all` sends. */
   readonly misfire_max: number;
   readonly overlap: 'allow' | 'skip' | 'queue' | 'replace';
   readonly delivery: 'at_least_once' | 'at_most_once';
@@ -69,9 +69,9 @@ export interface Task {
   readonly ends_at: string | null;
   /** The task is completed after this many scheduled runs. */
   readonly max_runs: number | null;
-  /** How long after its due time a run is given up. */
+  /** How long after its due time a run expires. */
   readonly give_up_after: string | null;
-  /** The limit that the task shares with others. */
+  /** The concurrency or rate limit that the task shares with other tasks. */
   readonly limit: string | null;
   readonly except: readonly string[];
   readonly otherwise: 'skip' | 'next_workday' | 'previous_workday';
@@ -85,7 +85,7 @@ export interface Task {
     readonly succeeded_by?: string;
     readonly within?: string;
   } | null;
-  /** The URL that is called when a run has failed for good. */
+  /** The URL that is notified when a run has permanently failed. */
   readonly on_failure: {
     readonly url: string | null;
     readonly headers?: Readonly<Record<string, string>>;
@@ -93,19 +93,19 @@ export interface Task {
     readonly waiting?: boolean;
     readonly recovered?: boolean;
   } | null;
-  /** The URL that is called after each run that succeeds. */
+  /** The URL that is notified after each run that succeeds. */
   readonly on_success: {
     readonly url: string;
     readonly headers?: Readonly<Record<string, string>>;
     readonly format?: 'json' | 'chat';
   } | null;
   readonly completion: 'response' | 'report';
-  /** How long the target may work without a report, or an attempt of `xcron://` may take. */
+  /** How long the target may work without a report, or how long an attempt on a worker (`xcron://`) may take. */
   readonly deadline: string | null;
   readonly state: TaskState;
-  /** Increases with each change by its owner. The ETag names it. */
+  /** Increases each time a client changes the task. It is part of the ETag. */
   readonly version: number;
-  /** When it is called next. Null while the task is paused, and after its schedule has ended. */
+  /** The time of the next run. Null while the task is paused, and after its schedule has ended. */
   readonly next_at: string | null;
   /** The due time of the newest run. */
   readonly last_scheduled_at: string | null;
@@ -113,29 +113,27 @@ export interface Task {
   readonly run_count: number;
   /** Number of runs that have not finished. */
   readonly open_executions: number;
-  /** What is left of backfills. */
+  /** The remaining ranges of unfinished backfills. */
   readonly backfills: readonly {
     /** The due time that runs next. */
     readonly next: string;
     /** The last due time. */
     readonly through: string;
   }[];
-  /** The newest execution; null before the first one, and after it was deleted. */
+  /** The most recent run; null before the first one, and after it was deleted. */
   readonly last_run: LastRun | null;
-  /** When it was created. */
+  /** When the task was created. */
   readonly created_at: string;
-  /** When its owner last changed it. */
+  /** When a client last changed the task. */
   readonly updated_at: string;
-  /** When it was completed or cancelled. */
+  /** When the task was completed or cancelled. */
   readonly finished_at: string | null;
-  /**
-   * True in the answer to a `PUT` if the task was over so long ago that it is not kept any more. Nothing was created.
-   */
+  /** True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created. */
   readonly over?: true;
 }
 
 export interface RecentRun extends LastRun {
-  /** Its number among the runs of the task. */
+  /** The run number within the task. */
   readonly run: number;
 }
 
@@ -147,11 +145,11 @@ export interface ListedTask extends Task {
 }
 
 export interface Attempt {
-  /** Counted from 1. */
+  /** The attempt number, starting at 1. */
   readonly number: number;
-  /** The node that had to send the attempt. */
+  /** The node that the attempt was assigned to. */
   readonly node_id: string;
-  /** How often that node had been started by then. */
+  /** How many times that node had been started at the time of the attempt. */
   readonly incarnation: number;
   /** The version of the task that was sent. */
   readonly task_version: number;
@@ -160,24 +158,24 @@ export interface Attempt {
   readonly claimed_at: string;
   /** When the request was sent. */
   readonly started_at: string | null;
-  /** When the answer was complete, or the attempt was given up. */
+  /** When the response was fully received, or the attempt was abandoned. */
   readonly ended_at: string | null;
-  /** The HTTP status of the answer. */
+  /** The HTTP status of the response. */
   readonly status: number | null;
-  /** Why there was no answer. */
+  /** The error, if no response was received. */
   readonly error: string | null;
   /**
-   * The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message with which the
-   * target reported the end.
+   * The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report
+   * from the target.
    */
   readonly excerpt: string | null;
-  /** The last report of a target that still worked on the run. */
+  /** The last progress report from the target. */
   readonly report: {
-    /** When the report came. */
+    /** When the report was received. */
     readonly at: string;
     /** In percent. */
     readonly progress: number | null;
-    /** What the target says about it. */
+    /** The progress message from the target. */
     readonly message: string | null;
   } | null;
 }
@@ -187,31 +185,37 @@ export interface Execution {
   readonly id: string;
   /** The id of the task. */
   readonly task_id: string;
-  /** Its number among the runs of the task. */
+  /** The run number within the task. */
   readonly run: number;
-  /** What started it: `schedule`, `manual` by hand, or `backfill` by hand for a due time in the past. */
+  /**
+   * What triggered the run: `schedule`, `manual` for a manual run, or `backfill` for a requested run with a due time in
+   * the past.
+   */
   readonly trigger: 'schedule' | 'manual' | 'backfill';
-  /** When it was due. */
+  /** When the run was due. */
   readonly scheduled_at: string;
-  /** Whether it started more than a second after its due time. */
+  /** Whether the run started more than a second after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
   /** How many attempts have failed. */
   readonly failures: number;
   /** When the next attempt is due. */
   readonly next_attempt_at: string | null;
-  /** While the target works on the run: when it has to report at the latest. Otherwise the attempt has failed. */
+  /**
+   * While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is
+   * missed.
+   */
   readonly deadline_at: string | null;
-  /** When it was created. */
+  /** When the run was created. */
   readonly created_at: string;
-  /** Null while it runs or waits for its next attempt. */
+  /** When the run ended. Null while it is running or waiting for its next attempt. */
   readonly ended_at: string | null;
   readonly attempts: readonly Attempt[];
-  /** The body of this run, if it was started with one of its own. Lists do not have this field. */
+  /** The body of this run, if it overrides the body of the task. Omitted in lists. */
   readonly body?: unknown;
   /**
-   * What the newest attempt has sent, with secrets by name. Null if the task was changed since and this was not kept.
-   * Absent before the first attempt, and in lists.
+   * The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that
+   * callback was not retained. Absent before the first attempt, and in lists.
    */
   readonly sent?: {
     /** The version of the task. */
@@ -260,13 +264,13 @@ export interface FailureGroup {
 }
 
 export interface FailureCause {
-  /** Scheme, host and port of the callbacks. The filter `origin` takes it. */
+  /** Scheme, host and port of the callbacks. Can be passed to the `origin` filter. */
   readonly target: string;
   /** The HTTP status or the error of the last attempt. */
   readonly reason: string;
   /** How many runs failed for this reason, among those that this page covers. */
   readonly runs: number;
-  /** Of how many tasks. */
+  /** The number of tasks that these runs belong to. */
   readonly tasks: number;
   /** When the first of them failed. */
   readonly first_at: string;
@@ -283,39 +287,39 @@ export interface MissedRuns {
   /** The end of the skipped range, just before the due time that was sent. */
   readonly through: string;
   /**
-   * Why they were left out. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the run
-   * before was still going. `no_room`: its target or limit had no room. `target_down`: its target did not answer.
-   * `node_lost`: a node had the run already when all nodes were lost, so it may have been sent. `changed`,
-   * `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
+   * Why the runs were skipped. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the
+   * previous run was still in progress. `no_room`: the target or limit had no free capacity. `target_down`: the target
+   * was down. `node_lost`: a node had already claimed the run when all nodes were lost, so it may have been sent.
+   * `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
    */
   readonly reason?: string;
 }
 
 export interface TaskRecord {
-  /** When it happened. */
+  /** When the event occurred. */
   readonly at: string;
   /** What happened, such as `TaskUpdated`. */
   readonly type: string;
-  /** Who did it, such as `token:ci` or `schedule`. */
+  /** Who caused the event, such as `token:ci` or `schedule`. */
   readonly by: string;
   /** The first due time that was skipped. */
   readonly from?: string;
   /** The end of the skipped range. */
   readonly through?: string;
   /**
-   * Why they were left out. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the run
-   * before was still going. `no_room`: its target or limit had no room. `target_down`: its target did not answer.
-   * `node_lost`: a node had the run already when all nodes were lost, so it may have been sent. `changed`,
-   * `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
+   * Why the runs were skipped. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the
+   * previous run was still in progress. `no_room`: the target or limit had no free capacity. `target_down`: the target
+   * was down. `node_lost`: a node had already claimed the run when all nodes were lost, so it may have been sent.
+   * `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
    */
   readonly reason?: string;
   /** The fields that a change has set. */
   readonly changed?: readonly string[];
   /** The schedule and time zone that a change has replaced. */
   readonly before?: {
-    /** The schedule until then. */
+    /** The previous schedule. */
     readonly schedule?: string;
-    /** The time zone until then. */
+    /** The previous time zone. */
     readonly timezone?: string;
   };
 }
@@ -331,14 +335,14 @@ export interface Preview {
   readonly next: readonly {
     /** The due time. */
     readonly at: string;
-    /** The same in the time zone of the schedule, with its offset. */
+    /** The due time in the time zone of the schedule, with its offset. */
     readonly local: string;
-    /** How a clock change or a policy of the task has moved this time. */
+    /** How a DST transition or a policy of the task moved this time. */
     readonly note?: string;
   }[];
-  /** The schedule in words. */
+  /** A human-readable description of the schedule. */
   readonly text: string;
-  /** A remark on all of these times, or why there are none. */
+  /** A note that applies to all of these times, or the reason why there are none. */
   readonly note?: string;
 }
 
@@ -346,25 +350,25 @@ export interface Reported {
   /** The id of the run. */
   readonly id: string;
   readonly state: ExecutionState;
-  /** When the target has to report next at the latest. Null after the end of the run. */
+  /** The deadline for the next report from the target. Null once the run has ended. */
   readonly deadline_at: string | null;
 }
 
 export interface ItemError {
   /** The code as a URN, such as `urn:xcron:error:task_not_found`. */
   readonly type: string;
-  /** The code in words. */
+  /** A human-readable summary of the error code. */
   readonly title: string;
   /** The HTTP status. */
   readonly status: number;
-  /** For programs. It does not change. */
+  /** A stable, machine-readable error code. */
   readonly code: string;
-  /** What is wrong, for people. */
+  /** A human-readable explanation of the error. */
   readonly detail: string;
   readonly errors: readonly {
     /** Which field is wrong, as a JSON Pointer such as `/callback/url`. */
     readonly path: string;
-    /** What is wrong there. */
+    /** What is wrong with the field. */
     readonly message: string;
   }[];
   /** The id of the task. */
@@ -372,13 +376,13 @@ export interface ItemError {
 }
 
 export interface BulkWriteResult {
-  /** What became of this task. */
+  /** The result for this task. */
   readonly result: 'created' | 'changed' | 'unchanged' | 'refused';
   /** Null if there is no task. */
   readonly task_id: string | null;
   /** Names of the fields that had a different value. */
   readonly changed: readonly string[];
-  /** True if the task was over so long ago that it is not kept. Nothing was created. */
+  /** True if the task finished so long ago that it has been purged. Nothing was created. */
   readonly over?: boolean;
   readonly error?: ItemError;
 }
@@ -386,11 +390,11 @@ export interface BulkWriteResult {
 export interface BulkActionResult {
   /** Number of tasks that match. */
   readonly matched: number;
-  /** Number of tasks for which it was done. */
+  /** Number of tasks that the action was applied to. */
   readonly done: number;
   /**
-   * Tasks that the node could not act on, or where it does not know whether it did. The request ends there;
-   * `next_cursor` continues after them.
+   * Tasks for which the action failed or its outcome is unknown. The request stops there; `next_cursor` continues after
+   * them.
    */
   readonly failed: readonly {
     /** The id of the task. */
@@ -402,18 +406,18 @@ export interface BulkActionResult {
 export interface Changed {
   /** False if nothing had to be changed. */
   readonly changed: boolean;
-  /** The change was made, but there is a problem, for example that an added member does not answer. */
+  /** The change was made, but there is a problem, for example that an added member does not respond. */
   readonly warning?: string;
 }
 
 export interface Calendar {
   /** The name of the calendar. */
   readonly name: string;
-  /** The namespace whose tasks see it. Null if all tasks do. */
+  /** The namespace whose tasks can use the calendar. Null if all tasks can use it. */
   readonly namespace: string | null;
   /** Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`. */
   readonly days: readonly string[];
-  /** After this day, the calendar says nothing any more. */
+  /** The last excluded day in the calendar. */
   readonly last_day: string;
 }
 
@@ -461,17 +465,20 @@ export interface Target {
   readonly since: string | null;
   /** Its last status or error, such as `502` or `connect_refused`. */
   readonly reason: string | null;
-  /** How many runs wait behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry. */
+  /**
+   * The number of runs that are waiting behind its circuit breaker or for a retry. 0 if it is up, except in the
+   * response to a retry.
+   */
   readonly waiting: number;
-  /** When the first of them was due. */
+  /** When the oldest waiting run was due. */
   readonly oldest_scheduled_at: string | null;
-  /** How many requests it gets at a time. Null for the usual number. */
+  /** The concurrency limit of the target. Null for the default. */
   readonly concurrency: number | null;
-  /** The connected programs of `xcron://NAME`. Absent if there are none. */
+  /** The connected workers of `xcron://NAME`. Absent if there are none. */
   readonly connected?: {
-    /** How many callbacks they take at a time. */
+    /** The total number of concurrency slots of the connected workers. */
     readonly places: number;
-    /** Since when one of them is connected. */
+    /** The time since which a worker has been connected. */
     readonly since: string;
   };
   /**
@@ -500,6 +507,6 @@ export interface TargetList {
     /** The URL of the health check. */
     readonly url: string;
   }[];
-  /** Whether there are more than these. */
+  /** Whether the list is truncated. */
   readonly more: boolean;
 }

@@ -49,7 +49,7 @@ export function createRequestSender({
     const controller = new AbortController();
     const onAbort = (): void => controller.abort(signal?.reason);
     signal?.addEventListener('abort', onAbort);
-    const onTimeout = (): void => controller.abort(new DOMException('the time is over', 'TimeoutError'));
+    const onTimeout = (): void => controller.abort(new DOMException('the request timed out', 'TimeoutError'));
     const timer = setTimeout(onTimeout, Math.min(timeoutMs, TIMER_MS_MAX));
     const throwIfAborted = (): void => {
       signal?.throwIfAborted();
@@ -106,17 +106,20 @@ export function createRequestSender({
       });
       text = await response.text();
     } catch (error) {
-      return new XcronError(`there is no answer from an xcron node at ${node}`, {}, error);
+      return new XcronError(`no xcron node is reachable at ${node}`, {}, error);
     }
     const json = tryParseJson(text);
     if (response.ok && json !== undefined) return { json, headers: response.headers };
     const problem: Problem = typeof json === 'object' && json !== null ? json : {};
     const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
     const isTooOld = namespace !== undefined && problem.code === 'route_not_found';
-    return new XcronError(isTooOld ? `the node at ${node} knows no namespaces: its xcron is too old` : detail, {
-      ...problem,
-      status: response.status,
-    });
+    return new XcronError(
+      isTooOld ? `the node at ${node} does not support namespaces: its xcron version is too old` : detail,
+      {
+        ...problem,
+        status: response.status,
+      },
+    );
   }
 }
 

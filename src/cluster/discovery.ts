@@ -215,7 +215,7 @@ export class PendingNode implements SchedulerNode {
   }
 
   #fail(failure: Error): void {
-    this.#ended = { state: 'storageFailed', reason: `it could not begin: ${failure.message}` };
+    this.#ended = { state: 'storageFailed', reason: `the node failed to start: ${failure.message}` };
     this.#options.failed(failure);
   }
 
@@ -229,7 +229,7 @@ export class PendingNode implements SchedulerNode {
   }
 }
 
-const NOT_STARTED_MESSAGE = 'this node has not begun yet';
+const NOT_STARTED_MESSAGE = 'this node has not started yet';
 
 const STARTING_OUTCOME = { outcome: 'unavailable', reason: 'starting', retryAfterMs: RETRY_AFTER_MS } as const;
 

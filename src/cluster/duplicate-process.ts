@@ -36,7 +36,7 @@ export class DuplicateProcessMonitor {
   /** Describes the duplicate process for the health report. Null if none was detected. */
   get description(): string | null {
     if (this.#isRunning === null) return null;
-    return `another process ${this.#isRunning ? 'runs' : 'has run'} as this node, and the others listen to that one`;
+    return `another process ${this.#isRunning ? 'is running' : 'has run'} as this node, so the other nodes ignore this process`;
   }
 
   /** Checks whether the state records a later incarnation of this node. */

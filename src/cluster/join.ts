@@ -124,7 +124,7 @@ export class JoinHandler {
     if (request.answers === undefined) {
       events.joinRejected(
         request.nodeId,
-        'its request is not a reply to any member: the node runs an older version, or somebody repeats an old request',
+        'its join request contains no challenge response: the node runs an older version, or an old request was replayed',
       );
       return;
     }

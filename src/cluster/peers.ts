@@ -122,7 +122,9 @@ export class Peers {
         : [notification, ...others];
     const notes = this.#outbox.get(to)?.waiting ?? [];
     this.#outbox.delete(to);
-    for (const batch of splitIntoBatches(raft, notes, () => dropped(to, 'a note to it that fits no message'))) {
+    for (const batch of splitIntoBatches(raft, notes, () =>
+      dropped(to, 'an outgoing RPC message exceeds the maximum message size'),
+    )) {
       transport.send(to, { ...batch, clockMs: clock.ownMs(), clusterMs: clock.nowMs() });
     }
   }
@@ -131,11 +133,11 @@ export class Peers {
     const { clock, take, onMessage, dropped } = this.#options;
     this.failureDetector.recordContact(from, incarnation);
     if (!clock.addSample(from, clockMs, raft.some(isLeaderMessage) ? clusterMs : null))
-      dropped(from, 'a time that no clock shows');
+      dropped(from, 'invalid timestamp');
     if (raft.length > 0) take({ type: 'receive', messages: raft });
     for (const rpcMessage of notes) {
       const parsed = parseRpcMessage(rpcMessage);
-      if (parsed === null) dropped(from, 'a note that is none');
+      if (parsed === null) dropped(from, 'malformed RPC message');
       else onMessage(from, parsed);
     }
   }
@@ -229,7 +231,7 @@ export class FailureDetector {
     // All voters are reachable, so an election is imminent.
     if (alive.length > 0 && alive.length === others.length) return null;
     const needed = `${Math.floor(all.length / 2) + 1} of the voters ${all.map(nodeIdOf).join(', ')} are needed`;
-    if (alive.length > 0) return `${needed}; only these answer: ${alive.map(nodeIdOf).join(', ')}`;
+    if (alive.length > 0) return `${needed}; only these are reachable: ${alive.map(nodeIdOf).join(', ')}`;
     return this.#options.clock.monotonicMs() < this.#graceUntilMs
       ? needed
       : `${needed}, and ${NO_PEER_REACHABLE_MESSAGE}`;
@@ -247,7 +249,7 @@ const WRONG_SECRET_MESSAGE =
 const OTHER_CLUSTER_MESSAGE =
   'other nodes use the same cluster name, but belong to a different cluster. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 const NO_PEER_REACHABLE_MESSAGE =
-  'none of the others answers: they may be down, unreachable, or connected to another NATS server. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
+  'no other voter responds: they may be down, unreachable, or connected to another NATS server. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 
 export const nodeIdOf = (member: MemberId): string => member.split('/')[0] ?? '';
 

@@ -127,7 +127,7 @@ export class Preclaims {
 
   /** Calls `onDue` once, at or after `dueAtMs`. Returns a cancel function, which returns false if it is too late. */
   hold(dueAtMs: number, onDue: () => void): () => boolean {
-    invariant(this.#size < this.#sizeMax, 'I10', `more than ${this.#sizeMax} claims are held ahead of their time`);
+    invariant(this.#size < this.#sizeMax, 'I10', `more than ${this.#sizeMax} preclaims are waiting for their due time`);
     const preclaim: Preclaim = { dueAtMs, onDue, isWaiting: true };
     this.#size += 1;
     this.#heap.push(preclaim);

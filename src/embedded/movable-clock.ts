@@ -28,7 +28,9 @@ const RANGE_DESCRIPTION = `from ${new Date(PLAUSIBLE_CLOCK_MIN_MS).toISOString()
 export function createMovableClock(start: string | Date = new Date()): MovableClock {
   const startMs = parseInstant(start);
   if (startMs === null || startMs < PLAUSIBLE_CLOCK_MIN_MS || startMs > PLAUSIBLE_CLOCK_MAX_MS)
-    throw new TypeError(`a clock can begin at any instant ${RANGE_DESCRIPTION}, such as '2027-01-01T00:00:00Z'`);
+    throw new TypeError(
+      `the start time of a clock must be in the range ${RANGE_DESCRIPTION}, such as '2027-01-01T00:00:00Z'`,
+    );
   let nowMs = startMs;
   const moveTo = (ms: number): void => {
     nowMs = Math.max(nowMs, ms);
@@ -68,12 +70,11 @@ function resolveTargetMs(by: string | Date, nowMs: number): number {
   const durationMs = typeof by === 'string' ? parseDuration(by) : null;
   const untilMs = durationMs === null ? parseInstant(by) : nowMs + durationMs;
   if (untilMs === null)
-    throw new TypeError(
-      `a clock is moved by a duration such as '90s', '5m' or '36h', or to an instant; not by '${by}'`,
-    );
+    throw new TypeError(`advance takes a duration such as '90s', '5m' or '36h', or a timestamp; got '${by}'`);
   if (untilMs < nowMs)
-    throw new RangeError(`this clock only moves forward, and it is ${new Date(nowMs).toISOString()}`);
-  if (untilMs > PLAUSIBLE_CLOCK_MAX_MS) throw new RangeError(`a clock can show any instant ${RANGE_DESCRIPTION}`);
+    throw new RangeError(`this clock only moves forward, and its current time is ${new Date(nowMs).toISOString()}`);
+  if (untilMs > PLAUSIBLE_CLOCK_MAX_MS)
+    throw new RangeError(`the time of a clock must be in the range ${RANGE_DESCRIPTION}`);
   return untilMs;
 }
 

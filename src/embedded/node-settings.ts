@@ -47,12 +47,12 @@ const OPTION_NAMES = [
 export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSettings {
   const given: [name: string, value: unknown][] = Object.entries(options).filter(([, value]) => value !== undefined);
   const problems = given.flatMap(([name]) =>
-    OPTION_NAMES.includes(name) ? [] : [`there is no option ${name}${didYouMean(name, OPTION_NAMES)}`],
+    OPTION_NAMES.includes(name) ? [] : [`unknown option ${name}${didYouMean(name, OPTION_NAMES)}`],
   );
   const variables: Record<string, string> = {};
   const set = (name: SettingName, optionName: string, value: unknown): void => {
     const text = Array.isArray(value) ? value.join(',') : String(value);
-    if (text === '') problems.push(`${optionName} is empty; leave it out for its default`);
+    if (text === '') problems.push(`${optionName} is empty; omit it to use the default`);
     variables[envVariableOf(name)] = text;
   };
   set('httpPort', 'port', 0);
@@ -63,8 +63,8 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
   for (const [key, value] of Object.entries(options.settings ?? {})) {
     const name = keys.get(key);
     const option = Object.entries(SETTING_ALIASES).find(([, aliased]) => aliased === name)?.[0];
-    if (name === undefined) problems.push(`there is no setting ${key}${didYouMean(key, [...keys.keys()])}`);
-    else if (option !== undefined) problems.push(`${key} is an option of its own: ${option}`);
+    if (name === undefined) problems.push(`unknown setting ${key}${didYouMean(key, [...keys.keys()])}`);
+    else if (option !== undefined) problems.push(`${key} must be set with the option ${option}`);
     else set(name, key, value);
   }
   const loaded = loadConfiguration({
@@ -80,7 +80,7 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
   if (namespace !== undefined && !isNamespace(namespace)) problems.push(`namespace ${NAMESPACE_FORMAT_MESSAGE}`);
   for (const name of Object.keys(options.receivers ?? {}))
     if (!RECEIVER_NAME.test(name))
-      problems.push(`receivers.${name}: the name of a program has small letters, digits and hyphens`);
+      problems.push(`receivers.${name}: a worker name may contain only lowercase letters, digits and hyphens`);
   const mistake = dataDir === undefined || existsSync(dataDir) ? null : findPathMistake(dataDir);
   if (mistake !== null) problems.push(`dataDir = "${dataDir}" ${mistake}`);
   const peering = loaded.ok ? loadPeeringSettings(loaded.values, readSmallTextFile) : null;
@@ -91,7 +91,7 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
   if (options.clock !== undefined && getClockInternals(options.clock) === undefined)
     problems.push('clock must come from movableClock()');
   if (options.clock !== undefined && peering?.ok === true && peering.value !== null)
-    problems.push('a movable clock works for single nodes only: leave out clock or nats_url');
+    problems.push('a movable clock works for single nodes only: omit clock or nats_url');
   if (problems.length > 0 || !loaded.ok || peering?.ok !== true || certificate?.ok === false)
     throw new TypeError(problems.join('\n'));
   const secrets = Object.entries(options.secrets ?? {}).map(([name, value]) => [secretEnvVarOf(name), value]);

@@ -54,7 +54,7 @@ async function runInDirectory(
   let starting: Promise<unknown> = Promise.resolve();
   const closing = new AbortController();
   const stop = (): Promise<void> => {
-    closing.abort(new XcronError('this node was stopped, and its client with it', { code: 'node_stopped' }));
+    closing.abort(new XcronError('this node was stopped, so its client is closed', { code: 'node_stopped' }));
     if (current !== null) clockInternals?.nodes.delete(current.node);
     stopping ??= starting.then(() => current?.stop());
     return stopping;
@@ -63,7 +63,10 @@ async function runInDirectory(
   const onInvariantViolation = (error: Error): void => {
     if (failure !== null) return;
     failure = error;
-    log.error({ error: error.message, stack: error.stack ?? '' }, 'this node noticed a bug in itself and stops');
+    log.error(
+      { error: error.message, stack: error.stack ?? '' },
+      'this node detected an internal error and is shutting down',
+    );
     // Defer the stop until the code that detected the bug has returned.
     setImmediate(() => {
       void stop().finally(() => options.onFailed?.(error));
@@ -105,7 +108,7 @@ async function runInDirectory(
       })
       .catch((error) => {
         failure ??= error instanceof Error ? error : new Error(String(error));
-        log.error({ error: String(error) }, 'the node could not start again');
+        log.error({ error: String(error) }, 'the node could not restart');
       });
   };
   /** Returns the current node, which is a new instance after a restart. */
@@ -150,7 +153,7 @@ async function retryWhileLocked<T>(open: () => Promise<T>, waitMs: number, log: 
     } catch (error) {
       const isInUse = error instanceof Error && 'code' in error && error.code === 'locked';
       if (!isInUse || performance.now() >= untilMs) throw error;
-      if (attempt === 0) log.info({}, 'another process uses the data directory: waiting until it has ended');
+      if (attempt === 0) log.info({}, 'another process is using the data directory: waiting for it to exit');
       await pause(LOCK_POLL_INTERVAL_MS);
     }
   }

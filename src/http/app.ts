@@ -217,7 +217,7 @@ export function createApp(options: AppOptions): App {
   const addFastRoute = (scope: FastifyInstance, route: ApiRoute): void => {
     const { method, path, body } = route;
     const compiled = scope.validatorCompiler?.({ schema: body, method, url: basePath + path, httpPart: 'body' });
-    invariant(compiled !== undefined, 'I10', `the body of ${path} has no check`);
+    invariant(compiled !== undefined, 'I10', `the body of ${path} has no validator`);
     const isValid = (value: unknown): boolean => compiled(value) === true;
     fastRoutes.set(basePath + path, { route, parse: selectBodyParser(route), isValid });
   };
@@ -312,8 +312,8 @@ function send(
 function describeUnknownPath(url: string, { allowedMethods }: ReturnType<typeof createPathTable>): string {
   const [path = ''] = url.split('?', 1);
   return path.endsWith('/') && allowedMethods(path.slice(0, -1)).length > 0
-    ? 'this path exists only without the slash at its end'
-    : 'there is no such path; /openapi.json has all of them';
+    ? 'this path exists only without the trailing slash'
+    : 'this path does not exist; /openapi.json lists all paths';
 }
 
 /** The error message for an unsupported content type. The usual cause is `curl -d`, which sends a form by default. */
@@ -480,7 +480,7 @@ function validateContentHeaders({ headers, method }: FastifyRequest, bytes: Buff
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
     return apiError(
       'content_encoding_refused',
-      `content-encoding ${JSON.stringify(encoding.slice(0, 40))} is not supported: send the body unpacked`,
+      `content-encoding ${JSON.stringify(encoding.slice(0, 40))} is not supported: send the body uncompressed`,
     );
   }
   if (type === 'application/json' || type === undefined) return null;

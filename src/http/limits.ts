@@ -167,16 +167,12 @@ invariant(
   'I10',
   'the largest callback body must fit into a request',
 );
-invariant(
-  EXCEPT_ITEMS_MAX <= JSON_MEMBERS_MAX,
-  'I10',
-  'a request must have room for the highest number of excepted days',
-);
-invariant(TAGS_MAX < JSON_MEMBERS_MAX, 'I10', 'the highest number of tags must be below the general limit for members');
-invariant(URL_CHARS_MAX < HEAD_BYTES_MAX, 'I10', 'the longest URL must fit into the head of a request');
-invariant(FAST_PATH_HEAD_BYTES_MAX < HEAD_BYTES_MAX, 'I10', 'a head on the fast path must be within the general limit');
+invariant(EXCEPT_ITEMS_MAX <= JSON_MEMBERS_MAX, 'I10', 'the maximum number of excluded days must fit into a request');
+invariant(TAGS_MAX < JSON_MEMBERS_MAX, 'I10', 'the maximum number of tags must be below the limit for JSON members');
+invariant(URL_CHARS_MAX < HEAD_BYTES_MAX, 'I10', 'the longest URL must fit into the header size limit');
+invariant(FAST_PATH_HEAD_BYTES_MAX < HEAD_BYTES_MAX, 'I10', 'the fast path must have a lower header size limit');
 invariant(
   CONNECTION_LIMITS.headMs < CONNECTION_LIMITS.requestMs,
   'I10',
-  'the time limit for a head must be shorter than that for its request',
+  'the header timeout must be shorter than the request timeout',
 );

@@ -78,7 +78,7 @@ export function buildOpenApiDocument(routes: readonly ApiRoute[], version: strin
         callback: {
           type: 'http',
           scheme: 'bearer',
-          description: 'The token in the header `xcron-report-token` of a callback. It is good for one attempt.',
+          description: 'The token in the header `xcron-report-token` of a callback. It is valid for one attempt.',
         },
       },
       schemas: { ...named.schemas, OriginalError: originalErrorSchema },
@@ -135,12 +135,12 @@ const PATH_PARAMETERS = {
   }),
   execution_id: Type.String({
     pattern: '^[1-9][0-9]{0,18}-(run-)?[0-9]{1,16}$',
-    description: 'The id of the run, which the target gets as `webhook-id`.',
+    description: 'The id of the run, which the target receives as `webhook-id`.',
   }),
   run: Type.String({ pattern: '^[1-9][0-9]{0,14}$', description: 'The number of the run.' }),
   namespace: Type.String({
     pattern: NAMESPACE_PATTERN,
-    description: 'The request is only about tasks in this namespace, and a key is one of it.',
+    description: 'Limits the request to tasks in this namespace. Task keys are resolved within it.',
   }),
 };
 
@@ -181,7 +181,7 @@ function responses(route: ApiRoute) {
   };
   if (route.method === 'GET' && headers.ETag !== undefined)
     byStatusCode[304] = {
-      description: 'The answer is still the one with the ETag in If-None-Match. There is no body.',
+      description: 'The resource still matches the ETag in If-None-Match. The response has no body.',
     };
   const { alternateStatus } = route;
   if (alternateStatus !== undefined) {

@@ -86,11 +86,12 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
             (app.server as unknown as TlsServer).setSecureContext(context);
             logger.info({ expires: new Date(expiresAtMs).toISOString() }, 'the certificate was renewed');
           },
-          onRejected: (why) => logger.error({ why }, 'the new certificate cannot be used, so the previous one stays'),
+          onRejected: (why) =>
+            logger.error({ why }, 'the new certificate cannot be used, so the previous one remains in use'),
         });
   if (certificateWatcher !== null && certificateWatcher.current.expiresAtMs <= clock.nowMs()) {
     const expired = new Date(certificateWatcher.current.expiresAtMs).toISOString();
-    logger.warn({ expired }, 'the certificate has expired, and clients refuse it: renew its files');
+    logger.warn({ expired }, 'the certificate has expired, and clients will reject it: renew its files');
   }
   const expiresAtMs = certificateWatcher === null ? null : () => certificateWatcher.current.expiresAtMs;
   const routes = buildRoutes(options, expiresAtMs);
@@ -154,7 +155,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     if (open.size >= limits.openMax) {
       const idle = findConnectionToEvict(open, (candidate) => fastPath.isBusy(candidate) || isBusy(candidate));
       if (idle === null) {
-        const detail = `all ${limits.openMax} possible connections are busy`;
+        const detail = `all ${limits.openMax} connections are busy`;
         closeWithError(socket, apiError('too_many_connections', detail));
       } else {
         open.delete(idle);
@@ -248,7 +249,7 @@ function buildRoutes(
     id: 'readOpenApi',
     method: 'GET',
     path: '/openapi.json',
-    summary: 'This description',
+    summary: 'Get this OpenAPI document',
     success: { status: 200, description: 'OpenAPI 3.1.', schema: Type.Object({}) },
     errors: [],
     handle() {

@@ -43,8 +43,8 @@ const formatTime = (ms: number): string => new Date(ms).toISOString();
 function describeClockStep({ fromMs, toMs, isOver }: BackwardClockStep): string {
   const what = `the clock went back from ${formatTime(fromMs)} to ${formatTime(toMs)}`;
   return isOver
-    ? `${what}: due times were computed again; callbacks that were sent too early are not sent again`
-    : `${what}: due times are being computed again`;
+    ? `${what}: due times were recomputed; callbacks that were sent too early are not sent again`
+    : `${what}: due times are being recomputed`;
 }
 
 export class ClockMonitor {

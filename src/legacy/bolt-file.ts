@@ -45,13 +45,14 @@ export function openBolt(read: ReadAt): BoltFile {
     if (meta.readUInt32LE(0) !== MAGIC || (position !== 0 && position !== pageBytes)) continue;
     const checksum = meta.readBigUInt64LE(META_CHECKSUMMED_BYTES);
     if (checksum !== fnv64(meta.subarray(0, META_CHECKSUMMED_BYTES))) continue;
-    if (meta.readUInt32LE(4) !== FORMAT) throw new LegacyFormatError(`it has format ${meta.readUInt32LE(4)} of BoltDB`);
+    if (meta.readUInt32LE(4) !== FORMAT)
+      throw new LegacyFormatError(`the file has the unsupported BoltDB format version ${meta.readUInt32LE(4)}`);
     const transaction = meta.readBigUInt64LE(48);
     if (newest !== null && newest.transaction > transaction) continue;
     const [root, pages] = [Number(meta.readBigUInt64LE(16)), Number(meta.readBigUInt64LE(40))];
     newest = { read, pageBytes, pages, root, transaction, version: checksum.toString(16) };
   }
-  if (newest === null) throw new LegacyFormatError('it has no valid header of BoltDB');
+  if (newest === null) throw new LegacyFormatError('the file has no valid BoltDB header');
   return newest;
 }
 
@@ -81,7 +82,7 @@ function* scanLeaves(file: BoltFile, root: number): Generator<Element> {
   let pagesRemaining = file.pages;
   for (let page = stack.pop(); page !== undefined; page = stack.pop()) {
     pagesRemaining -= 1;
-    if (pagesRemaining < 0) return yield { kind: 'damage', what: 'its pages point to each other in a circle' };
+    if (pagesRemaining < 0) return yield { kind: 'damage', what: 'the page references form a cycle' };
     const bytes = readPage(file, page);
     if (bytes === null) yield { kind: 'damage', what: `page ${page} cannot be read` };
     else if (bytes.readUInt16LE(8) === IS_BRANCH) stack.push(...childrenOf(bytes).reverse());
@@ -115,7 +116,8 @@ function* elementsOf(page: Buffer, name: string): Generator<Element> {
     const end = fits ? valueAt + page.readUInt32LE(at + 12) : 0;
     if (!fits || end > page.length) return yield { kind: 'damage', what: `${name} ends in the middle of an entry` };
     const isBucket = (page.readUInt32LE(at) & IS_BUCKET) !== 0;
-    if (isBucket && end - valueAt < BUCKET_HEADER_BYTES) yield { kind: 'damage', what: `${name} has half a bucket` };
+    if (isBucket && end - valueAt < BUCKET_HEADER_BYTES)
+      yield { kind: 'damage', what: `${name} has a truncated bucket` };
     else yield { kind: 'entry', key: page.subarray(keyAt, valueAt), value: page.subarray(valueAt, end), isBucket };
   }
 }

@@ -27,7 +27,7 @@ export function createByteSource(read: ReadAt): ByteSource {
     next = 0;
     chunk = read(chunkAt, Math.max(bytes, CHUNK_BYTES));
     if (chunk.length < bytes)
-      throw new LegacyFormatError(`it ends at byte ${chunkAt + chunk.length}, in the middle of a value`);
+      throw new LegacyFormatError(`the data ends at byte ${chunkAt + chunk.length}, in the middle of a value`);
   };
   return {
     get at() {

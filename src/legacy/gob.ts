@@ -22,7 +22,7 @@ export function readGobUint(source: ByteSource): number {
 
 export function readGobBytes(source: ByteSource): Buffer {
   const bytes = readGobUint(source);
-  if (bytes > TEXT_BYTES_MAX) throw new LegacyFormatError(`a text has ${bytes} bytes`);
+  if (bytes > TEXT_BYTES_MAX) throw new LegacyFormatError(`a string is too long (${bytes} bytes)`);
   return source.take(bytes);
 }
 
@@ -33,7 +33,7 @@ export function skipGobTypes(source: ByteSource): void {
     const end = source.at + bytes;
     // The lowest bit is the sign. Type definitions have a negative type id.
     if (readGobUint(source) % 2 === 0) return;
-    if (bytes > TEXT_BYTES_MAX || end < source.at) throw new LegacyFormatError('a type has no description');
+    if (bytes > TEXT_BYTES_MAX || end < source.at) throw new LegacyFormatError('a type definition is invalid');
     source.take(end - source.at);
   }
 }

@@ -57,7 +57,7 @@ export const readLegacyLogVersion = (directory: string): string =>
  */
 export function* readLegacyRecords(directory: string): Generator<LegacyRecord> {
   const { newest, isCorrupt } = newestSnapshot(join(directory, 'snapshots'));
-  if (isCorrupt) yield { kind: 'damage', what: 'the newest snapshot is not whole' };
+  if (isCorrupt) yield { kind: 'damage', what: 'the newest snapshot is incomplete' };
   if (newest !== null) yield* readRecordsFromFile(newest, readSnapshotRecords);
   yield* readRecordsFromFile(legacyLogPath(directory), readLogRecords);
 }

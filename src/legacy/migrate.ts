@@ -74,8 +74,8 @@ const REPORTED_SKIPS_MAX = 1_000;
 type PendingStatus = Exclude<MigrationStatus, null | 'old'>;
 
 const SKIP_REASONS: Readonly<Record<Exclude<PendingStatus, 'waits'>, string>> = {
-  begun: 'the original had begun to call it',
-  missed: 'its time had passed while the original ran',
+  begun: 'the original xcron had already started its callback',
+  missed: 'its due time passed while the original xcron was running',
 };
 
 /** Starts the migration, which runs in the background until it is complete. */

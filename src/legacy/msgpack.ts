@@ -9,7 +9,7 @@ export type MsgpackValue = number | Buffer | null;
 export function readMsgpackMap(source: ByteSource): ReadonlyMap<string, MsgpackValue> {
   const tag = source.byte();
   const members = tag >> 4 === 0x8 ? tag & 0x0f : tag === 0xde ? source.take(2).readUInt16BE() : null;
-  if (members === null) throw new LegacyFormatError('an entry of the log is not a map');
+  if (members === null) throw new LegacyFormatError('a log entry is not a map');
   const map = new Map<string, MsgpackValue>();
   for (let member = 0; member < members; member += 1) {
     const key = readMsgpackValue(source);
@@ -43,6 +43,6 @@ function readMsgpackValue(source: ByteSource): MsgpackValue {
     case 0xcf:
       return Number(source.take(8).readBigUInt64BE());
     default:
-      throw new LegacyFormatError(`an entry of the log has a value of the unknown kind ${tag}`);
+      throw new LegacyFormatError(`a log entry has a value of unknown type ${tag}`);
   }
 }

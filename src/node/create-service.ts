@@ -110,7 +110,7 @@ export class RequestServices {
     this.rpcServer = new LeaderRpcServer({
       ...options,
       handle: (rpcId, request) => this.#handleRpc(rpcId, request),
-      failed: (from, error) => events.messageDropped(from, `an ask that failed: ${String(error)}`),
+      failed: (from, error) => events.messageDropped(from, `an RPC request failed: ${String(error)}`),
     });
   }
 

@@ -21,8 +21,8 @@ export function buildHealth(
     serving: null,
     draining: 'stopping: waiting for callbacks in flight',
     storageFailed:
-      `writing to disk failed, so writes are refused: ${failure}. Once a full disk has room, the node starts again by ` +
-      'itself; after any other failure, repair the disk and restart the node',
+      `writing to disk failed, so writes are refused: ${failure}. If the disk is full, the node restarts automatically once space is ` +
+      'available; after any other failure, repair the disk and restart the node',
     halted: `halted: ${failure}`,
     stopped: 'stopped',
   };
@@ -46,7 +46,7 @@ export interface RecoveringNode {
 
 /** If a majority of voters is in this condition, no leader can be elected. */
 const NO_VOTE_MESSAGE =
-  'this node has lost what it had promised, and has no vote until a leader has brought it up to date. If the other members say the same, ' +
+  'this node has lost log entries or votes that it had acknowledged, and cannot vote until it has caught up with a leader. If the other members report the same, ' +
   'run xcron store force-new-cluster on the one with the most entries';
 
 /** Describes what a recovering node is waiting for, and what the operator should do if the wait does not end. */
@@ -59,7 +59,7 @@ export function describeRecoveryWait(node: RecoveringNode): string {
     return 'waiting for a leader: this node was removed from its cluster: start it with --join to add it again';
   if (fencedReason !== null) return `waiting for a leader: ${fencedReason}`;
   if (isSingleNode()) return `replaying the log: ${appliedIndex} of ${core.log.lastIndex} entries applied`;
-  if (leader === core.self) return 'about to lead its cluster';
+  if (leader === core.self) return 'becoming the leader';
   if (remoteLeader === null || !failureDetector.isAlive(remoteLeader)) {
     const cause =
       failureDetector.diagnoseNoLeader(core) ?? (roleOf(core.role) === 'recovering' ? NO_VOTE_MESSAGE : null);
@@ -68,15 +68,15 @@ export function describeRecoveryWait(node: RecoveringNode): string {
   const name = nodeIdOf(remoteLeader);
   if (isLeaderUnresponsive) {
     const why = transport.connectionProblem() ?? 'check that this node may publish to NATS';
-    return `no leader has answered this node for ${Math.round(sinceContactMs / 1_000)} s, though it hears ${name}: ${why}`;
+    return `no leader has responded to this node for ${Math.round(sinceContactMs / 1_000)} s, although it receives messages from ${name}: ${why}`;
   }
   if (core.receiving !== null) {
     const { writtenOffset, head } = core.receiving;
-    return `receiving a copy of the state from ${name}: ${Math.floor((100 * writtenOffset) / head.bytes)} %`;
+    return `receiving a snapshot from ${name}: ${Math.floor((100 * writtenOffset) / head.bytes)} %`;
   }
   if (appliedIndex < core.leaderCommitIndex)
     return `catching up with the leader ${name}: ${appliedIndex} of ${core.leaderCommitIndex} entries applied`;
-  return `waiting for the leader ${name} to answer`;
+  return `waiting for the leader ${name} to respond`;
 }
 
 /**

@@ -45,7 +45,7 @@ import { gracefulShutdown } from './shutdown.ts';
 import { type TurnDeps, takeTurn } from './turn.ts';
 import { IdleWaiter } from './wait-until-idle.ts';
 
-const SCHEDULING_PAUSED_WARNING = 'all scheduling is paused, so no task is called: "xcron cluster resume" ends that';
+const SCHEDULING_PAUSED_WARNING = 'all scheduling is paused, so no task runs: resume it with "xcron cluster resume"';
 
 /**
  * The composition root of a running node. The constructor creates and wires the subsystems; the methods delegate to

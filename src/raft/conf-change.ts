@@ -47,7 +47,7 @@ function changeBlockedReason(core: RaftCore, leading: LeaderState): string | nul
   // Until an entry of this term is committed, the log may hold an uncommitted change from an earlier leader (known bug
   // 5).
   if (core.commitIndex < leading.termStartIndex) return 'the leader has just been elected: try again';
-  if (isChangingMembers(core)) return 'another change of members is in progress';
+  if (isChangingMembers(core)) return 'another membership change is in progress';
   if (core.transfer !== null) return 'a leadership transfer is in progress';
   return null;
 }

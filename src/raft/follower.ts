@@ -70,7 +70,7 @@ export function onAppend(ctx: StepEffects, message: MessageOf<'append'>): void {
  * they recur, this node's committed entries are wrong, and the leader cannot repair them.
  */
 const describeConflict = (index: LogIndex): string =>
-  `entry ${index} conflicts with a committed one; if this is logged again and again, empty the data directory of this member and let it join again`;
+  `entry ${index} conflicts with a committed one; if this is logged repeatedly, empty the data directory of this member and let it join again`;
 
 function recordMatch({ core, term }: StepEffects, index: LogIndex): void {
   core.matched = { term, index: Math.max(index, matchedIndex(core, term)) };

@@ -30,7 +30,7 @@ export function startTransfer(ctx: StepEffects, { transferId, to }: InputOf<'tra
     progress.recoveryIndex !== null ||
     !isRecentlyActive(progress, ctx.nowMs, contactTimeoutMs)
   ) {
-    refuse(`${to} does not answer, or has not recovered its log yet`);
+    refuse(`${to} is unreachable or has not recovered its log yet`);
   } else {
     const untilMs = ctx.nowMs + core.timings.electionTimeoutMaxMs;
     core.transfer = { transferId, to: transferee, untilMs, term: ctx.term, timeoutNowSent: false, successor: null };

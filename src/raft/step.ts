@@ -258,7 +258,7 @@ function reconcileTerm(ctx: StepEffects, message: Message): boolean {
     ctx.emit({
       type: 'dropped',
       from: message.from,
-      cause: `claims to lead term ${ctx.term}, which this node leads`,
+      cause: `claims to be the leader of term ${ctx.term}, but this node is`,
     });
     return false;
   }
@@ -338,7 +338,7 @@ function onPersisted(ctx: StepEffects, persistId: number): void {
   invariant(
     persistId <= core.lastPersistId,
     'I1',
-    `write ${persistId} is durable, ${core.lastPersistId} were asked for`,
+    `write ${persistId} is durable, ${core.lastPersistId} were requested`,
   );
   while (core.pendingWrites[0] !== undefined && core.pendingWrites[0].persistId <= persistId) {
     const { lastIndex, term } = core.pendingWrites[0];

@@ -34,7 +34,7 @@ export function validateMessage(core: RaftCore, message: Message): string | null
         return 'an index that is not a whole number';
       }
       return message.term === core.role.context.term && message.round > core.round
-        ? 'answers a heartbeat that was never sent'
+        ? 'responds to a heartbeat that was never sent'
         : null;
     case 'vote':
       return validateLastEntry(message, message.term);
@@ -49,12 +49,12 @@ export function validateMessage(core: RaftCore, message: Message): string | null
     case 'snapshot-received':
       return isCount(message.offset) ? null : 'the offset is not a whole number';
     case 'read-index-answer':
-      if (!areValidReadIds(message.readIds)) return 'read ids that cannot be right';
+      if (!areValidReadIds(message.readIds)) return 'invalid read ids';
       return message.index === null || isCount(message.index) ? null : 'an index that is not a whole number';
     case 'timeout-now':
       return validateTimeoutNow(core, message);
     case 'read-index':
-      return areValidReadIds(message.readIds) ? null : 'read ids that cannot be right';
+      return areValidReadIds(message.readIds) ? null : 'invalid read ids';
     case 'vote-answer':
       return null;
     default:
@@ -81,7 +81,7 @@ const areValidReadIds = (readIds: readonly number[]): boolean =>
 function validateTimeoutNow({ role }: RaftCore, { from, term }: MessageOf<'timeout-now'>): string | null {
   const { leader, term: currentTerm } = role.context;
   return term === currentTerm && leader !== null && leader !== from
-    ? 'asks for an election, but is not the leader'
+    ? 'requests an election, but is not the leader'
     : null;
 }
 
@@ -101,7 +101,7 @@ function validateAppend(message: MessageOf<'append'>): string | null {
   for (const entry of entries) {
     index += 1;
     if (entry.index !== index) return 'entries that are not consecutive';
-    if (!isCount(entry.term) || entry.term < entryTerm) return 'entries whose terms go back';
+    if (!isCount(entry.term) || entry.term < entryTerm) return 'entries whose terms decrease';
     entryTerm = entry.term;
     if (entry.kind === 'configuration' && parseConfiguration(entry.data) === null)
       return 'a configuration that cannot be read';
@@ -121,5 +121,5 @@ function validateSnapshotChunk({ head, offset, data, term }: MessageOf<'snapshot
   if (![head.index, head.term, head.bytes, offset].every(isCount)) return 'an index that is not a whole number';
   if (!isConfiguration(head.configuration)) return 'a configuration that cannot be read';
   if (head.term > term) return 'a snapshot with a later term than its own';
-  return data.length === 0 || offset + data.length > head.bytes ? 'a piece outside its snapshot' : null;
+  return data.length === 0 || offset + data.length > head.bytes ? 'a chunk outside its snapshot' : null;
 }

@@ -98,7 +98,7 @@ export async function writeBackup(
   try {
     const { index } = await projection.copyTo(unfinished);
     const end = lastIncludedAt(log, index);
-    if (end === null) throw new Error(`the log does not hold entry ${index}`);
+    if (end === null) throw new Error(`the log does not contain entry ${index}`);
     const record = addBackupRecord(unfinished, { format, clusterId, nodeId, madeAtMs }, end);
     renameSync(unfinished, file);
     syncDirectory(dirname(resolve(file)));

@@ -59,7 +59,7 @@ export function createOnlineBackup({ directory, log, projection, clock }: Online
   }
 
   return async () => {
-    if (isRunning) return refused('another backup is being made');
+    if (isRunning) return refused('another backup is in progress');
     isRunning = true;
     try {
       return await createBackup();

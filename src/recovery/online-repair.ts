@@ -102,7 +102,7 @@ export class StateRepair {
   get warnings(): readonly string[] {
     const how = this.#lacksState ? 'is being fetched from another member' : 'is being rebuilt';
     const corruption =
-      this.#corruption === null ? null : `its state is damaged and ${how}: ${this.#corruption.message}`;
+      this.#corruption === null ? null : `its state is corrupt and ${how}: ${this.#corruption.message}`;
     return [corruption, this.#lostTasksWarning].filter((one) => one !== null);
   }
 
@@ -115,7 +115,7 @@ export class StateRepair {
     const more = tasks.length > LISTED_TASKS_MAX ? ` and ${tasks.length - LISTED_TASKS_MAX} more` : '';
     return tasks.length === 0
       ? null
-      : `these tasks are lost, because every copy of them was damaged: ${tasks.slice(0, LISTED_TASKS_MAX).join(', ')}${more}. Create them again, then delete ${file}`;
+      : `these tasks are lost, because every copy of them was corrupt: ${tasks.slice(0, LISTED_TASKS_MAX).join(', ')}${more}. Create them again, then delete ${file}`;
   }
 }
 
@@ -214,7 +214,7 @@ export function createStateRepairer({ dataDirectory, log, projection, clock }: S
   };
 }
 
-const stoppingError = (): Error => new Error('the node is stopping: its next start mends the state');
+const stoppingError = (): Error => new Error('the node is stopping: its next start repairs the state');
 
 /**
  * Whether this node may continue with a state at `index`. An index beyond the applied one must be known to be
@@ -377,6 +377,6 @@ class StateProvider {
 
 function configurationOf({ configurations }: RaftCore, index: LogIndex): SnapshotMetadata['configuration'] {
   const found = configurationAt(configurations, index);
-  if (found === undefined) throw new Error(`the log was compacted past the copy of entry ${index}`);
+  if (found === undefined) throw new Error(`the log was compacted past the snapshot at entry ${index}`);
   return found.configuration;
 }

@@ -23,8 +23,8 @@ export async function rebuildState(dataDirectory: string): Promise<RebuildResult
   if (identity === undefined) {
     throw new StorageRefused(
       'format',
-      `${dataDirectory} is not a data directory of xcron`,
-      'Give the right one with --data-dir.',
+      `${dataDirectory} is not an xcron data directory`,
+      'Specify the correct directory with --data-dir.',
     );
   }
   const directory = openDataDirectory(dataDirectory, identity.nodeId);

@@ -45,13 +45,13 @@ export async function verifyState(dataDirectory: string, progress: (text: string
     throw new StorageRefused(
       'io',
       `${dataDirectory} contains no state to verify`,
-      'Give the right directory with --data-dir.',
+      'Specify the correct directory with --data-dir.',
     );
   }
   const directory = openDataDirectory(dataDirectory, identity.nodeId);
   try {
     finishSnapshotInstall(directory);
-    const rows = await recomputeStateHash(state, (count) => progress(`${count} rows added up`));
+    const rows = await recomputeStateHash(state, (count) => progress(`${count} rows verified`));
     const { appliedIndex: index, recorded } = rows;
     if (!rows.isIntact) return { kind: 'rows-damaged', index, damagedRows: rows.corruptRows, examples: rows.examples };
     const log = openLogStore(directory, { verifyFrom: 1 });

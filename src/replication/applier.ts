@@ -171,7 +171,7 @@ export class Applier {
     if (own === undefined) return;
     for (const [at, { settle }] of own.waiters.entries()) {
       const result = results[at];
-      invariant(result !== undefined, 'I4', `entry ${index} has no result for its pair ${at}`);
+      invariant(result !== undefined, 'I4', `entry ${index} has no result for decision ${at}`);
       settle(toProposeOutcome(result, index));
     }
     proposals.forget(index);
@@ -182,7 +182,7 @@ export class Applier {
     const { core, proposals } = this.#options;
     if (!proposals.hasOrphaned) return;
     const term = termAt(core.log, index);
-    invariant(term !== undefined, 'I4', `entry ${index} is committed and not in the log`);
+    invariant(term !== undefined, 'I4', `entry ${index} is committed but missing from the log`);
     proposals.onCommitted(index, term, results);
   }
 
@@ -245,7 +245,7 @@ class CommittedEntryReader {
     const own = this.#options.proposals.at(index);
     if (own !== undefined) return own;
     const entry = this.#inMemory(index) ?? this.#read(index);
-    invariant(entry?.index === index, 'I4', `entry ${index} is committed and not in the log`);
+    invariant(entry?.index === index, 'I4', `entry ${index} is committed but missing from the log`);
     if (entry.kind !== 'events') return null;
     const decodedEntry = this.#decode(entry);
     // Skipping an unknown entry would make this node's state diverge from the other members' (I4).

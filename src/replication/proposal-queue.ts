@@ -92,7 +92,11 @@ export class ProposalQueue {
     this.#syncEncodingVersion();
     const encoded = encodeDecision(pair, this.#version);
     if (encoded.length > DECISION_CHARS_MAX) {
-      invariant(from === 'client', 'I10', `a decision of ${encoded.length} characters fits no message between nodes`);
+      invariant(
+        from === 'client',
+        'I10',
+        `a decision of ${encoded.length} characters exceeds the maximum message size`,
+      );
       settle({ kind: 'refused', why: 'too_large' });
       return;
     }
@@ -276,7 +280,7 @@ export class OrphanedProposals {
     this.#proposals = this.#proposals.filter((proposal) => {
       if (proposal.index === index && proposal.term === term) {
         const result = results[proposal.at];
-        invariant(result !== undefined, 'I4', `entry ${index} has no result for its pair ${proposal.at}`);
+        invariant(result !== undefined, 'I4', `entry ${index} has no result for decision ${proposal.at}`);
         proposal.onApplied(result);
         return false;
       }

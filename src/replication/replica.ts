@@ -161,12 +161,14 @@ export class Replica {
   }
 
   changeMembers(change: MembershipChange): Promise<ChangeOutcome> {
-    if (this.#endReason !== null) return Promise.resolve({ kind: 'refused', reason: 'this node has ended' });
+    if (this.#endReason !== null)
+      return Promise.resolve({ kind: 'refused', reason: 'this node is shutting down or has failed' });
     return this.#changes.request((changeId) => this.enqueue({ type: 'change-members', changeId, change }));
   }
 
   transferTo(to: NodeId): Promise<TransferOutcome> {
-    if (this.#endReason !== null) return Promise.resolve({ kind: 'refused', reason: 'this node has ended' });
+    if (this.#endReason !== null)
+      return Promise.resolve({ kind: 'refused', reason: 'this node is shutting down or has failed' });
     return this.#transfers.request((transferId) => this.enqueue({ type: 'transfer', transferId, to }));
   }
 

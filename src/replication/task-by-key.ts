@@ -24,6 +24,6 @@ export async function findKeyOwner(projection: Projection, key: NamespacedKey): 
 }
 
 export const keyTakenRefusal = (key: NamespacedKey, { taskId }: Pick<KeyOwner, 'taskId'>): Refusal => ({
-  ...refusal('key_taken', `task ${taskId} has the key ${JSON.stringify(stripKeyNamespace(key))}`, '/key'),
+  ...refusal('key_taken', `task ${taskId} already has the key ${JSON.stringify(stripKeyNamespace(key))}`, '/key'),
   taskId,
 });

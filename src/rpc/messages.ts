@@ -293,7 +293,11 @@ export function* splitIntoBatches(
   }
   for (const message of raft) {
     const bytes = bytesOfMessage(message);
-    invariant(bytes <= capacity, 'I10', `a message ${message.type} of up to ${bytes} bytes fits no batch`);
+    invariant(
+      bytes <= capacity,
+      'I10',
+      `a message of type ${message.type} of up to ${bytes} bytes exceeds the batch size`,
+    );
     yield* reserve(bytes);
     batch.raft.push(message);
   }
@@ -312,17 +316,17 @@ export function* splitIntoBatches(
 const MESSAGE_BYTES_MAX = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
 /** Includes the commas between the decisions and the header before the first one. */
 const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + 64;
-invariant(bytesOfEntry(ENTRY_CHARS_MAX) <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry fits a batch');
+invariant(bytesOfEntry(ENTRY_CHARS_MAX) <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry must fit in a batch');
 invariant(
   APPEND_ENTRIES_MAX * ENTRY_FRAME_BYTES + APPEND_BYTES_MAX * BYTES_PER_CHAR_MAX <= MESSAGE_BYTES_MAX,
   'I10',
-  'the largest append fits a batch',
+  'the largest append must fit in a batch',
 );
-invariant(READS_WAITING_MAX * READ_ID_BYTES_MAX <= MESSAGE_BYTES_MAX, 'I10', 'all reads that may wait fit a batch');
+invariant(READS_WAITING_MAX * READ_ID_BYTES_MAX <= MESSAGE_BYTES_MAX, 'I10', 'all pending reads must fit in a batch');
 invariant(
   base64Bytes(SNAPSHOT_CHUNK_BYTES) + 2 * 64 * MEMBER_BYTES_MAX <= MESSAGE_BYTES_MAX,
   'I10',
-  'a piece of a snapshot fits a batch',
+  'a snapshot chunk must fit in a batch',
 );
 
 /** The connected workers by name: their total concurrency, and since when at least one has been connected. */

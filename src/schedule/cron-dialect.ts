@@ -124,7 +124,7 @@ function validateInterpretation(
   seed: string,
 ): ScheduleParseResult<ParsedCron> {
   if (invalidWeekday !== undefined) {
-    const message = `${quoteInput(invalidWeekday.text)} names no day: in a line of this form, days go from 1 (Sunday) to 7, or from SUN to SAT.`;
+    const message = `${quoteInput(invalidWeekday.text)} is not a day of the week: in this cron dialect, days range from 1 (Sunday) to 7, or from SUN to SAT.`;
     return refuseSchedule('schedule_field', invalidWeekday.start, message);
   }
   const checked = normalizeCron(words, end, seed);

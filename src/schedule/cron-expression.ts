@@ -66,7 +66,7 @@ export function refuseNoDay(dayOfMonthAt: number): ScheduleParseResult<never> {
   return refuseSchedule(
     'schedule_never_fires',
     dayOfMonthAt,
-    'This never fires: no year has such a day in the months named.',
+    'This schedule never fires: the given months never have such a day.',
   );
 }
 
@@ -101,7 +101,7 @@ function detectPastedCommand(words: readonly ScheduleToken[], end: number, seed:
   const isWeekday = DAY_OF_WEEK.longNames.some((day) => day.startsWith(name));
   if (isWeekday || !/^(?:[A-Z_]{2}|[/.~$]+[A-Z_]|#)/i.test(command.text)) return null;
   if (!normalizeCron(words.slice(0, 5), end, seed).ok) return null;
-  const message = `${quoteInput(command.text)} is no part of a schedule, which has only the times in it.`;
+  const message = `${quoteInput(command.text)} is not part of a schedule, which contains only the time fields.`;
   const fix = { start: last.start + last.text.length, end, text: '' };
   return refuseSchedule('schedule_field_count', command.start, message, fix);
 }
@@ -116,7 +116,7 @@ function refuseFieldCount(words: readonly ScheduleToken[], end: number, seed: st
   // Matches input such as `tomorrow at 9` and `03/04/2027`. A single slash indicates a step.
   const isNaturalLanguage = words.length < 5 && words.every(({ text }) => !/[*?]|^[^/]*\/[^/]*$/.test(text));
   const message =
-    'A crontab line has 5 fields (minute, hour, day of the month, month, day of the week), or 6 with the second first. ' +
+    'A cron expression has 5 fields (minute, hour, day of the month, month, day of the week), or 6 with seconds first. ' +
     `This one has ${words.length}.${isNaturalLanguage ? SINGLE_TIME_HINT : ''}`;
   return refuseSchedule('schedule_field_count', position, message, ...suggestShorthandFixes(words, end));
 }
@@ -150,13 +150,13 @@ function parseItem(field: FieldContext, item: string, start: number): SchedulePa
   if (item === '') {
     // In `1, 2 * * *` the error is the space; in `1,,2` it is a comma.
     const fix = { start, end: start + 1, text: '' };
-    return refuseAt(start, `The ${rule.plural} have a comma with nothing beside it`, fix);
+    return refuseAt(start, `The ${rule.plural} have an empty list item next to a comma`, fix);
   }
   const slash = item.indexOf('/');
   if (slash < 0) return parseBase(field, item, start);
   const base = item.slice(0, slash);
   if (base === '') {
-    const message = `Nothing stands before ${quoteInput(item)} in the ${rule.plural}`;
+    const message = `A value is missing before ${quoteInput(item)} in the ${rule.plural}`;
     return refuseAt(start, message, { start, end: start, text: '*' });
   }
   const step = parseStep(rule, item, base, start);
@@ -170,7 +170,7 @@ function parseStep(rule: CronFieldRule, item: string, base: string, start: numbe
   const at = start + base.length + 1;
   const invalidAt = text.search(/[^0-9]/);
   if (text === '' || invalidAt >= 0 || Number(text) === 0) {
-    return refuseAt(at + Math.max(invalidAt, 0), `${quoteInput(item)} cannot be read: ${allowed}`);
+    return refuseAt(at + Math.max(invalidAt, 0), `${quoteInput(item)} is invalid: ${allowed}`);
   }
   const step = Number(text);
   if (step <= stepMax) return ok(step);
@@ -183,7 +183,7 @@ function parseStep(rule: CronFieldRule, item: string, base: string, start: numbe
   const unit = { second: 's', minute: 'm', hour: 'h' }[rule.name as string];
   const interval =
     unit === undefined || text.length > 3 ? '' : `. Every ${step} ${rule.plural} would be "@every ${step}${unit}"`;
-  const message = `cron takes only the first value of ${quoteInput(item)}, as ${rule.plural} have steps from 1 to ${stepMax}`;
+  const message = `cron uses only the first value of ${quoteInput(item)}, as ${rule.plural} have steps from 1 to ${stepMax}`;
   return refuseAt(at, `${message[0]?.toUpperCase()}${message.slice(1)}${interval}`, ...fix);
 }
 
@@ -272,7 +272,7 @@ function parseSpecialDate(base: string, start: number): ScheduleParseResult<stri
         .replace('L-0', 'L'),
     );
   const message = isDay
-    ? `${quoteInput(base)} names no day of the month`
+    ? `${quoteInput(base)} is not a day of the month`
     : `No month has ${number} days before its last one`;
   return refuseAt(start + base.search(/[0-9]/), `${message}: ${DAY_OF_MONTH.range}`);
 }
@@ -283,7 +283,7 @@ function parseOrdinal(field: FieldContext, base: string, start: number, mark: nu
   if (rule !== DAY_OF_WEEK) {
     return refuseAt(
       start + mark,
-      `${quoteInput(base)} is not ${rule.singular}: "#" goes with days of the week, as in 5#2`,
+      `${quoteInput(base)} is not ${rule.singular}: "#" is only allowed for days of the week, as in 5#2`,
     );
   }
   const dayText = base.slice(0, mark);
@@ -293,7 +293,7 @@ function parseOrdinal(field: FieldContext, base: string, start: number, mark: nu
   if (!day.ok) return day;
   const ordinal = base.slice(mark + 1);
   if (!/^[1-5]$/.test(ordinal)) {
-    const message = `${quoteInput(base)} cannot be read: "#" has a number from 1 to 5 behind it, as in 5#2 for the second Friday`;
+    const message = `${quoteInput(base)} is invalid: "#" must be followed by a number from 1 to 5, as in 5#2 for the second Friday`;
     return refuseAt(start + mark + 1, message);
   }
   return ok(`${day.value % 7}#${ordinal}`);
@@ -321,21 +321,14 @@ function parseHashRange(rule: CronFieldRule, text: string, start: number): Sched
   const inner = /^H\(([^()]*)\)$/i.exec(text)?.[1];
   if (inner !== undefined && isRange(inner)) return parseAscendingRange(rule, inner, start + 2);
   const fixes = /^[0-9]+$/.test(inner ?? '') ? [{ start, end: start + text.length, text: inner ?? '' }] : [];
-  return refuseAt(
-    start + 1,
-    `${quoteInput(text)} cannot be read: H stands alone or with a range, as in H(0-29)`,
-    ...fixes,
-  );
+  return refuseAt(start + 1, `${quoteInput(text)} is invalid: use H alone or with a range, as in H(0-29)`, ...fixes);
 }
 
 function parseAscendingRange(rule: CronFieldRule, text: string, start: number): ScheduleParseResult<HashRange> {
   const range = parseRange(rule, text, start);
   if (!range.ok) return range;
   if (range.value.first <= range.value.last) return ok({ ...range.value, explicit: true });
-  return refuseAt(
-    start,
-    `The range ${quoteInput(text)} runs backwards, and a value can only be picked from one that does not`,
-  );
+  return refuseAt(start, `The range ${quoteInput(text)} is descending, but a hashed value needs an ascending range`);
 }
 
 function hashValue(field: FieldContext, range: HashRange): number {
@@ -350,7 +343,7 @@ function parseRange(rule: CronFieldRule, text: string, start: number): ScheduleP
     const side = from === '' ? 'before' : 'after';
     return refuseAt(
       start + (from === '' ? 0 : text.length),
-      `Nothing stands ${side} the dash of ${quoteInput(text)}: ${rule.range}`,
+      `A value is missing ${side} the dash of ${quoteInput(text)}: ${rule.range}`,
     );
   }
   const first = parseValue(rule, from, start);
@@ -378,12 +371,16 @@ function parseValue(rule: CronFieldRule, text: string, start: number): ScheduleP
   const end = start + text.length;
   const long = rule.longNames.find((full) => full.startsWith(text.toUpperCase()) && text.length > 3);
   if (long !== undefined) {
-    const message = `${quoteInput(text)} is too long a name: ${rule.plural} have three letters`;
+    const message = `${quoteInput(text)} is too long: ${rule.plural} have three-letter names`;
     return refuseAt(start, message, { start, end, text: long.slice(0, 3) });
   }
   if (rule === DAY_OF_WEEK && /^L$/i.test(text)) {
     const fixes = ['SAT', 'SATL'].map((day) => ({ start, end, text: day }));
-    return refuseAt(start, 'L alone could be every Saturday, as in Quartz, or the last one of the month', ...fixes);
+    return refuseAt(
+      start,
+      'L alone is ambiguous: it could mean every Saturday, as in Quartz, or the last one of the month',
+      ...fixes,
+    );
   }
   return refuseAt(start + firstInvalidIndex(rule, text), `${quoteInput(text)} is not ${rule.singular}: ${rule.range}`);
 }

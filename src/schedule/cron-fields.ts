@@ -39,7 +39,7 @@ function createNumericRule(
   singular: string,
   plural: string,
 ): CronFieldRule {
-  const range = `${plural} go from ${min} to ${max}`;
+  const range = `${plural} range from ${min} to ${max}`;
   return {
     name,
     min,
@@ -61,14 +61,14 @@ const HOUR = createNumericRule('hour', 0, 23, 'an hour', 'hours');
 export const DAY_OF_MONTH: CronFieldRule = {
   ...createNumericRule('day-of-month', 1, 31, 'a day of the month', 'days of the month'),
   hashMax: 28,
-  range: 'days of the month go from 1 to 31, and L is the last one',
+  range: 'days of the month range from 1 to 31, and L is the last one',
 };
 export const MONTH: CronFieldRule = {
   ...createNumericRule('month', 1, 12, 'a month', 'months'),
   names: LONG_MONTHS.map(abbreviate),
   namesFrom: 1,
   longNames: LONG_MONTHS,
-  range: 'months go from 1 to 12, or from JAN to DEC',
+  range: 'months range from 1 to 12, or from JAN to DEC',
 };
 export const DAY_OF_WEEK: CronFieldRule = {
   ...createNumericRule('day-of-week', 0, 7, 'a day of the week', 'days of the week'),
@@ -77,7 +77,7 @@ export const DAY_OF_WEEK: CronFieldRule = {
   names: WEEKDAYS,
   namesFrom: 0,
   longNames: LONG_DAYS,
-  range: 'days of the week go from 0 to 7 (0 and 7 are Sunday), or from SUN to SAT',
+  range: 'days of the week range from 0 to 7 (0 and 7 are Sunday), or from SUN to SAT',
 };
 
 export const CRON_FIELD_RULES: readonly CronFieldRule[] = [SECOND, MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK];
@@ -102,7 +102,7 @@ function expandItem(rule: CronFieldRule, item: string): readonly number[] {
   const cached = expandedItems.get(key);
   if (cached !== undefined) return cached;
   // cron-parser would interpret `?`, `H`, names and empty items differently from xcron.
-  if (!/^(?:\*|[0-9]+(?:-[0-9]+)?)(?:\/[0-9]+)?$/.test(item)) throw new Error(`${item} is not in its simplest form`);
+  if (!/^(?:\*|[0-9]+(?:-[0-9]+)?)(?:\/[0-9]+)?$/.test(item)) throw new Error(`${item} is not normalized`);
   const at = CRON_FIELD_RULES.indexOf(rule);
   // Parse one item at a time, because cron-parser rejects duplicate values and drops dates that a single month lacks.
   const line = ['0', '0', '0', '1', '*', '0'].with(at, item).join(' ');

@@ -130,11 +130,11 @@ function describeDifferenceAt(
       return first && second ? 'both times' : `the ${first ? 'first' : 'second'} time`;
     };
     const hour = `${clock(atSec, afterSec)} to ${clock(atSec, beforeSec)}`;
-    return `on ${day}, when ${hour} comes twice, it ran ${times(otherFires)} there, and runs ${times(xcronFires)} here`;
+    return `on ${day}, when ${hour} occurs twice, it ran ${times(otherFires)} in the source scheduler, and runs ${times(xcronFires)} in xcron`;
   }
   const [ran, runs] = [onlyOther, onlyXcron].map(([first]) => (first === undefined ? null : clock(first)));
   const jump = `${clock(atSec, beforeSec)} to ${clock(atSec, afterSec)}`;
-  return `on ${day}, when the clock jumps from ${jump}, it ${ran === null ? 'did not run' : `ran at ${ran}`} there, and ${runs === null ? 'does not run' : `runs at ${runs}`} here`;
+  return `on ${day}, when the clock jumps from ${jump}, it ${ran === null ? 'did not run' : `ran at ${ran}`}  in the source scheduler, and ${runs === null ? 'does not run' : `runs at ${runs}`}  in xcron`;
 }
 
 const difference = (some: readonly number[], others: readonly number[]): readonly number[] => {

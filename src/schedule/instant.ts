@@ -42,15 +42,15 @@ export function parseInstant(words: readonly ScheduleToken[], timezone: string):
   const written = addZoneOffset(joined, timezone) ?? normalized ?? (extra === undefined ? null : joined);
   const fixes = written === null || written === text ? [] : [{ start, end, text: written }];
   if (extra !== undefined) {
-    const problem = 'An instant is one word';
+    const problem = 'A timestamp must not contain spaces';
     return refuse(extra.start, fixes.length > 0 ? problem : `${problem}: ${EXAMPLE}`, ...fixes);
   }
   if (/^[0-9]+$/.test(text)) {
-    const message = `A number of ${text.length} digits is not an instant: seconds since 1970 have 10, and milliseconds 13`;
+    const message = `A number of ${text.length} digits is not a timestamp: Unix seconds have 10 digits, and Unix milliseconds have 13`;
     return refuse(start, message, ...fixes);
   }
-  if (/^[0-9]{10}\./.test(text)) return refuse(start + 10, 'Seconds since 1970 have no fraction', ...fixes);
-  if (/^[0-9]{8}T/i.test(text)) return refuse(start + 4, 'A date has hyphens', ...fixes);
+  if (/^[0-9]{10}\./.test(text)) return refuse(start + 10, 'A Unix timestamp must not have a fraction', ...fixes);
+  if (/^[0-9]{8}T/i.test(text)) return refuse(start + 4, 'A date must contain hyphens', ...fixes);
   return parseIso(text, start, fixes);
 }
 
@@ -101,7 +101,7 @@ function parseIso(text: string, start: number, fixes: readonly TextReplacement[]
   const utcYear = new Date(atMs).getUTCFullYear();
   // RFC 3339 allows only four digits for the year, and instants are always shown in UTC.
   if (utcYear >= 0 && utcYear <= 9_999) return ok(atMs);
-  return refuse(start, `${quoteInput(text)} is in the year ${utcYear} by UTC, and years go from 0000 to 9999`);
+  return refuse(start, `${quoteInput(text)} is in the year ${utcYear} in UTC, but years range from 0000 to 9999`);
 }
 
 function offsetMs(offset: string): number {

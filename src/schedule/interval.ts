@@ -40,9 +40,9 @@ export function parseDuration(words: readonly ScheduleToken[], end: number): Sch
     at += whole.length;
   }
   if (totalMs < INTERVAL_MIN_MS)
-    return refuse(start, `${quoteInput(text)} is too short: an interval has at least one second`);
+    return refuse(start, `${quoteInput(text)} is too short: an interval must be at least one second`);
   if (totalMs > INTERVAL_MAX_MS)
-    return refuse(start, `${quoteInput(text)} is too long: an interval has at most 366 days`);
+    return refuse(start, `${quoteInput(text)} is too long: an interval must be at most 366 days`);
   return ok(Math.round(totalMs));
 }
 

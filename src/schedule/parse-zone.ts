@@ -31,7 +31,7 @@ export function suggestZone(text: string): string | null {
     return zones.length === 0 ? null : `Write ${zones.join(' or ')}.`;
   }
   if (Number(hours) + Number(minutes) === 0) return 'Write UTC.';
-  const locationHint = 'Write the name of a place, such as Europe/Berlin.';
+  const locationHint = 'Write an IANA time zone name, such as Europe/Berlin.';
   // The sign of `Etc/GMT` zones is inverted: positive is west of Greenwich.
   const fixed = `Etc/GMT${sign === '+' ? '-' : '+'}${Number(hours)}`;
   if (minutes !== '00' || findZone(fixed) === null) return locationHint;
@@ -40,6 +40,6 @@ export function suggestZone(text: string): string | null {
 
 export function describeUnknownZone(name: string): string {
   const suggestion = suggestZone(name);
-  const problem = `There is no time zone ${quoteInput(name)}`;
+  const problem = `Unknown time zone ${quoteInput(name)}`;
   return suggestion === null ? `${problem}: write a name such as Europe/Berlin or UTC.` : `${problem}. ${suggestion}`;
 }

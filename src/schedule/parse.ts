@@ -94,7 +94,13 @@ function parseWithTrailingZone(
   const another = prefix === undefined ? findTrailingZone(rest)?.rest.length : 0;
   if (another !== undefined) {
     const withoutOther = { start: another, end: prefix ?? rest.length, text: '' };
-    return refuseSchedule('timezone_unknown', start, 'The line names two time zones.', withoutZone, withoutOther);
+    return refuseSchedule(
+      'timezone_unknown',
+      start,
+      'The schedule specifies two time zones.',
+      withoutZone,
+      withoutOther,
+    );
   }
   const result = parseText(rest, { ...context, timezone: zone?.name ?? 'UTC' });
   if (!result.ok) {
@@ -104,7 +110,7 @@ function parseWithTrailingZone(
   }
   if (zone === null) return refuseSchedule('timezone_unknown', start, describeUnknownZone(name));
   if (result.value.kind === 'once' && HAS_OFFSET.test(rest)) {
-    const message = `An instant needs no ${quoteInput(name)}: it has its own offset.`;
+    const message = `The timestamp has its own offset, so it does not need ${quoteInput(name)}.`;
     return refuseSchedule('schedule_instant', start, message, withoutZone);
   }
   const format = `CRON_TZ=${zone.name} ${collapseWhitespace(rest)}`;
@@ -112,11 +118,17 @@ function parseWithTrailingZone(
   const dstZone = DST_ZONE_BY_ABBREVIATION.get(zone.name.toUpperCase());
   if (dstZone !== undefined) {
     const named = { start: rest.length, end: text.length, text: ` ${dstZone}` };
-    return refuseSchedule('timezone_unknown', start, `${zone.name} has no summer time.`, named, zoneInFront);
+    return refuseSchedule(
+      'timezone_unknown',
+      start,
+      `${zone.name} does not observe daylight saving time.`,
+      named,
+      zoneInFront,
+    );
   }
   const taskZone = parseZoneName(context.timezone)?.name ?? 'UTC';
   if (taskZone !== 'UTC' && taskZone !== zone.name) {
-    const message = `The line ends in ${zone.name}, but the time zone of the task is ${taskZone}.`;
+    const message = `The schedule ends in ${zone.name}, but the time zone of the task is ${taskZone}.`;
     return refuseSchedule('timezone_unknown', start, message, withoutZone, zoneInFront);
   }
   return ok(result.value.kind === 'once' ? result.value : { ...result.value, format });
@@ -138,8 +150,13 @@ const collapseWhitespace = (text: string): string =>
 /** Suggests fixes for `0 9 * * Mon, Wed`, and for `0 9 * * SAT *`, where EventBridge has a year field. */
 function detectCommonMistake(text: string, context: ScheduleContext): ScheduleParseResult<never> | null {
   const mistakes = [
-    { found: /\s*([,-])\s*|(\/)\s+/g, kept: '$1$2', at: /\s[,-]|[,/-]\s/, message: 'A field has no blanks within it.' },
-    { found: YEAR_STAR, kept: '', at: YEAR_STAR, message: 'A schedule has no year, and so no star for it.' },
+    { found: /\s*([,-])\s*|(\/)\s+/g, kept: '$1$2', at: /\s[,-]|[,/-]\s/, message: 'A field must not contain spaces.' },
+    {
+      found: YEAR_STAR,
+      kept: '',
+      at: YEAR_STAR,
+      message: 'A schedule has no year field, so the star for the year is not allowed.',
+    },
   ];
   for (const { found, kept, at, message } of mistakes) {
     const fixed = text.replace(found, kept);
@@ -163,7 +180,7 @@ function parseText(format: string, context: ScheduleContext): ScheduleParseResul
   const timezone = checkTimezone(context.timezone);
   if (!timezone.ok) return timezone;
   if (format.length > SCHEDULE_CHARS_MAX) {
-    const message = `A schedule has at most ${SCHEDULE_CHARS_MAX} characters, and this one has ${format.length}.`;
+    const message = `A schedule can have at most ${SCHEDULE_CHARS_MAX} characters, and this one has ${format.length}.`;
     return refuseSchedule('schedule_too_long', SCHEDULE_CHARS_MAX, message);
   }
   const isoMs = parseIsoUtcFast(format);
@@ -189,7 +206,7 @@ function parseText(format: string, context: ScheduleContext): ScheduleParseResul
   const local = words.length === 1 ? localInstant(written, effectiveZone) : null;
   if (local !== null) return parseText(local, { ...context, timezone: effectiveZone });
   if (zoned !== null && HAS_OFFSET.test(written)) {
-    const message = `An instant needs no ${quoteInput(zoned.text)}: it has its own offset.`;
+    const message = `The timestamp has its own offset, so it does not need ${quoteInput(zoned.text)}.`;
     const end = zoned.start + zoned.text.length;
     return refuseSchedule('schedule_instant', zoned.start, message, { start: zoned.start, end, text: '' });
   }
@@ -205,7 +222,7 @@ const localInstant = (text: string, timezone: string): string | null =>
   timezone === 'UTC' || !text.includes('T') ? null : addZoneOffset(text, timezone);
 
 const EMPTY_MESSAGE =
-  'The schedule is empty. It can be a crontab line such as "0 9 * * 1-5", a name such as @daily, an interval such as "@every 90s", an instant, or "in 5 minutes".';
+  'The schedule is empty. It can be a cron expression such as "0 9 * * 1-5", a macro such as @daily, an interval such as "@every 90s", a timestamp, or "in 5 minutes".';
 
 interface ParseInput {
   readonly format: string;
@@ -217,7 +234,7 @@ interface ParseInput {
 function checkDstPolicy(dst: string): ScheduleParseResult<DstPolicy> {
   const policy = DST_POLICIES.find((name) => name === dst);
   if (policy !== undefined) return ok(policy);
-  const message = `${quoteInput(dst)} is no choice for dst: there are ${DST_POLICIES.join(', ')}.`;
+  const message = `${quoteInput(dst)} is not a valid value for dst; allowed: ${DST_POLICIES.join(', ')}.`;
   return refused({ code: 'dst_policy_unknown', message, position: null, part: 'dst' });
 }
 
@@ -290,13 +307,17 @@ function parseCron(
   const schedule: CronSchedule = { kind: 'cron', format, fields, timezone: context.timezone, dst };
   const compiled = getZonedCron(schedule);
   if (compiled === null) {
-    return refuseSchedule('schedule_field', words[0]?.start ?? 0, `The line ${quoteInput(format)} is not understood.`);
+    return refuseSchedule(
+      'schedule_field',
+      words[0]?.start ?? 0,
+      `The cron expression ${quoteInput(format)} cannot be parsed.`,
+    );
   }
   if (!hasAnyDay(compiled.line)) return refuseNoDay(dayOfMonthAt);
   if (year !== null) return refuseYear(schedule, year, compiled.zone, context.nowMs);
   if (nextFireMs(schedule, context.nowMs) === null) {
     const message =
-      `This never fires: on the days it names, the clock in ${context.timezone} skips that hour. ` +
+      `This schedule never fires: on the given days, the clock in ${context.timezone} skips that hour. ` +
       'A fixed time, such as "30 2 * * *", fires right after it.';
     return refuseSchedule('schedule_never_fires', hourAt, message);
   }
@@ -315,7 +336,7 @@ function refuseYear(
 ): ScheduleParseResult<never> {
   const [, first, last = first] = /^([0-9]{4})(?:-([0-9]{4}))?$/.exec(text) ?? [];
   if (first === undefined || last === undefined) {
-    const message = `A schedule has no year, such as ${quoteInput(text)}: make a task for each of these years, with starts_at and ends_at.`;
+    const message = `A schedule cannot contain a year, such as ${quoteInput(text)}: create a task for each of these years, with starts_at and ends_at.`;
     return refuseSchedule('schedule_field_count', start, message);
   }
   const beginsMs = (year: number): number => {
@@ -324,7 +345,7 @@ function refuseYear(
   };
   const [fromMs, throughMs] = [beginsMs(Number(first)), beginsMs(Number(last) + 1) - 1_000];
   if (throughMs <= nowMs) {
-    const message = `This never fires again: ${quoteInput(text)} is over.`;
+    const message = `This schedule never fires again: ${quoteInput(text)} is in the past.`;
     return refuseSchedule('schedule_never_fires', start, message);
   }
   const [only, another] = previewFires(schedule, Math.max(fromMs - 1, nowMs), 2).filter(
@@ -332,10 +353,10 @@ function refuseYear(
   );
   if (only !== undefined && another === undefined) {
     const instead = { start: 0, end: schedule.format.length, text: only.local };
-    return refuseSchedule('schedule_field_count', start, 'A schedule has no year.', instead);
+    return refuseSchedule('schedule_field_count', start, 'A schedule cannot contain a year.', instead);
   }
   const [starts, ends] = [fromMs, throughMs].map((ms) => new Date(ms).toISOString().replace('.000Z', 'Z'));
-  const message = `A schedule has no year. Leave ${quoteInput(text)} out, and give the task starts_at ${starts} and ends_at ${ends}.`;
+  const message = `A schedule cannot contain a year. Remove ${quoteInput(text)}, and give the task starts_at ${starts} and ends_at ${ends}.`;
   return refuseSchedule('schedule_field_count', start, message);
 }
 
@@ -363,7 +384,7 @@ function expandMacro(words: readonly ScheduleToken[], end: number): SchedulePars
   const line = Object.hasOwn(MACROS, name) ? MACROS[name] : undefined;
   if (line === undefined) return refuseSchedule('schedule_macro', start, describeUnknownMacro(name, text));
   if (extra === undefined) return ok(line);
-  const message = `${quoteInput(extra.text)} is no part of a schedule: ${name} stands alone.`;
+  const message = `${quoteInput(extra.text)} is not part of a schedule: ${name} takes no arguments.`;
   // The user may have pasted a whole crontab line with its command.
   const fixes = /^[a-z/.~#$]/i.test(extra.text) ? [{ start: start + text.length, end, text: '' }] : [];
   return refuseSchedule('schedule_macro', extra.start, message, ...fixes);
@@ -371,13 +392,13 @@ function expandMacro(words: readonly ScheduleToken[], end: number): SchedulePars
 
 function describeUnknownMacro(name: string, text: string): string {
   if (name === '@reboot') {
-    return '@reboot is not a time: it means the start of one machine, and a task belongs to none.';
+    return '@reboot is not supported: it refers to the startup of one machine, and a task is not tied to a machine.';
   }
   // FreeBSD's cron supports `@N` for a delay of N seconds after the previous run.
   if (/^@[0-9]+$/.test(name)) {
-    return `${quoteInput(text)} counts from the end of the run before. There is only "@every ${name.slice(1)}s", which counts from one start to the next.`;
+    return `${quoteInput(text)} is relative to the end of the previous run. xcron only supports "@every ${name.slice(1)}s", which counts from one start to the next.`;
   }
-  return `There is no ${quoteInput(text)}. There are ${Object.keys(MACROS).join(', ')}, and @every with a duration.`;
+  return `Unknown macro ${quoteInput(text)}. Allowed: ${Object.keys(MACROS).join(', ')}, and @every with a duration.`;
 }
 
 /**
@@ -392,7 +413,7 @@ function tokensInParentheses(
   const last = words.at(-1);
   if (last?.text.endsWith(')') !== true) {
     const at = last === undefined ? end : last.start + last.text.length;
-    const message = `The bracket that ${quoteInput(`${name}(`)} opens is not closed.`;
+    const message = `The parenthesis in ${quoteInput(`${name}(`)} is not closed.`;
     return refuseSchedule('schedule_field', at, message, { start: at, end: at, text: ')' });
   }
   const opening = name.length + 1;

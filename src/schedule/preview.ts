@@ -92,7 +92,7 @@ function repeatedNote(zone: Zone, fireSec: number, localSec: number, firesTwice:
     .filter(({ startSec, endSec, atSec }) => startSec <= atSec && atSec < endSec);
   if (passes.length < 2) return null;
   const shown = formatWallClock(localSec);
-  if (!firesTwice) return `the clock shows ${shown} twice: it fires at the first`;
+  if (!firesTwice) return `the clock shows ${shown} twice: the schedule fires at the first occurrence`;
   return `the clock shows ${shown} twice: this is the ${passes[0]?.atSec === fireSec ? 'first' : 'second'}`;
 }
 
@@ -127,7 +127,7 @@ function policyNotes(schedule: Schedule, beforeMs: number, fireMs: number): read
   const notes: string[] = [];
   const sinceMs = Math.min(undelayed(beforeMs), atMs - 1);
   const { startsAtMs = sinceMs } = within;
-  if ((nextMs(sinceMs) ?? atMs) < Math.min(startsAtMs, atMs)) notes.push('starts_at: earlier times are left out');
+  if ((nextMs(sinceMs) ?? atMs) < Math.min(startsAtMs, atMs)) notes.push('starts_at: earlier times are skipped');
   if (within.otherwise !== undefined) notes.push(...movedNotes(schedule, within, sinceMs, atMs));
   else {
     const days = findExcludedDays(schedule, within, Math.max(sinceMs, startsAtMs - 1), atMs);
@@ -155,7 +155,7 @@ function movedNotes(
   const [since, day] = [localDayAt(zone, sinceMs), localDayAt(zone, atMs)];
   const notes: string[] = [];
   const movedFrom = firesOnDay(line, day) ? [] : daysMovedTo(line, within, day);
-  if (movedFrom.length > 0 && day !== since) notes.push(`otherwise: in place of ${formatDayRange(movedFrom)}`);
+  if (movedFrom.length > 0 && day !== since) notes.push(`otherwise: moved from ${formatDayRange(movedFrom)}`);
   const [passed, withoutRun]: [number[], number[]] = [[], []];
   // Further days would only produce the same notes.
   for (let off = since + 1; off < day && passed.length + withoutRun.length < NOTED_DAYS_MAX; off += 1) {
@@ -167,7 +167,7 @@ function movedNotes(
     else if (to < since || (to === since && nextPlannedMs(schedule, sinceMs - 1) !== sinceMs)) passed.push(off);
   }
   if (withoutRun.length > 0) notes.push(`except: not on ${formatDayRange(withoutRun)}`);
-  if (passed.length > 0) notes.push(`otherwise: the time in place of ${formatDayRange(passed)} is over`);
+  if (passed.length > 0) notes.push(`otherwise: the run moved from ${formatDayRange(passed)} is already in the past`);
   return notes;
 }
 

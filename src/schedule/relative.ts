@@ -26,7 +26,7 @@ export function parseRelative(
   const { relativeToMs: fromMs, timezone } = context;
   const text = words.map((word) => word.text.toLowerCase()).join(' ');
   if (fromMs === undefined) {
-    const message = `${quoteInput(text)} is counted from the moment at which a task is sent, and this is read again later: write an instant, such as 2027-03-14T07:00:00Z.`;
+    const message = `${quoteInput(text)} is relative to the time at which a task is submitted, but this schedule is parsed again later: use a timestamp, such as 2027-03-14T07:00:00Z.`;
     return refuseSchedule('schedule_instant', words[0]?.start ?? 0, message);
   }
   const inMs = text === 'now' ? ok(0) : parseDuration(words.slice(1), end);

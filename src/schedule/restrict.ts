@@ -22,7 +22,7 @@ export function applyRestrictions(schedule: Schedule, context: ScheduleContext):
   const [first] = given;
   if (requested === undefined || first === undefined) return ok(schedule);
   if (schedule.kind === 'once')
-    return refuse(first[1], `${first[1]} does not go with an instant, which fires once and at that time.`);
+    return refuse(first[1], `${first[1]} cannot be combined with a timestamp, which fires exactly once at that time.`);
   const refusal = validateRestrictions(requested, schedule, context);
   if (refusal !== null) return refusal;
   const timezone = schedule.timezone ?? parseZoneName(context.timezone)?.name ?? context.timezone;
@@ -55,9 +55,9 @@ function validateRestrictions(
   { calendars }: ScheduleContext,
 ) {
   if (startsAtMs !== undefined && endsAtMs !== undefined && endsAtMs < startsAtMs)
-    return refuse('ends_at', 'ends_at lies before starts_at.');
+    return refuse('ends_at', 'ends_at is before starts_at.');
   if (except.length > EXCLUDED_DAY_RANGES_MAX)
-    return refuse('except', `except has at most ${EXCLUDED_DAY_RANGES_MAX} days, stretches of days and calendars.`);
+    return refuse('except', `except can have at most ${EXCLUDED_DAY_RANGES_MAX} days, date ranges and calendars.`);
   // The command line does not know which calendars exist, so only the node checks the names.
   const isUnknown = (one: unknown): one is string =>
     typeof one === 'string' && calendars !== undefined && findCalendar(one, calendars) === undefined;
@@ -68,19 +68,22 @@ function validateRestrictions(
     if (suggestion !== undefined)
       return refuse(
         'except',
-        `There is no calendar "${name}", but "${stripCalendarNamespace(suggestion)}": write it like that.`,
+        `Calendar "${name}" does not exist. Did you mean "${stripCalendarNamespace(suggestion)}"?`,
       );
-    return refuse('except', `There is no calendar "${name}": make it first ("xcron calendar set ${name} FILE").`);
+    return refuse('except', `Calendar "${name}" does not exist: create it first ("xcron calendar set ${name} FILE").`);
   }
   if (otherwise !== undefined && schedule.kind === 'every' && !isDayInterval(schedule)) {
-    const days = 'a crontab line, or "@every" with whole days and a timezone';
-    return refuse('otherwise', `otherwise moves runs to another day, so it needs a schedule of days: ${days}.`);
+    const days = 'a cron expression, or "@every" with whole days and a timezone';
+    return refuse('otherwise', `otherwise moves runs to another day, so it needs a day-based schedule: ${days}.`);
   }
   if (workdays !== undefined && otherwise === undefined) {
-    const instead = 'To leave out other weekdays, name those that you want in the schedule, as in "0 9 * * 1-5".';
-    return refuse('workdays', `workdays only say where "otherwise" moves a run, and it is not set. ${instead}`);
+    const instead = 'To exclude other weekdays, list those that you want in the schedule, as in "0 9 * * 1-5".';
+    return refuse(
+      'workdays',
+      `workdays only determines where "otherwise" moves a run, and "otherwise" is not set. ${instead}`,
+    );
   }
-  if (jitterMs > JITTER_MAX_MS) return refuse('jitter', 'jitter is at most 24h.');
+  if (jitterMs > JITTER_MAX_MS) return refuse('jitter', 'jitter must be at most 24h.');
   return null;
 }
 

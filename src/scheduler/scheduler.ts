@@ -122,7 +122,11 @@ export class Scheduler {
 
   constructor(options: SchedulerOptions) {
     const { clock, projection, receiverCapacity = NO_RECEIVER_CAPACITY, queueLimits = QUEUE_LIMITS } = options;
-    invariant(options.lookAheadMs <= LOOK_AHEAD_MAX_MS, 'I10', `a look-ahead of ${options.lookAheadMs} ms`);
+    invariant(
+      options.lookAheadMs <= LOOK_AHEAD_MAX_MS,
+      'I10',
+      `a look-ahead of ${options.lookAheadMs} ms exceeds the maximum`,
+    );
     this.#projection = projection;
     this.#replica = options.replica;
     this.#planner = options.planner;

@@ -154,7 +154,11 @@ export class CommandHandler {
         if (commandId !== null && isDuplicateCommand(outcome.failed))
           return this.#replayCommand(originalCommand ?? command, context.by, commandId);
         if (outcome.failed.type === 'task-key-is-free') return retry();
-        invariant(outcome.failed.type === 'key-is-free', 'I5', `a new task was refused for ${outcome.failed.type}`);
+        invariant(
+          outcome.failed.type === 'key-is-free',
+          'I5',
+          `a task creation failed the precondition ${outcome.failed.type}`,
+        );
         return this.#replay(command);
       },
     );
@@ -179,11 +183,15 @@ export class CommandHandler {
     const record = idempotency === null ? undefined : await projection.readKey(idempotency.key);
     if (record === undefined) return unavailableOutcome('overloaded');
     if (record.fingerprint !== idempotency?.fingerprint) {
-      return refusedOutcome(refusal('idempotency_key_reused', 'this Idempotency-Key came with another request before'));
+      return refusedOutcome(
+        refusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
+      );
     }
     const task = await projection.readTask(record.taskId);
     if (task === undefined)
-      return refusedOutcome(refusal('task_not_found', `this key belongs to task ${record.taskId}, which is gone`));
+      return refusedOutcome(
+        refusal('task_not_found', `this key belongs to task ${record.taskId}, which no longer exists`),
+      );
     return { outcome: 'committed', task, created: false };
   }
 
@@ -555,7 +563,7 @@ const toRefusedProposalOutcome = (why: Extract<ProposeOutcome, { readonly kind: 
   why === 'too_large' ? refusedOutcome(TOO_LARGE) : unavailableOutcome(why);
 
 function committedOutcome(taskId: TaskId, task: Task | undefined, created: boolean): SubmitOutcome {
-  invariant(task !== undefined, 'I4', `task ${taskId} was written and is not there`);
+  invariant(task !== undefined, 'I4', `task ${taskId} was committed but is missing from the state`);
   return { outcome: 'committed', task, created };
 }
 

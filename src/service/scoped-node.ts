@@ -73,7 +73,9 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
 
   async function redactOutcome(command: Command, outcome: SubmitOutcome): Promise<SubmitOutcome> {
     if (outcome.outcome === 'committed' && !isInScope(outcome.task, scope))
-      return refusedOutcome(refusal('idempotency_key_reused', 'this Idempotency-Key came with another request before'));
+      return refusedOutcome(
+        refusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
+      );
     return outcome.outcome === 'refused' ? refusedOutcome(await redactKeyOwner(command, outcome.refusal)) : outcome;
   }
 
@@ -191,7 +193,7 @@ const namespaceField = (namespace: string | undefined) => (namespace === undefin
 export const namespaceRefusal = (namespace: string): Refusal =>
   refusal(
     'namespace_refused',
-    `your token only reaches the namespace ${namespace}: use /v1/namespaces/${namespace}/tasks, or "--namespace ${namespace}"`,
+    `your token is restricted to the namespace ${namespace}: use /v1/namespaces/${namespace}/tasks, or "--namespace ${namespace}"`,
   );
 
 /** Scopes an idempotency key to the namespace. The prefix contains line breaks, which a client's key cannot contain. */

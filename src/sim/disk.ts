@@ -33,7 +33,7 @@ export type DiskPart = 'log' | 'state' | 'directory';
 /** Thrown when a row fails its checksum. The process stops, and the next startup checks for further corruption. */
 export class RowDamaged extends Error {
   constructor(index: LogIndex) {
-    super(`row ${index} is damaged`);
+    super(`row ${index} is corrupt`);
     this.name = 'RowDamaged';
   }
 }

@@ -354,7 +354,7 @@ export class RaftProcess implements SimulatedProcess {
   #install({ head }: Extract<Effect, { type: 'install-snapshot' }>): void {
     const { snapshotId } = head;
     const made = this.#world.snapshot(snapshotId);
-    if (made === undefined) throw new Error(`nobody made snapshot ${snapshotId}`);
+    if (made === undefined) throw new Error(`no node created snapshot ${snapshotId}`);
     const state = { ...made, hash: made.hash + (this.#receiving?.corruption ?? 0) };
     this.#receiving = null;
     // A snapshot contains the hash of its state, which is verified before anything is replaced.

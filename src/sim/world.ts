@@ -184,7 +184,7 @@ export class World {
 
   /** Runs the next event. */
   step(): void {
-    if (!this.queue.step()) throw new Error('nothing is left to happen');
+    if (!this.queue.step()) throw new Error('the event queue is empty');
   }
 
   start(host: Host): void {

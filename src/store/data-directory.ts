@@ -81,7 +81,7 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
     throw new StorageRefused(
       'io',
       `cannot create the data directory ${resolve(path)}: ${reason}`,
-      'Give a path that this user can write with --data-dir.',
+      'Set --data-dir to a path that this user can write to.',
       error,
     );
   }
@@ -175,8 +175,8 @@ export function readIdentity(path: string): IdentityRecord | undefined {
     if (!existsSync(group.log) && !existsSync(group.guard)) return undefined;
     throw new StorageRefused(
       'damaged',
-      `${resolve(path)} holds a log but no identity file`,
-      'Put back the file `identity` from a backup of this directory. In a cluster, empty the directory: the node then joins again.',
+      `${resolve(path)} contains a log but no identity file`,
+      'Restore the file `identity` from a backup of this directory. In a cluster, empty the directory: the node then rejoins.',
     );
   }
   const records = present.map((file) => parseIdentity(path, readFileSync(file, 'utf8')));
@@ -188,14 +188,14 @@ export function readIdentity(path: string): IdentityRecord | undefined {
   if (latest?.restoring === true)
     throw new StorageRefused(
       'damaged',
-      `a restore into ${resolve(path)} was cut short`,
+      `a restore into ${resolve(path)} was interrupted`,
       'Empty the directory, and run `xcron store restore` again.',
     );
   if (latest !== undefined) return latest;
   throw new StorageRefused(
     'damaged',
     `the identity of ${resolve(path)} cannot be read: ${present.join(' and ')} fail their checksum`,
-    'Put back the file `identity` from a backup of this directory. In a cluster, empty the directory: the node then joins again.',
+    'Restore the file `identity` from a backup of this directory. In a cluster, empty the directory: the node then rejoins.',
   );
 }
 

@@ -74,8 +74,9 @@ export function checkAccess(directory: string): void {
       accessSync(path, constants.R_OK | constants.W_OK | (path === directory ? constants.X_OK : 0));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EACCES') return;
-      const remedy = 'Run xcron as the owner of the directory, or make this user its owner, with all files in it.';
-      throw new StorageRefused('io', `this user may not write ${resolve(path)}`, remedy, error);
+      const remedy =
+        'Run xcron as the owner of the directory, or make this user the owner of the directory and all files in it.';
+      throw new StorageRefused('io', `this user has no write permission for ${resolve(path)}`, remedy, error);
     }
   }
 }

@@ -15,7 +15,7 @@ export const STORE_FORMAT = 3;
 export const storeFormatFor = ({ featureLevel = 1 }: Configuration): number => Math.max(1, featureLevel - 7);
 
 export const NEWER_DATA_REMEDY =
-  'Run the newer xcron that wrote it. The only way back to this version is a backup that it made, restored for the whole cluster.';
+  'Run the newer xcron that wrote it. The only way to downgrade is to restore the whole cluster from a backup that this version made.';
 
 /** Thrown when the data is intact but was written by a newer version of xcron. */
 export class NewerDataError extends StorageRefused {
@@ -25,4 +25,4 @@ export class NewerDataError extends StorageRefused {
 }
 
 export const newerFormatError = (subject: string, format: unknown, supportedFormat: number): NewerDataError =>
-  new NewerDataError(`${subject} has format ${String(format)}; this xcron knows up to ${supportedFormat}`);
+  new NewerDataError(`${subject} has format ${String(format)}; this xcron supports up to ${supportedFormat}`);

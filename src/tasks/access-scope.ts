@@ -27,4 +27,4 @@ export function checkScope(command: ChangeCommand, task: Task): Refusal | null {
 
 /** Creates the refusal for a key that an out-of-scope task holds, without revealing that task. */
 export const keyTakenOutOfScope = (key: string): Refusal =>
-  refusal('key_taken', `a task that your token cannot see has the key ${JSON.stringify(key)}`, '/key');
+  refusal('key_taken', `the key ${JSON.stringify(key)} is used by a task that your token cannot access`, '/key');

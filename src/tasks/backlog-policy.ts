@@ -221,5 +221,5 @@ const createSkipEvent = (
 const targetDownCauseOf = ({ awaySinceMs }: BacklogContext) =>
   ({
     error: 'target_down',
-    detail: `it waited for its target, which has not answered since ${new Date(awaySinceMs).toISOString()}`,
+    detail: `the run waited for its target, which has been down since ${new Date(awaySinceMs).toISOString()}`,
   }) as const;

@@ -29,5 +29,5 @@ const createMismatchRefusal = (task: Task | undefined): Refusal =>
     'version_mismatch',
     task === undefined
       ? 'no task has this key'
-      : `the request expects something else: there is task ${task.taskId} at version ${task.version}`,
+      : `the precondition failed: task ${task.taskId} exists at version ${task.version}`,
   );

@@ -26,7 +26,7 @@ export function decideExpiry(
   const duration = serializeDuration(giveUpAfterMs);
   const detail =
     context.nowMs < atMs
-      ? `days off keep it for longer than ${duration} after its due time`
-      : `it had not succeeded ${duration} after its due time`;
+      ? `excluded days postpone the run until more than ${duration} after its due time`
+      : `the run had not succeeded ${duration} after its due time`;
   return nowMs < atMs ? null : failUnsentRun(task, execution, context, { error: 'given_up', detail });
 }

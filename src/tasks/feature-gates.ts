@@ -64,7 +64,7 @@ function draftFieldsOf(command: Command): Partial<TaskDraft> {
 const COMMAND_REFUSED = refused(
   refusal(
     'feature_level_too_low',
-    'a member of the cluster still runs a version that cannot read this: finish the upgrade first',
+    'a member of the cluster still runs a version that does not support this request: finish the upgrade first',
   ),
 );
 

@@ -127,16 +127,17 @@ export function classifyReport(
   number: number,
   status: JobReport['status'],
 ): 'open' | 'known' | { readonly late: string } {
-  if (execution === undefined) return { late: 'the run is not kept any more' };
+  if (execution === undefined) return { late: 'the run is no longer retained' };
   const { state, attempts } = execution;
   const last = attempts.at(-1);
   if (last?.number === number && (hasOpenAttempt(execution) || state === 'running')) return 'open';
   const attempt = attempts.find((one) => one.number === number);
   if (attempt !== undefined && matchesReport(attempt, status)) return 'known';
   if (state === 'cancelled') return { late: 'the run was cancelled' };
-  if (last !== undefined && last.number > number) return { late: `attempt ${last.number} has taken its place` };
+  if (last !== undefined && last.number > number)
+    return { late: `the attempt was superseded by attempt ${last.number}` };
   if (attempt?.error === JOB_ERRORS.silent)
-    return { late: 'the attempt was given up, because it had not reported in time' };
+    return { late: 'the attempt timed out because it missed its report deadline' };
   return { late: `the attempt has ended, and the run is ${state}` };
 }
 

@@ -58,12 +58,15 @@ export function decideManualRun(
   if (command.type === 'StopBackfill') return decideStopBackfill(task);
   if (task.state === 'paused')
     return refused(
-      refusal('task_paused', 'the task is paused: resume it first, or give it a new schedule if its last time is over'),
+      refusal(
+        'task_paused',
+        'the task is paused: resume it first, or give it a new schedule if its last due time has passed',
+      ),
     );
   if (command.type === 'SkipRun') return decideSkipRun(command, task, open, context);
   if (command.type === 'RetryWaiting') return decideRetryWaiting(task, open, context);
   if (task.openRuns.length >= OPEN_RUNS_MAX) {
-    const message = `the task has ${task.openRuns.length} unfinished executions; at most ${OPEN_RUNS_MAX} are allowed`;
+    const message = `the task has ${task.openRuns.length} unfinished runs; at most ${OPEN_RUNS_MAX} are allowed`;
     return refused(refusal('task_busy', message));
   }
   const run = task.runCount + 1;
@@ -113,7 +116,7 @@ function decideRetryWaiting(task: Task, open: readonly Execution[], { nowMs }: M
   const { taskId } = task;
   const waiting = open.filter((execution) => execution.state === 'waiting' && !isFutureRun(execution, nowMs));
   const isDue = (nextPollAtMs(task) ?? Number.POSITIVE_INFINITY) <= nowMs;
-  if (waiting.length === 0 && !isDue) return refused(refusal('run_not_failed', 'no run of the task waits'));
+  if (waiting.length === 0 && !isDue) return refused(refusal('run_not_failed', 'the task has no waiting runs'));
   const revived = waiting.map(({ run }): TaskEvent => ({ type: 'ExecutionRevived', taskId, run }));
   return ok({
     requires: waiting.map(requireStillWaiting),
@@ -129,7 +132,9 @@ function decideSkipRun(
 ): ManualDecisionResult {
   const { taskId, nextAtMs, sentEarly = [] } = task;
   if (sentEarly.length >= SKIPPED_RUNS_MAX)
-    return refused(refusal('task_busy', `${sentEarly.length} coming runs are skipped already: pause the task instead`));
+    return refused(
+      refusal('task_busy', `${sentEarly.length} upcoming runs are already skipped: pause the task instead`),
+    );
   const skipped = { type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs: dueAtMs } as const;
   const isNext: Precondition[] = nextAtMs === null ? [] : [{ type: 'task-due', taskId, dueAtMs: nextAtMs }];
   // A node may already have preclaimed the run.
@@ -147,7 +152,7 @@ function decideSkipRun(
   // A run that is postponed until the excluded days end is skipped together with the run that is due at that time.
   const shownMs = nextPollAtMs(task);
   if (nextAtMs === null || shownMs !== dueAtMs) {
-    const next = shownMs === null ? 'there is none' : `that is the one of ${new Date(shownMs).toISOString()}`;
+    const next = shownMs === null ? 'there is none' : `it is due at ${new Date(shownMs).toISOString()}`;
     return refused(refusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
   }
   const events = [
@@ -174,8 +179,8 @@ function decideBackfill(
   if (backfills.length >= BACKFILLS_MAX || backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX) {
     const message =
       backfills.length >= BACKFILLS_MAX
-        ? `${backfills.length} backfills of the task are under way; wait until one of them has ended`
-        : `${backfilled.length} separate ranges of the task were backfilled; choose one that goes on from another`;
+        ? `${backfills.length} backfills of the task are in progress; wait until one of them has finished`
+        : `${backfilled.length} separate ranges of the task were backfilled; choose a range that is adjacent to one of them`;
     return refused(refusal('task_busy', message));
   }
   const plan = { sinceMs: Math.min(sinceMs, first.scheduledAtMs), ...first, ...(again ? { again } : {}) } as const;
@@ -204,7 +209,7 @@ export function createBackfillRunEvent(
 
 function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {
   const runs = backfills.map(({ run }) => run);
-  if (runs.length === 0) return refused(refusal('version_mismatch', 'no backfill of the task is under way'));
+  if (runs.length === 0) return refused(refusal('version_mismatch', 'the task has no backfill in progress'));
   return ok({
     requires: [
       { type: 'executions-open', taskId, runs },

@@ -22,10 +22,10 @@ const ALLOWED_JOINER =
 /** The description and remedy for each kind of forbidden character. The first match wins. */
 const CHARACTER_HINTS: readonly (readonly [kind: RegExp, what: string, remedy: string])[] = [
   [/[\t\n\r]/, 'a tab or a line break', 'remove it'],
-  [/\p{Zs}/u, 'which looks like a blank', 'remove it'],
+  [/\p{Zs}/u, 'which looks like a space', 'remove it'],
   [new RegExp(`[${QUOTATION_MARKS}]`, 'v'), 'a typographic quotation mark', 'remove it'],
-  [/\u2026/, 'three dots that stand for a part of the URL', 'copy the whole URL'],
-  [/./su, 'which cannot be seen', 'remove it'],
+  [/\u2026/, 'an ellipsis that replaces part of the URL', 'copy the whole URL'],
+  [/./su, 'an invisible character', 'remove it'],
 ];
 
 /** Matches a second URL after the scheme, as in `http://http://a/`, `https://https:/a` and `https://https//a`. */
@@ -67,9 +67,9 @@ export function normalizeUrl(text: string): Result<string, string> {
   const url = trimmed.replace(SECRET, '$${secret:$1}');
   const problem = SIMPLE_ASCII.test(url) ? null : findForbiddenCharacter(url);
   if (problem !== null) return refused(problem);
-  if (DOUBLE_SCHEME.test(url)) return refused('the URL has two beginnings, such as http://http://: remove one of them');
+  if (DOUBLE_SCHEME.test(url)) return refused('the URL has two schemes, such as http://http://: remove one of them');
   if (SECRET_BEFORE_PATH.test(url))
-    return refused('a secret can stand in the path and the query of a URL. Write its scheme and host as they are');
+    return refused('secrets are only allowed in the path and query of a URL. Write the scheme and host literally');
   return ok(url);
 }
 
@@ -83,7 +83,7 @@ function findForbiddenCharacter(url: string): string | null {
 }
 
 function describeCharacter(character: string): string {
-  if (character === ' ') return 'a blank: remove it';
+  if (character === ' ') return 'a space: remove it';
   const code = (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0');
   const [, what, remedy] = CHARACTER_HINTS.find(([kind]) => kind.test(character)) ?? [];
   return `U+${code}, ${what}: ${remedy}`;

@@ -227,7 +227,7 @@ function bodyOf(
 
 function textOf({ taskId, definition, state }: Task, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
   const task = `Task ${definition.name ?? definition.key ?? taskId}`;
-  if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'works again' : 'has succeeded'}`;
+  if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
@@ -236,12 +236,12 @@ function textOf({ taskId, definition, state }: Task, end: RunEndEvent, { isRecov
 
 function formatSuccessDeadline(expected: TaskDefinition['expect']): string {
   const { succeeded_by: by, within } = TASK_FIELDS.expect.show(expected) ?? {};
-  return by === undefined ? `within ${within} after it was due` : `by ${by}`;
+  return by === undefined ? `within ${within} of its due time` : `by ${by}`;
 }
 
 function reasonOf(end: RunEndEvent): string | null {
   if (end.type === 'ExecutionSucceeded') return null;
   if (end.type === 'SuccessMissed') return 'not_in_time';
   if (end.type === 'ExecutionDoubted') return `it is unknown whether the target received the request: ${end.error}`;
-  return end.status === null ? `${end.error}: ${end.excerpt}` : `the target answered ${end.status}`;
+  return end.status === null ? `${end.error}: ${end.excerpt}` : `the target responded with ${end.status}`;
 }

@@ -25,7 +25,7 @@ export function buildOutageNotification(
       waiting: one.waiting,
     })),
   };
-  const name = 'targets that are down or back';
+  const name = 'targets down or recovered';
   return buildNotificationTask(
     { url, ...(isChat ? { format: 'chat' } : {}) },
     { name, tags: [], body, text, atMs: nowMs },
@@ -47,7 +47,7 @@ export function buildBacklogNotification(
   const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
   const oldest = toIsoString(oldestDueAtMs);
   const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
-  return buildNotificationTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
+  return buildNotificationTask(receiver, { name: 'runs waiting for a target', ...labels, body, text, atMs: nowMs });
 }
 
 interface WaitingRuns {
@@ -62,9 +62,9 @@ const toOutageJson = ({ target, sinceMs, reason }: Outage) => ({ target, since: 
 
 /** Returns one line for each of the first few targets, and one line that counts the rest. */
 export const formatDownTargets = (down: readonly Outage[], nowMs: number): readonly string[] =>
-  formatLines(down, 'do not answer', (one) => `${nameOf(one)} ${formatDownSince(one, nowMs)}`);
+  formatLines(down, 'down', (one) => `${nameOf(one)} ${formatDownSince(one, nowMs)}`);
 export const formatRecoveredTargets = (back: readonly TargetRecovery[]): readonly string[] =>
-  formatLines(back, 'answer again', formatRecovery);
+  formatLines(back, 'recovered', formatRecovery);
 
 function formatLines<T>(targets: readonly T[], summary: string, formatLine: (one: T) => string): readonly string[] {
   const lines = targets.slice(0, TARGETS_IN_TEXT_MAX).map(formatLine);
@@ -75,7 +75,7 @@ function formatLines<T>(targets: readonly T[], summary: string, formatLine: (one
 function formatDownSince({ sinceMs, reason }: Outage, nowMs: number): string {
   const [day = '', time = ''] = toIsoString(sinceMs).split('T');
   const isToday = toIsoString(nowMs).startsWith(day);
-  return `has not answered since ${isToday ? '' : `${day} `}${time.slice(0, 5)} UTC (${reason})`;
+  return `has been down since ${isToday ? '' : `${day} `}${time.slice(0, 5)} UTC (${reason})`;
 }
 
 function formatRecovery(one: TargetRecovery): string {
@@ -86,7 +86,7 @@ function formatRecovery(one: TargetRecovery): string {
       : [`${delivered} ${delivered === 1 ? 'run' : 'runs'} delivered in ${formatRoundedDuration(tookMs)}`]),
     ...(waiting === 0 ? [] : [`${waiting} still waiting`]),
   ];
-  const back = `${nameOf(one)} answers again after ${formatRoundedDuration(backAtMs - sinceMs)}`;
+  const back = `${nameOf(one)} recovered after ${formatRoundedDuration(backAtMs - sinceMs)}`;
   return runs.length === 0 ? back : `${back}; ${runs.join(', ')}`;
 }
 

@@ -25,20 +25,20 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
     const [skipped] = decideSkipDueTimes(simulated, { nowMs: atMs, planner, schedulingSinceMs: atMs })?.events ?? [];
     if (skipped?.type === 'DueTimesSkipped') {
       simulated = recordSkip(simulated, skipped, 'preview', atMs);
-      notes = ['misfire: missed times are left out'];
+      notes = ['misfire: missed due times are skipped'];
       continue;
     }
     const decided = decideClaim(simulated, { nowMs: atMs, aheadMs: 0, planner, sender: NO_SENDER });
     if (!decided.ok) return;
     const { claimed, pair } = decided.value;
-    if (pair.events.length > 1) notes = ['misfire: only the newest of the missed times is sent'];
+    if (pair.events.length > 1) notes = ['misfire: only the latest missed due time is sent'];
     else if (claimed.scheduledAtMs < nowMs) {
-      const when = atMs > nowMs ? 'when the days off are over' : 'as soon as possible';
+      const when = atMs > nowMs ? 'after the excluded days' : 'as soon as possible';
       notes = [...notes, `this time has passed: it is sent ${when}`];
     }
     simulated = { ...openRun(simulated, claimed.run, claimed), openRuns: [] };
     const { maxRuns = MAX_RUNS_UPPER_BOUND } = simulated.definition;
-    if ((simulated.scheduledRuns ?? 0) >= maxRuns) notes = [...notes, 'max_runs: this is the last one'];
+    if ((simulated.scheduledRuns ?? 0) >= maxRuns) notes = [...notes, 'max_runs: this is the last run'];
     yield { atMs: claimed.scheduledAtMs, notes };
     notes = [];
   }
@@ -48,6 +48,6 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
 function overlapNotes(task: Task): readonly string[] {
   const { overlap } = task.definition;
   if (startedOpenRuns(task).length === 0 || overlap === 'allow') return [];
-  const then = { skip: 'this one is left out', queue: 'this one waits for it', replace: 'it is cancelled' }[overlap];
-  return [`overlap: if the run that is open now has not ended by then, ${then}`];
+  const then = { skip: 'this one is skipped', queue: 'this one waits for it', replace: 'it is cancelled' }[overlap];
+  return [`overlap: if the current run has not finished by then, ${then}`];
 }

@@ -6,15 +6,15 @@ import { replayRoleMachine } from './role-replay.ts';
 export function describeTraceLine(line: TraceLine): string {
   switch (line.what) {
     case 'step':
-      return describeStep(line) || 'checked the time';
+      return describeStep(line) || 'timer tick';
     case 'move':
       return `${line.machine}${line.machine === 'attempt' ? ` ${line.of}` : ''}: ${line.event}, ${line.from} → ${line.to}`;
     case 'note':
       return `${line.kind}${formatNoteFields(line.says)}`;
     case 'gap':
       return line.why === 'unseen'
-        ? `nobody saw what happened before this${line.lines === 0 ? '' : `, at least ${line.lines} lines`}`
-        : `${line.lines} lines were left out`;
+        ? `the trace before this point is missing${line.lines === 0 ? '' : `, at least ${line.lines} lines`}`
+        : `${line.lines} lines were omitted`;
   }
 }
 
@@ -42,7 +42,7 @@ function describeStep(line: StepLine): string {
     const describe = Object.hasOwn(OTHER_DESCRIPTIONS, type) ? OTHER_DESCRIPTIONS[type] : undefined;
     if (describe !== undefined) parts.push(describe(also));
   }
-  if (line.refused !== undefined) parts.push(`${line.refused.length} preconditions did not hold`);
+  if (line.refused !== undefined) parts.push(`${line.refused.length} preconditions failed`);
   return parts.join(' · ');
 }
 
@@ -51,20 +51,20 @@ const OTHER_DESCRIPTIONS: Readonly<Record<string, (also: Readonly<Record<string,
   propose: ({ count }) => `${count} proposed`,
   committed: ({ index }) => `committed ${index}`,
   applied: ({ index }) => `applied ${index}`,
-  refused: ({ count }) => `${count} proposals refused`,
+  refused: ({ count }) => `${count} proposals rejected`,
   'read-ready': ({ count }) => `${count} reads confirmed`,
-  'read-refused': ({ count }) => `${count} reads refused`,
+  'read-refused': ({ count }) => `${count} reads rejected`,
   dropped: ({ from, cause }) => `dropped a message from ${from}: ${cause}`,
   persisted: () => 'on disk',
   'configuration-changed': () => 'members changed',
-  'make-snapshot': () => 'makes a snapshot',
+  'make-snapshot': () => 'creates a snapshot',
   'install-snapshot': () => 'installs a snapshot',
   'snapshot-installed': () => 'snapshot installed',
-  transfer: ({ to }) => `hands leadership over to ${to}`,
-  retire: () => 'is about to stop',
+  transfer: ({ to }) => `transfers leadership to ${to}`,
+  retire: () => 'is shutting down',
   unreachable: ({ peer }) => `cannot reach ${peer}`,
-  'look-for': ({ peer }) => `does not hear ${peer} and looks for it`,
-  absent: ({ peer }) => `${peer} is gone`,
+  'look-for': ({ peer }) => `lost contact with ${peer} and pings it`,
+  absent: ({ peer }) => `${peer} is down`,
 };
 
 /** Describes messages, grouped by kind. */

@@ -33,7 +33,7 @@ export function readTrace(text: string): ParsedTrace | UnreadableTrace {
       return {
         header,
         lines,
-        problem: `The file has more than ${LINES_READ_MAX} lines, which is as many as are shown.`,
+        problem: `The file has more than ${LINES_READ_MAX} lines, which is the maximum that is shown.`,
       };
     }
     const line = tryParseJson(row);
@@ -64,12 +64,12 @@ function readHeader(text: string): { readonly header: TraceHeader; readonly leng
   const format = typeof value === 'object' && value !== null ? (value as Partial<TraceHeader>).format : undefined;
   if (text.trim() === '') return { header: null, problem: 'The file is empty.' };
   if (value === undefined && newline < 0 && isHeaderPrefix(first)) {
-    return { header: null, problem: 'The file is cut: not even its first line is complete.' };
+    return { header: null, problem: 'The file is truncated: its first line is incomplete.' };
   }
   if (format !== TRACE_FORMAT) {
     return {
       header: null,
-      problem: `This is not a trace of xcron: its first line would contain "format":"${TRACE_FORMAT}". Traces are saved from this page, by "xcron cluster read-trace", or by "npm run sim -- --seed 42 --trace FILE".`,
+      problem: `This is not an xcron trace: its first line must contain "format":"${TRACE_FORMAT}". Traces are saved from this page, by "xcron cluster read-trace", or by "npm run sim -- --seed 42 --trace FILE".`,
     };
   }
   const { version } = value as { readonly version?: unknown };
@@ -82,7 +82,7 @@ function readHeader(text: string): { readonly header: TraceHeader; readonly leng
       problem:
         (version as number) > TRACE_VERSION
           ? `${describeNewerVersion(version as number)} It cannot be read at all: open it with the xcron that wrote it.`
-          : 'The first line of this trace is incomplete: the file is damaged.',
+          : 'The first line of this trace is incomplete: the file is corrupt.',
     };
   }
   return { header: value, length: newline < 0 ? text.length : newline + 1 };
@@ -108,10 +108,10 @@ const describeLinesRead = (lines: number): string =>
   lines === 0 ? 'Nothing could be read before it.' : `The ${lines} lines before it are shown.`;
 
 const describeInvalidLine = (number: number, why: string, lines: number): string =>
-  `Line ${number} is not a line of a trace: ${why}. ${describeLinesRead(lines)}`;
+  `Line ${number} is not a valid trace line: ${why}. ${describeLinesRead(lines)}`;
 
 const describeTruncation = (number: number, lines: number): string =>
-  `The file is cut: line ${number} does not end. ${describeLinesRead(lines)}`;
+  `The file is truncated: line ${number} is incomplete. ${describeLinesRead(lines)}`;
 
 function checkCompleteness(
   { version }: TraceHeader,
@@ -123,8 +123,8 @@ function checkCompleteness(
   if (version > TRACE_VERSION) {
     return `${describeNewerVersion(version)} The part that it understands is shown: ${lines} lines${unread === '' ? '' : `, without ${unread}`}.`;
   }
-  if (unread !== '') return `Lines of a kind that this xcron does not know are left out: ${unread}.`;
-  if (end === null) return `The file is cut: its last line is missing. ${lines} lines are shown.`;
+  if (unread !== '') return `Lines of a kind that this xcron does not know were skipped: ${unread}.`;
+  if (end === null) return `The file is truncated: its last line is missing. ${lines} lines are shown.`;
   if (end.lines !== lines) return `The file should have ${end.lines} lines, but has ${lines}: some are missing.`;
   return null;
 }

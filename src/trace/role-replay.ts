@@ -84,5 +84,5 @@ export const GUARD_EXPLANATIONS: Readonly<Record<string, (from: TracedRole, even
   isVoteFree: ({ term, vote }, event) =>
     event.type === 'VOTE_GRANTED' && (vote === null || vote === event.candidate)
       ? ''
-      : `the vote of term ${term} went to ${vote ?? 'nobody'}, and there is only one per term`,
+      : `the vote of term ${term} went to ${vote ?? 'no candidate'}, and there is only one per term`,
 };

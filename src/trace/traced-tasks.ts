@@ -160,6 +160,6 @@ function readContent(data: string): Extract<ReturnType<typeof decodeEntry>, { ok
   }
 }
 
-const CORRUPT_ENTRY_MESSAGE = 'the rest of the entry is not what a node writes: the file is damaged';
+const CORRUPT_ENTRY_MESSAGE = 'the rest of the entry is invalid: the file is corrupt';
 /** When the simulator runs only the consensus core, the entries contain test data instead of events. */
-const NO_TASKS_MESSAGE = 'the entry is not about tasks: this is a run of the consensus core alone';
+const NO_TASKS_MESSAGE = 'the entry contains no task events: this simulation ran only the consensus core';

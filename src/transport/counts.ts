@@ -39,4 +39,4 @@ export const createTransportCounts = (): TransportCounts => ({
 export const maxPayloadWarning = ({ messageBytesMax }: Readonly<TransportCounts>): string | null =>
   messageBytesMax === 0 || messageBytesMax >= MESSAGE_BYTES_MIN
     ? null
-    : `the NATS server takes messages of ${messageBytesMax} bytes at most, and xcron needs ${MESSAGE_BYTES_MIN}: set its max_payload higher, best to 1MB`;
+    : `the NATS server accepts messages of at most ${messageBytesMax} bytes, but xcron needs ${MESSAGE_BYTES_MIN}: raise its max_payload, preferably to 1MB`;

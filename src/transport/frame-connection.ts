@@ -88,7 +88,7 @@ export class FrameConnection {
   get problem(): string | null {
     if (!this.isConnected) return `no NATS server is connected (${this.#disconnectReason})`;
     const [deniedSubject] = this.#reconnecting.forbidden;
-    if (deniedSubject !== undefined) return `the NATS server does not let this node listen to ${deniedSubject}`;
+    if (deniedSubject !== undefined) return `the NATS server does not let this node subscribe to ${deniedSubject}`;
     // Nodes publish constantly, so if publishing is still denied, the server has reported it very recently.
     if (
       this.#deniedPublish === null ||

@@ -293,9 +293,9 @@ class NatsTransport implements Transport {
 
 const DROP_DESCRIPTIONS: Readonly<Record<DropCause, string>> = {
   garbled:
-    'a message that was damaged on its way, or that comes from a node with a cluster secret while this node has none',
+    'a message that was corrupted in transit, or that comes from a node with a cluster secret while this node has none',
   forged: 'a message that is not signed with the secret of this cluster',
   foreign: 'a message from another cluster',
   misaddressed: 'a message to an earlier instance of this node',
-  stale: 'a message that came twice, late, or from an earlier start of its sender',
+  stale: 'a message that is a duplicate, arrived late, or comes from an earlier incarnation of its sender',
 };

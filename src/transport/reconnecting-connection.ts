@@ -127,7 +127,7 @@ export class ReconnectingConnection {
 
   /** Watches a connection's status events until it closes, and returns the reason. */
   async #watchStatus(connection: NatsConnection, subscriptionSet: SubscriptionSet): Promise<string> {
-    let reason = 'the connection broke';
+    let reason = 'the connection was lost';
     for await (const status of connection.status()) {
       const violation = parsePermissionViolation(status);
       if (violation !== null) {
@@ -269,11 +269,11 @@ function resolveServer(hostname: string): Promise<void> {
   return promise;
 }
 
-const NO_RESPONSE = 'it does not answer';
+const NO_RESPONSE = 'it does not respond';
 
 const KNOWN_ERRORS: Readonly<Record<string, string>> = {
   AuthorizationError:
-    'it refuses the login of this node (authorization violation): check user, password, token or certificate',
+    'it rejects the credentials of this node (authorization violation): check user, password, token or certificate',
   UserAuthenticationExpiredError: 'the credentials of this node have expired: renew them',
   TimeoutError: NO_RESPONSE,
   ECONNREFUSED: 'connection refused',

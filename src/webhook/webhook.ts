@@ -88,7 +88,7 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
   if (ageSeconds < -toleranceSeconds)
     throw new CallbackRefused(
       'too_new',
-      `the callback was sent more than ${toleranceSeconds} s in the future: compare the clocks`,
+      `the callback was sent more than ${toleranceSeconds} s in the future: check for clock skew`,
     );
   const token = header('xcron-report-token');
   return {
@@ -116,7 +116,7 @@ function decodeSecret(secret: string): Buffer {
   const text = secret.trim().replace(/^whsec_/, '');
   const key = Buffer.from(text, 'base64');
   if (key.length === 0 || !/^[A-Za-z0-9+/_-]+={0,2}$/.test(text))
-    throw new CallbackRefused('secret_malformed', 'the secret must be base64, with or without whsec_ before it');
+    throw new CallbackRefused('secret_malformed', 'the secret must be base64, with or without the prefix whsec_');
   return key;
 }
 

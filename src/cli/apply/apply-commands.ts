@@ -6,12 +6,12 @@ import type { ExportOptions } from './export.ts';
 
 export function addApplyCommands(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('apply'))
-    .description('create and change tasks until they match files in YAML, JSON or TOML')
+    .description('create and update tasks to match YAML, JSON or TOML files')
     .argument('<FILE...>', 'files with tasks; - reads standard input')
-    .option('--dry-run', 'only say what would change')
+    .option('--dry-run', 'show what would change, without changing anything')
     .option('--set <NAME>', 'name of the set that the tasks belong to (or "set" in the file)')
     .option('--prune', 'cancel tasks of the set that are no longer in the files')
-    .option('--keep-foreign', 'leave tasks alone that have a key of the files, but belong to another set or to none')
+    .option('--keep-foreign', 'skip tasks whose key is in the files but that belong to another set or to no set')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -27,7 +27,7 @@ A file is a list of tasks. Each has a "key", which identifies it when the file i
         url: https://example.com/report
         body: {"kind": "nightly"}
 
-"defaults" next to "tasks" holds fields that all tasks share, and "namespace" says the same as --namespace. If one task is refused, nothing is changed.`,
+"defaults" next to "tasks" holds fields that all tasks share, and "namespace" is equivalent to --namespace. If any task is rejected, nothing is changed.`,
     )
     .action((files: readonly string[], options: ApplyOptions) =>
       run(async (context) => (await import('./apply.ts')).applyTaskFiles(files, options, context)),

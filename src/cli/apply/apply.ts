@@ -48,7 +48,7 @@ export async function applyTaskFiles(
   if (problems.length > 0) return printApplyErrors(problems, options, terminal);
   if (isPruning && sets.size === 0) {
     terminal.err(
-      'xcron: --prune cancels tasks that are no longer in their set, so it needs a set: give --set NAME, or "set" in the file',
+      'xcron: --prune cancels tasks that are no longer in their set, so it needs a set: pass --set NAME, or add "set" to the file',
     );
     return EXIT.usage;
   }
@@ -153,7 +153,7 @@ async function readFiles(files: readonly string[], { set, namespace = null }: Ap
     // of the set.
     if (read.value.tasks.length === 0)
       problems.push(
-        `${name}: there are no tasks in it. To cancel a whole set, use "xcron task cancel --tag set:NAME${formatNamespaceFlag({ namespace: fileNamespace })}"`,
+        `${name}: the file contains no tasks. To cancel a whole set, use "xcron task cancel --tag set:NAME${formatNamespaceFlag({ namespace: fileNamespace })}"`,
       );
     if (read.value.set !== null) sets.add(read.value.set);
     for (const task of read.value.tasks) {
@@ -167,7 +167,7 @@ async function readFiles(files: readonly string[], { set, namespace = null }: Ap
   }
   if (namespaces.size > 1) {
     const named = [...namespaces].map(([one, from]) => `${from}: ${one ?? 'none'}`);
-    problems.push(`one namespace can be applied at a time, and these differ: ${named.join(', ')}`);
+    problems.push(`only one namespace can be applied at a time, and these differ: ${named.join(', ')}`);
   }
   const [only = null] = namespaces.keys();
   return { tasks: [...tasks.values()], namespace: only, sets, problems };

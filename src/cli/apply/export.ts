@@ -49,10 +49,10 @@ export async function exportTasks(options: ExportOptions, context: CommandContex
   const top = { ...(namespace === null ? {} : { namespace }), ...(set === undefined ? {} : { set }) };
   terminal.out(formatTaskFile(adapted, top, format).trimEnd());
   if (unkeyed > 0)
-    terminal.err(`${unkeyed} tasks were left out because they have no key: "xcron task update ID --key KEY" sets one`);
+    terminal.err(`${unkeyed} tasks were skipped because they have no key: "xcron task update ID --key KEY" sets one`);
   if (otherNamespaces.size > 0)
     terminal.err(
-      `the tasks of these namespaces were left out: ${formatNameList([...otherNamespaces].sort().map(toPrintable))}. "xcron export --namespace NAME" prints those of one`,
+      `tasks in these namespaces were skipped: ${formatNameList([...otherNamespaces].sort().map(toPrintable))}. "xcron export --namespace NAME" exports one namespace`,
     );
   return EXIT.done;
 }

@@ -11,6 +11,6 @@ export function describeKubernetesManifest(manifest: unknown): string | null {
   const kind = getField(manifest, 'kind');
   if (typeof getField(manifest, 'apiVersion') !== 'string' || typeof kind !== 'string') return null;
   return kind === 'CronJob'
-    ? 'this is a CronJob of Kubernetes: "xcron task import" makes a task of it'
-    : `this is a ${toPrintable(truncateText(kind, SHOWN_CHARS_MAX))} of Kubernetes, and no task: remove it from the file`;
+    ? 'this is a Kubernetes CronJob: "xcron task import" converts it to a task'
+    : `this is a Kubernetes ${toPrintable(truncateText(kind, SHOWN_CHARS_MAX))}, not a task: remove it from the file`;
 }

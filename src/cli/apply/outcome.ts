@@ -62,7 +62,7 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
     // Printing the end time reveals a mistyped year in the file.
     ...over.map(
       (task) =>
-        `${'over'.padEnd(RESULT_CHARS)}  ${toPrintable(task.key)}  ${findPastEndTime(task) ?? 'all runs are done'}`,
+        `${'over'.padEnd(RESULT_CHARS)}  ${toPrintable(task.key)}  ${findPastEndTime(task) ?? 'all runs have finished'}`,
     ),
   ];
   for (const line of lines.slice(0, PRINTED_LINES_MAX)) terminal.out(line);
@@ -71,28 +71,28 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
   const counts = [
     `${created} created`,
     `${changed} changed`,
-    `${unchanged} unchanged${over.length > 0 ? ` (${over.length} over long ago)` : ''}`,
+    `${unchanged} unchanged${over.length > 0 ? ` (${over.length}  finished long ago)` : ''}`,
     `${cancelled.length} cancelled`,
   ];
   if (taken > 0) counts.push(`${taken} taken over`);
-  if (kept > 0) counts.push(`${kept} left to others`);
-  terminal.out(`${counts.join(' · ')}${isDryRun ? ' (nothing was done: --dry-run)' : ''}`);
+  if (kept > 0) counts.push(`${kept} skipped (other owner)`);
+  terminal.out(`${counts.join(' · ')}${isDryRun ? ' (dry run: nothing was changed)' : ''}`);
   // Without this warning, a task would keep running unnoticed after its entry was removed, or was given another key and
   // schedule.
   if (unlisted.length > 0)
     terminal.err(
-      `xcron: the set also has tasks that are not in the files, and they go on running: ${formatNameList(unlisted.map(displayName))}. --prune cancels them`,
+      `xcron: the set also has tasks that are not in the files, and they keep running: ${formatNameList(unlisted.map(displayName))}. --prune cancels them`,
     );
   if (elsewhere.length > 0)
     terminal.err(
-      `xcron: the set also has these tasks under another namespace or none, and they go on running: ${formatNameList(elsewhere.map(({ id, key }) => toPrintable(`${key} (${id})`)))}. If the tasks have moved, "xcron task cancel ID…" ends the old ones`,
+      `xcron: the set also has these tasks in another namespace or in none, and they keep running: ${formatNameList(elsewhere.map(({ id, key }) => toPrintable(`${key} (${id})`)))}. If the tasks have moved, "xcron task cancel ID…" cancels the old ones`,
     );
   for (const [owner = null, taken] of Map.groupBy(changes.filter(isTakenOver), (change) => change.owner)) {
     const keys = taken.map(({ task }) => toPrintable(task.key));
     terminal.err(
       owner === null
-        ? `xcron: these tasks belonged to no set, and an application may register them: ${formatNameList(keys)}. --keep-foreign leaves such tasks alone`
-        : `xcron: these tasks belonged to the set "${toPrintable(owner)}": ${formatNameList(keys)}. --keep-foreign leaves such tasks alone. If the set has got another name, "xcron task cancel --tag ${toPrintable(tagOfSet(owner))}${formatNamespaceFlag(outcome)}" cancels what else it has`,
+        ? `xcron: these tasks belonged to no set, and an application may register them: ${formatNameList(keys)}. --keep-foreign skips such tasks`
+        : `xcron: these tasks belonged to the set "${toPrintable(owner)}": ${formatNameList(keys)}. --keep-foreign skips such tasks. If the set was renamed, "xcron task cancel --tag ${toPrintable(tagOfSet(owner))}${formatNamespaceFlag(outcome)}" cancels its remaining tasks`,
     );
   }
 }
@@ -102,7 +102,7 @@ const displayName = ({ id, key }: RemoteTask): string => toPrintable(key === '' 
 
 function formatChange({ task, result, changed, owner, fields = [] }: AppliedChange): readonly string[] {
   const ownerSuffix =
-    owner === undefined ? '' : `  (of ${owner === null ? 'no set' : `the set "${toPrintable(owner)}"`})`;
+    owner === undefined ? '' : `  (from ${owner === null ? 'no set' : `the set "${toPrintable(owner)}"`})`;
   const line = `${result.padEnd(RESULT_CHARS)}  ${toPrintable(task.key)}  ${changed.map(toPrintable).join(', ')}`;
   const [first = [], ...rest] = fields.map(({ field, before, after }) => [field, before, '→', after].map(toPrintable));
   const rows = first.length === 0 ? [] : formatTable(first, rest);

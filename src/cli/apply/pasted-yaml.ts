@@ -53,8 +53,8 @@ export function findMisreadWhitespace(documents: readonly Document[], text: stri
 
 export function describeUnicodeSpace(line: string): string {
   const code = UNICODE_SPACE.exec(line)?.[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
-  const description = code === '00A0' ? 'a no-break space (U+00A0)' : `an unusual blank (U+${code})`;
-  return `${description}, which YAML takes for a letter: write a plain space, or put the text in quotation marks`;
+  const description = code === '00A0' ? 'a no-break space (U+00A0)' : `a Unicode space (U+${code})`;
+  return `${description}, which YAML does not treat as whitespace: use a regular space, or put the text in quotation marks`;
 }
 
 /** Matches an unquoted cron expression. This is a common mistake, because `*` starts an alias in YAML. */

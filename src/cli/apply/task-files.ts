@@ -59,14 +59,14 @@ export function parseTaskFile(
   if (!parsed.ok) return refused([parsed.error]);
   const { namespace = null, set = null, defaults = {}, ...unknown } = parsed.value.top;
   const problems = Object.keys(unknown).map(
-    (field) => `${name}: "${toPrintable(field)}" is not known next to "tasks"; allowed: ${TOP_FIELDS.join(', ')}`,
+    (field) => `${name}: "${toPrintable(field)}" is not a known top-level field; allowed: ${TOP_FIELDS.join(', ')}`,
   );
   for (const [field, value] of Object.entries({ namespace, set }))
-    if (value !== null && typeof value !== 'string') problems.push(`${name}: "${field}" must be text`);
+    if (value !== null && typeof value !== 'string') problems.push(`${name}: "${field}" must be a string`);
   const fileNamespace = typeof namespace === 'string' ? namespace : null;
   if (fileNamespace !== null && !isNamespace(fileNamespace))
     problems.push(`${name}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
-  if (!isJsonObject(defaults)) problems.push(`${name}: "defaults" must be an object with fields of a task`);
+  if (!isJsonObject(defaults)) problems.push(`${name}: "defaults" must be an object with task fields`);
   const effectiveSet = givenSet ?? (typeof set === 'string' ? set : null);
   const tasks: FileTask[] = [];
   for (const task of parsed.value.tasks.flatMap(expandKubernetesList)) {
@@ -106,11 +106,11 @@ function prepareTask(
   const { key } = fields;
   if (typeof key !== 'string' || key === '')
     return refused(
-      `${locate('/key')}: the task needs a "key": a text that identifies it when the file is applied again`,
+      `${locate('/key')}: the task needs a "key": a string that identifies it when the file is applied again`,
     );
   if (typeof fields.schedule === 'string' && isRelativeSchedule(tokenize(normalizeScheduleText(fields.schedule))))
     return refused(
-      `${locate('/schedule')}: "${toPrintable(fields.schedule)}" counts from now, and a file is applied again and again: write an instant such as 2027-03-14T07:00:00Z`,
+      `${locate('/schedule')}: "${toPrintable(fields.schedule)}" is relative to the current time, but a file is applied repeatedly: use a timestamp such as 2027-03-14T07:00:00Z`,
     );
   const body = bodyJsonOf(value, fields) ?? bodyText;
   const syntaxError = body === null || body === bodyText ? null : describeJsonError(body);
@@ -229,7 +229,7 @@ function parseTomlFile(name: string, text: string): Result<ParsedFile, string> {
     return refused(`${name}:${error.line}: ${message}${tomlErrorHint(lines[error.line - 1] ?? '')}`);
   }
   const { tasks = [], ...top } = convertDatesToStrings(table) as Record<string, unknown>;
-  if (!Array.isArray(tasks)) return refused(`${name}: write each task below a line [[tasks]]`);
+  if (!Array.isArray(tasks)) return refused(`${name}: put each task under a [[tasks]] header`);
   // The TOML parser provides no line numbers, so a task is located by its table header, and a field by the line that
   // assigns it.
   const headings = lines.flatMap((line, index) => (/^\s*\[\[\s*["']?tasks["']?\s*\]\]/.test(line) ? [index] : []));
@@ -295,7 +295,7 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
       const own = omitTasks(value.value as JsonFields);
       if (top !== null && !isDeepStrictEqual(top, own))
         return refused(
-          `${name}:${lineAt(root)}: what stands next to "tasks" differs from the document before: use a file for each`,
+          `${name}:${lineAt(root)}: the top-level fields other than "tasks" differ from the previous document: use a separate file for each`,
         );
       top = own;
     }

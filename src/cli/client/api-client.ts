@@ -91,7 +91,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
       ? result
       : {
           ...result,
-          message: `the node at ${server} knows no namespaces: its xcron is too old`,
+          message: `the node at ${server} does not support namespaces: its xcron version is too old`,
           affectsAllRequests: true,
         };
   const toConnectionFailure = (server: string, isWrite: boolean, error: unknown): ApiFailure =>
@@ -166,7 +166,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
           server,
         );
         return result.ok
-          ? createFailure(EXIT.unavailable, `the server at ${server} offers no events; ${SERVER_HINT}`)
+          ? createFailure(EXIT.unavailable, `the server at ${server} does not provide an event stream; ${SERVER_HINT}`)
           : result;
       } catch (error) {
         return toConnectionFailure(server, false, error);
@@ -195,7 +195,7 @@ async function readBodyWithLimit(body: AsyncIterable<Buffer>): Promise<string> {
   let bytes = 0;
   for await (const chunk of body) {
     bytes += chunk.length;
-    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`the answer is longer than ${RESPONSE_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
     text += decoder.decode(chunk, { stream: true });
   }
   return text + decoder.decode();
@@ -216,8 +216,12 @@ function interpretResponse(
   if (problem === null) {
     // A proxy in front of the node may report that the node is down in its own error format.
     if (status === 502 || status === 503)
-      return createFailure(EXIT.unavailable, `${server} answers ${status}: there is no node behind this proxy`);
-    if (status === 504 && isWrite) return createFailure(EXIT.unknown, formatUnknownOutcome(`${server} answers 504`));
+      return createFailure(
+        EXIT.unavailable,
+        `${server} responded with ${status}: no node is reachable behind this proxy`,
+      );
+    if (status === 504 && isWrite)
+      return createFailure(EXIT.unknown, formatUnknownOutcome(`${server} responded with 504`));
     return createFailure(
       EXIT.unavailable,
       `the server at ${server} (status ${status}) is not an xcron node; ${SERVER_HINT}`,
@@ -256,8 +260,8 @@ const createFailure = (exit: ExitCode, message: string, retry: number | null = n
   affectsAllRequests: false,
 });
 
-const SERVER_HINT = 'give the address of a node with --server URL or XCRON_SERVER';
-const TOKEN_HINT = 'Put the API token of this node into XCRON_API_TOKEN, or give --api-token-file FILE.';
+const SERVER_HINT = 'give the URL of a node with --server URL or XCRON_SERVER';
+const TOKEN_HINT = 'Set XCRON_API_TOKEN to the API token of this node, or pass --api-token-file FILE.';
 const RETRY_AFTER_DEFAULT_MS = 500;
 
 function retryAfterMs(response: ResponseHead): number {
@@ -266,7 +270,7 @@ function retryAfterMs(response: ResponseHead): number {
 }
 
 const formatUnknownOutcome = (what: string): string =>
-  `${what}\nIt may have been done: look with "xcron task list" before you repeat it.`;
+  `${what}\nThe request may have been executed: check with "xcron task list" before you retry.`;
 
 /** Errors that occur before a connection is established, so the node cannot have executed the request. */
 const CONNECT_ERROR_CODES = new Set([
@@ -285,9 +289,9 @@ const CERTIFICATE_ERROR_CODE = /CERT|VERIFY_LEAF_SIGNATURE/;
 function connectionHint(code: string, server: string): string {
   if (code === 'ECONNREFUSED') return 'Start one with "xcron serve" (in a clone: npm start)';
   if (CERTIFICATE_ERROR_CODE.test(code))
-    return 'If you trust this server, put the file of the authority that signed its certificate into NODE_EXTRA_CA_CERTS';
+    return 'If you trust this server, set NODE_EXTRA_CA_CERTS to the certificate file of the CA that signed its certificate';
   const isClosed = code === 'UND_ERR_SOCKET' || code === 'ECONNRESET';
-  return isClosed && server.startsWith('http:') ? 'If the node speaks HTTPS, write https:// in its address' : '';
+  return isClosed && server.startsWith('http:') ? 'If the node serves HTTPS, use https:// in its URL' : '';
 }
 
 interface RequestedServers {
@@ -301,9 +305,9 @@ function connectionFailure({ server, servers }: RequestedServers, isWrite: boole
   const hint = connectionHint(code, server);
   if (CONNECT_ERROR_CODES.has(code) || CERTIFICATE_ERROR_CODE.test(code) || !isWrite) {
     const advice = hint === '' ? `G${SERVER_HINT.slice(1)}` : `${hint}, or ${SERVER_HINT}`;
-    return createFailure(EXIT.unavailable, `no node answers at ${servers.join(' or ')} (${reason}). ${advice}.`);
+    return createFailure(EXIT.unavailable, `no node is reachable at ${servers.join(' or ')} (${reason}). ${advice}.`);
   }
-  const message = `${server} gave no answer (${reason}).${hint === '' ? '' : ` ${hint}.`}`;
+  const message = `${server} did not respond (${reason}).${hint === '' ? '' : ` ${hint}.`}`;
   return { ...createFailure(EXIT.unknown, formatUnknownOutcome(message)), retryAfterMs: 0 };
 }
 

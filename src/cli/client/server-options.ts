@@ -23,7 +23,7 @@ export function addServerOptions(command: Command): Command {
     .addOption(
       new Option(
         '--server <URL>',
-        `the node to ask, or several, separated by commas (XCRON_SERVER; default ${DEFAULT_SERVER})`,
+        `URL of the node, or a comma-separated list of URLs (XCRON_SERVER; default ${DEFAULT_SERVER})`,
       ),
     )
     .addOption(new Option('--api-token-file <FILE>', 'file that holds the API token (or XCRON_API_TOKEN)'));
@@ -44,7 +44,7 @@ export const formatNamespaceFlag = ({ namespace }: Pick<ApiClient, 'namespace'>)
  * expects.
  */
 export const printTargetNode = (terminal: Terminal, { server, namespace }: ApiClient): void =>
-  terminal.err(`xcron: the node is ${server}${namespace === null ? '' : `, and the namespace ${namespace}`}`);
+  terminal.err(`xcron: using node ${server}${namespace === null ? '' : `, namespace ${namespace}`}`);
 
 function isPlainUrl(text: string): boolean {
   const url = URL.parse(text);
@@ -72,7 +72,7 @@ export function openClient(options: ServerOptions, { terminal, environment }: Co
   const namespace = options.namespace === null ? environment.XCRON_NAMESPACE || null : (options.namespace ?? null);
   if (namespace !== null && !isNamespace(namespace)) {
     const namespaceSource = options.namespace === null ? 'XCRON_NAMESPACE' : '--namespace';
-    terminal.err(`xcron: ${namespaceSource} is "${toPrintable(namespace)}", and ${NAMESPACE_FORMAT_MESSAGE}`);
+    terminal.err(`xcron: ${namespaceSource} is "${toPrintable(namespace)}", but ${NAMESPACE_FORMAT_MESSAGE}`);
     return null;
   }
   const token = readToken(options, environment);
@@ -93,9 +93,9 @@ function warnAboutIgnoredVariables(
   hasNoToken: boolean,
 ): void {
   if (hasNoServer && XCRON_URL && XCRON_URL !== DEFAULT_SERVER)
-    terminal.err(`xcron: XCRON_URL is set, but commands read XCRON_SERVER: this one asks ${DEFAULT_SERVER}`);
+    terminal.err(`xcron: XCRON_URL is set, but commands read XCRON_SERVER: this command connects to ${DEFAULT_SERVER}`);
   if (hasNoToken && XCRON_TOKEN)
-    terminal.err('xcron: XCRON_TOKEN is set, but commands read XCRON_API_TOKEN: this one sends no token');
+    terminal.err('xcron: XCRON_TOKEN is set, but commands read XCRON_API_TOKEN: this command sends no token');
 }
 
 type TokenResult = { readonly problem: null; readonly value: string | null } | { readonly problem: string };
@@ -108,7 +108,7 @@ function readToken(options: ServerOptions, environment: CommandContext['environm
     const token = SETTINGS.apiToken.read(text);
     if (token !== null) return { problem: null, value: token };
     const source = file ? toPrintable(file) : 'XCRON_API_TOKEN';
-    return { problem: `${source} holds no token; allowed: ${SETTINGS.apiToken.allowed}` };
+    return { problem: `${source} does not contain a valid token; allowed: ${SETTINGS.apiToken.allowed}` };
   } catch (error) {
     return {
       problem: `the token file cannot be read: ${error instanceof Error ? toPrintable(error.message) : 'unknown'}`,

@@ -24,10 +24,10 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     run((context) => runAdminOperation(name, {}, options, context));
 
   for (const [name, description] of [
-    ['status', 'show the state of the cluster, as the node you ask sees it'],
-    ['members', 'list the members; only the leader knows how far behind each of them is'],
+    ['status', 'show the state of the cluster, as seen by the node that you connect to'],
+    ['members', 'list the members; only the leader knows their replication lag'],
     ['audit', 'list the operations that were requested and their outcomes, newest first'],
-    ['history', 'list what happened to the cluster and why: leaders, nodes, members, operations'],
+    ['history', 'list cluster events and their causes: leader changes, nodes, membership, operations'],
   ] as const) {
     addSubcommand(name, description).action((options: ClusterOptions) =>
       run((context) => showCluster(name, options, context)),
@@ -50,19 +50,25 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
   addSubcommand('promote', 'make a learner a voter now, if it has caught up')
     .argument('<NODE>', 'node id')
     .action(actionWithInput('promote', (node_id) => ({ node_id })));
-  addSubcommand('remove', 'remove a member; others send the callbacks that it had claimed')
+  addSubcommand('remove', 'remove a member; other nodes send the callbacks that it had claimed')
     .argument('<NODE>', 'node id')
-    .option('--accept-lost-majority', 'remove it even if too few of the remaining voters answer to form a majority')
+    .option(
+      '--accept-lost-majority',
+      'remove it even if too few of the remaining voters are reachable to form a quorum',
+    )
     .action(
       actionWithInput('remove', (node_id, { acceptLostMajority }) => ({
         node_id,
         ...(acceptLostMajority === true ? { accept_lost_majority: true } : {}),
       })),
     );
-  addSubcommand('transfer', 'hand the leadership to another node')
-    .argument('[NODE]', 'the voter that is to lead (default: the one that is most up to date)')
+  addSubcommand('transfer', 'transfer leadership to another node')
+    .argument('[NODE]', 'the voter that should become leader (default: the most up-to-date one)')
     .action(actionWithInput('transfer', (node_id) => (node_id === undefined ? {} : { node_id })));
-  addSubcommand('drain', 'give a node no new callbacks and no leadership; it finishes those that it has')
+  addSubcommand(
+    'drain',
+    'stop assigning callbacks and leadership to a node; it finishes the callbacks that it has claimed',
+  )
     .argument('<NODE>', 'node id')
     .option('--accept-no-sender', 'drain it even if no other node is left to send callbacks')
     .action(
@@ -78,10 +84,10 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     actionWithoutInput('pause'),
   );
   addSubcommand('resume', 'resume all scheduling').action(actionWithoutInput('resume'));
-  addSubcommand('set-limit', 'create or change a limit that several tasks share')
-    .argument('<NAME>', 'name of the limit, which tasks give as "limit"')
-    .option('--concurrency <N>', 'how many callbacks may be in progress at the same time')
-    .option('--rate <RATE>', 'how many callbacks may start, such as 10/s, 300/m or 1000/h')
+  addSubcommand('set-limit', 'create or change a concurrency or rate limit that several tasks share')
+    .argument('<NAME>', 'name of the limit, which tasks reference in "limit"')
+    .option('--concurrency <N>', 'maximum number of callbacks in flight')
+    .option('--rate <RATE>', 'maximum rate at which callbacks start, such as 10/s, 300/m or 1000/h')
     .action(
       actionWithInput('set-limit', (name, { concurrency, rate }) => ({
         name,
@@ -97,7 +103,7 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     .action(actionWithInput('run-task', (task_id) => ({ task_id })));
 
   const addNodeSubcommand = (name: string, description: string): Command =>
-    addSubcommand(name, description).option('--node <NODE>', 'the node to use (default: the one you ask)');
+    addSubcommand(name, description).option('--node <NODE>', 'the node to use (default: the one that you connect to)');
   addNodeSubcommand('snapshot', 'write a snapshot of the state now, and drop the log entries that it covers').action(
     actionWithoutInput('snapshot'),
   );
@@ -109,7 +115,7 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
       cluster.createArgument('<LEVEL>', 'error, warn, info or debug').choices(['error', 'warn', 'info', 'debug']),
     )
     .action(actionWithInput('log-level', (level) => ({ level })));
-  addNodeSubcommand('trace', 'start or stop recording the inputs and outputs of consensus on a node')
+  addNodeSubcommand('trace', 'start or stop recording the Raft inputs and outputs on a node')
     .addArgument(cluster.createArgument('<SWITCH>', 'on or off').choices(['on', 'off']))
     .action(actionWithInput('trace', (wanted) => ({ on: wanted === 'on' })));
   addNodeSubcommand('read-trace', 'print the recorded trace, one JSON line for each step').action(
@@ -137,7 +143,7 @@ export interface ClusterOptions extends ServerOptions {
  * help.
  */
 const OFFLINE_RESTORE_HELP =
-  'no node answers. To restore a backup, make sure that no node of the old cluster runs, run ' +
+  'no node is reachable. To restore a backup, make sure that no node of the old cluster is running, run ' +
   "'xcron store restore FILE --data-dir NEW' for one of them, start it, and let the others join with empty data directories";
 
 /** Requests one admin operation and prints its result. */
@@ -191,7 +197,7 @@ async function openClientForNode(options: ClusterOptions, context: CommandContex
   const downgradeReason = `is at ${toPrintable(url)}, and a request made through https is not forwarded unencrypted`;
   const reason =
     wanted === undefined ? 'is not a member' : url === '' ? 'does not report its HTTP address' : downgradeReason;
-  terminal.err(`xcron: ${toPrintable(options.node)} ${reason}: ask that node directly, with --server URL`);
+  terminal.err(`xcron: ${toPrintable(options.node)} ${reason}: connect to that node directly with --server URL`);
   return EXIT.refused;
 }
 
@@ -298,7 +304,7 @@ function formatHistoryTable(items: unknown): readonly string[] {
       [toPrintable(getText(item, 'why')), repetitions].filter(Boolean).join('; '),
     ];
   });
-  return formatTable(['AT', 'WHAT', 'WHY, OR WHAT CAME OF IT'], rows);
+  return formatTable(['AT', 'EVENT', 'CAUSE OR OUTCOME'], rows);
 }
 
 function formatAuditOutcome(record: unknown): string {

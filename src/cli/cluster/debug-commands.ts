@@ -33,7 +33,7 @@ async function printGraph(name: string | undefined, { terminal }: CommandContext
   for (const machineName of names) {
     const machine = Object.hasOwn(machines, machineName) ? machines[machineName] : undefined;
     if (machine === undefined) {
-      terminal.err(`xcron: there is no machine "${machineName}"; there are ${Object.keys(machines).join(', ')}`);
+      terminal.err(`xcron: machine "${machineName}" does not exist; available: ${Object.keys(machines).join(', ')}`);
       return EXIT.usage;
     }
     // If there are several diagrams, each begins with its name as a Mermaid comment.

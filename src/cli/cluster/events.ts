@@ -17,12 +17,12 @@ import { toPrintable } from '../terminal.ts';
 
 export function addEventsCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('events'))
-    .description('print events, one a line, until Ctrl-C; continues at another node if this one stops')
+    .description('print events, one per line, until Ctrl-C; fails over to another node if this one stops')
     .option('--kind <KINDS>', 'only these kinds, separated by commas; docs/events.md lists them')
     .option('--task <ID>', 'only events of this task')
     .option('--after <ID>', 'continue after the event with this id')
     .option('--oldest', 'start with the oldest event that is still in the log')
-    .option('--json', "print the API's JSON, one object a line")
+    .option('--json', "print the API's JSON, one object per line")
     .action((options: EventsOptions) => run((context) => printEvents(options, context)));
 }
 
@@ -47,7 +47,7 @@ async function waitForStdoutDrain(signal: AbortSignal): Promise<void> {
 async function printEvents(options: EventsOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   if (options.after !== undefined && options.oldest === true)
-    return printUsageError(terminal, '--after and --oldest both say where to start; give only one of them');
+    return printUsageError(terminal, '--after and --oldest both set the start position; pass only one of them');
   const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const stopping = new AbortController();
@@ -144,7 +144,7 @@ async function tailEvents(options: TailOptions): Promise<ApiFailure | null> {
     const opened = await client.open(eventsPath(options.query, lastId), signal);
     if (signal.aborted) return null;
     if (opened.ok) {
-      if (hasConnected) onConnectionMessage(`continuing at ${client.server}`);
+      if (hasConnected) onConnectionMessage(`resuming at ${client.server}`);
       hasConnected = true;
       consecutiveFailures = 0;
       const disconnected = new AbortController();

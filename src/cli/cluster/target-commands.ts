@@ -7,33 +7,33 @@ import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
 
 /** Adds `xcron target`, which inspects and configures callback targets. */
 export function addTargetCommands(program: Command, run: ActionRunner): void {
-  const target = program.command('target').description('operate the targets of callbacks');
+  const target = program.command('target').description('inspect and manage callback targets');
 
   addServerOptions(target.command('list'))
     .description(
-      'list the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
+      'list the targets that are down, have a backlog or have their own concurrency limit, with their queues, and the health checks',
     )
     .option('--json', "print the API's JSON")
     .action((options: TargetOptions) => run((context) => listTargets(options, context)));
 
   addServerOptions(target.command('retry'))
     .description(
-      'probe the targets below a URL now, and send their waiting retries; use it as the last step of a deploy',
+      'probe the targets under a URL now, and send their pending retries; use it as the last step of a deploy',
     )
     .argument('<URL>', 'the URL of a task, a URL prefix, or a target as "xcron target list" shows it')
     .option('--json', "print the API's JSON")
     .action((url: string, options: TargetOptions) => run((context) => retryTarget(url, options, context)));
 
   addServerOptions(target.command('set'))
-    .description('set the concurrency of a target, the health check of a URL prefix, or both')
+    .description('set the concurrency limit of a target, the health check of a URL prefix, or both')
     .argument(
       '<URL>',
-      'scheme, host and port, such as https://api.example; a health check can be limited to a path below it',
+      'scheme, host and port, such as https://api.example; a health check can be limited to a path under it',
     )
-    .option('--concurrency <N>', 'how many requests all nodes together send to the origin at a time, or "default"')
+    .option('--concurrency <N>', 'maximum number of requests in flight to the origin, across all nodes, or "default"')
     .option(
       '--health-check <URL>',
-      'a URL, a path such as /healthz, or "none"; runs below the prefix wait while the check fails',
+      'a URL, a path such as /healthz, or "none"; runs under the prefix wait while the check fails',
     )
     .option('--json', "print the API's JSON")
     .action((url: string, options: SetOptions) => run((context) => setTarget(url, options, context)));
@@ -76,9 +76,9 @@ async function listTargets(options: TargetOptions, context: CommandContext): Pro
   const lines = formatTables(targets, getField(response.json, 'overflow'), getField(response.json, 'health_checks'));
   if (options.json === true) terminal.out(response.text.trimEnd());
   else if (lines.length === 0)
-    terminal.err('no run waits for a target, and no target has its own concurrency or a health check');
+    terminal.err('no runs are waiting for a target, and no target has its own concurrency limit or a health check');
   else for (const line of lines) terminal.out(line);
-  if (getField(response.json, 'more') === true) terminal.err(`these are the first ${targets.length}; there are more`);
+  if (getField(response.json, 'more') === true) terminal.err(`showing the first ${targets.length}; there are more`);
   return EXIT.done;
 }
 
@@ -145,7 +145,7 @@ async function retryTarget(url: string, options: TargetOptions, context: Command
   const { items: targets } = readPage(response.json);
   if (options.json === true) terminal.out(response.text.trimEnd());
   else if (targets.length === 0) {
-    terminal.out(`no run waits for ${toPrintable(url)}, and it is not known to be down`);
+    terminal.out(`no runs are waiting for ${toPrintable(url)}, and it is not known to be down`);
     terminal.err('To retry its dead letters, use "xcron task retry --target URL".');
   } else for (const target of targets) terminal.out(formatRetryResult(target));
   return EXIT.done;
@@ -157,5 +157,7 @@ function formatRetryResult(target: unknown): string {
   const runs = `${waiting} ${waiting === '1' ? 'run' : 'runs'}`;
   const state = getText(target, 'state');
   if (state === 'returning') return `${name} has recovered; left to send: ${runs}`;
-  return waiting === '0' ? `${name} is down, and no run waits for it` : `${name} is retried now, for ${runs}`;
+  return waiting === '0'
+    ? `${name} is down, and no runs are waiting for it`
+    : `${name} is being retried now, for ${runs}`;
 }

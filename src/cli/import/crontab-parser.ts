@@ -215,7 +215,9 @@ function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean)
   const user = findLeadingUser(read.command);
   return user === null
     ? read
-    : rejectLine(`"${user}" is a user, which only a system crontab has before the command: remove it from this line`);
+    : rejectLine(
+        `"${user}" is a user name, and only a system crontab has one before the command: remove it from this line`,
+      );
 }
 
 function readEntry(content: string): ParsedLine {
@@ -234,7 +236,7 @@ function isAnacron(entry: string): boolean {
   return name !== '' && !FIELD.test(name);
 }
 const ANACRON_MESSAGE =
-  'this is a line of an anacrontab, with a number of days, a delay and a name. Write the time at which it is to run, such as "5 3 * * *", in their place';
+  'this is an anacrontab line, with a period in days, a delay and a name. Replace them with a cron expression, such as "5 3 * * *"';
 
 function stripUserColumn(schedule: string, command: string): ParsedLine {
   const [user, rest] = splitLeadingWords(command, 1);
@@ -242,7 +244,9 @@ function stripUserColumn(schedule: string, command: string): ParsedLine {
   if (rest === '') return rejectLine(`there is no command after ${shown}, which is the user name in a system crontab`);
   return mayStartWithUser(command)
     ? taskLine(schedule, rest, command)
-    : rejectLine(`${shown} is no user, which a system crontab has before the command: add one, or use --no-users`);
+    : rejectLine(
+        `${shown} is not a user name, and a system crontab needs one before the command: add one, or use --no-users`,
+      );
 }
 
 const rejectLine = (reason: string): ParsedLine => ({ kind: 'refused', reason });
@@ -299,7 +303,7 @@ function resolveSixFields(six: string, command: string): ParsedLine {
   if (!/ \*\S*$/.test(six) || six.includes('?') || !isValid(five)) return taskLine(six, command);
   if (!isValid(six)) return taskLine(five, command);
   return rejectLine(
-    `six fields can be read in two ways: write "${five}" if the last one is the year, and "${six} *" if the first one is the second`,
+    `six fields are ambiguous: write "${five}" if the last one is the year, and "${six} *" if the first one is the seconds`,
   );
 }
 

@@ -39,7 +39,7 @@ export async function importTasks(file: string, options: ImportOptions, context:
   if (isPruning && options.set === undefined && file === '-')
     return printUsageError(
       terminal,
-      `--prune has to know which crontab this is: add --set "${toPrintable(defaultSetName(file))}"`,
+      `--prune needs a set name to identify this crontab: add --set "${toPrintable(defaultSetName(file))}"`,
     );
   if (isPruning) printTargetNode(terminal, client);
   const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
@@ -117,7 +117,7 @@ const JOB_SHOWN_CHARS_MAX = 60;
 function formatMissingUrlError(entries: readonly ImportEntry[]): string {
   const jobs = new Set(entries.map(({ body, job }) => String(body.image ?? body.unit ?? job.command)));
   const jobList = formatNameList([...jobs].map((jobName) => toPrintable(truncateText(jobName, JOB_SHOWN_CHARS_MAX))));
-  return `--url is missing: xcron calls a URL, and what answers there does the work${jobList === '' ? '' : ` of ${jobList}`}`;
+  return `--url is missing: xcron calls a URL, and the target at that URL does the work${jobList === '' ? '' : ` of ${jobList}`}`;
 }
 
 const NOTHING_CREATED = { created: 0, paused: 0, existing: 0, refused: [], unknown: [] };

@@ -21,7 +21,7 @@ export function parseImportFile(source: string, { path, users }: ImportFileOptio
   if (/^[ \t]*\[Timer\]/m.test(text)) return ok(parseSystemdTimers(text.split('\n'), path));
   if (/^[ \t]*(?:- +|\{ *)?["']?(?:apiVersion|kind)["']? *:/m.test(text)) return ok(parseCronJobs(text));
   if (/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])/m.test(text))
-    return refused('this is a file of tasks, and no crontab: use "xcron apply"');
+    return refused('this is a task file, not a crontab: use "xcron apply"');
   const crontab = parseCrontabFile(text, { path, users });
   if (crontab.ambiguityError !== undefined) return refused(crontab.ambiguityError);
   const { system, hasUsers, settings } = crontab;
@@ -32,7 +32,7 @@ export function parseImportFile(source: string, { path, users }: ImportFileOptio
     refused: crontab.refused,
     unused: settings.map(({ line, reason: name }) => ({
       ...{ line, name },
-      reason: name === 'TZ' ? 'it does not change when lines fire, CRON_TZ= does' : 'the command is not run here',
+      reason: name === 'TZ' ? 'it does not affect fire times; use CRON_TZ= for that' : 'xcron does not run the command',
     })),
     notes: hasUsers ? ['This is a system crontab: the user before each command is ignored'] : [],
   });

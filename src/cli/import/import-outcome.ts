@@ -82,7 +82,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
   printLines(changed, (reason) => reason);
   printLines(cancelled, (reason) => reason);
   printLines(describeSimilarTasks(outcome), (reason) => reason);
-  printLines(outcome.refused, (reason) => `refused: ${reason}`);
+  printLines(outcome.refused, (reason) => `rejected: ${reason}`);
   for (const [reason, same] of Map.groupBy(outcome.differences, (one) => one.reason))
     terminal.err(`line${same.length > 1 ? 's' : ''} ${formatRanges(same.map(({ line }) => line))}: ${reason}`);
   printLines(outcome.unknown, (reason) => `outcome unknown: ${reason}`);
@@ -92,29 +92,31 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
   const existingCount = existing + outcome.existing;
   if (existingCount > 0) counts.push(`${existingCount} already created by an earlier import`);
   if (cancelled.length > 0) counts.push(`${cancelled.length} cancelled since then`);
-  if (ended > 0) counts.push(`${ended} without a line ${isDryRun ? 'would be ended' : 'ended'}`);
-  counts.push(`${outcome.refused.length} refused`);
+  if (ended > 0) counts.push(`${ended} no longer in the file ${isDryRun ? 'would be pruned' : 'pruned'}`);
+  counts.push(`${outcome.refused.length}  rejected`);
   if (outcome.unknown.length > 0) counts.push(`${outcome.unknown.length} unknown`);
-  if (outcome.notAttempted > 0) counts.push(`${outcome.notAttempted} not tried`);
+  if (outcome.notAttempted > 0) counts.push(`${outcome.notAttempted} not attempted`);
   terminal.out(counts.join(' · '));
   printRemovedTasks(outcome, options, terminal);
   if (outcome.stopped !== null) terminal.err(`xcron: stopped: ${outcome.stopped.message}`);
   if (isDryRun && lookupFailure !== null) terminal.err(`xcron: not compared with a node: ${lookupFailure.message}`);
   if (!isDryRun) {
-    terminal.out('Importing the same lines again creates no second tasks (unless you give --repeat).');
+    terminal.out('Importing the same lines again does not create duplicate tasks (unless you pass --repeat).');
   }
   // Existing tasks keep their own time zone.
   if (outcome.created > 0 && file.entries.some((entry) => entry.timezone === null)) {
     const usesMachineZone = options.timezone === undefined && file.kind !== 'cronjob';
-    const defaultReason = usesMachineZone ? 'the time zone of this machine' : 'as nearly all clusters have it';
-    const note = options.timezone === undefined ? `, ${defaultReason}; use --timezone for another` : '';
+    const defaultReason = usesMachineZone
+      ? 'the time zone of this machine'
+      : 'the time zone of nearly all Kubernetes clusters';
+    const note = options.timezone === undefined ? `, ${defaultReason}; use --timezone to change it` : '';
     terminal.out(
       `${IMPORT_KIND_LABELS[file.kind].withoutZone} ${isDryRun ? 'were checked' : 'fire'} in ${timezone}${note}.`,
     );
     const systemZone = usesMachineZone ? findConflictingSystemZone(timezone) : null;
     if (systemZone !== null) {
       terminal.err(
-        `The variable TZ says ${timezone}, and /etc/localtime ${systemZone}: if ${file.kind === 'timer' ? 'systemd' : 'cron'} was not started with this TZ, repeat this with --timezone ${systemZone}`,
+        `The TZ variable is ${timezone}, but /etc/localtime is ${systemZone}: if ${file.kind === 'timer' ? 'systemd' : 'cron'} was not started with this TZ, repeat this import with --timezone ${systemZone}`,
       );
     }
   }
@@ -134,7 +136,7 @@ function printDryRunTable({ previews = [], plan, removedTasks, file }: ImportOut
     const now = task === undefined ? (before.get(line) ?? '-') : describeCurrentState(line, task);
     return [String(line.line), when, next, command, ...(hasTasks ? [toPrintable(now)] : [])];
   });
-  const head = ['LINE', 'WHEN', 'NEXT', IMPORT_KIND_LABELS[file.kind].column, ...(hasTasks ? ['NOW'] : [])];
+  const head = ['LINE', 'WHEN', 'NEXT', IMPORT_KIND_LABELS[file.kind].column, ...(hasTasks ? ['CURRENT'] : [])];
   const fullTable = formatTable(head, rows);
   const isWide = fullTable.some((row) => row.length > TABLE_CHARS_MAX);
   const shown = isWide ? formatTable(omitNextColumn(head), rows.map(omitNextColumn)) : fullTable;
@@ -144,7 +146,7 @@ function printDryRunTable({ previews = [], plan, removedTasks, file }: ImportOut
 
 function describeCurrentState(line: ImportLine, task: ImportedTask): string {
   if (!isActive(task)) return task.state;
-  return formatNameList(findTaskDrift(line, task).map(({ current }) => current)) || 'the same';
+  return formatNameList(findTaskDrift(line, task).map(({ current }) => current)) || 'unchanged';
 }
 
 function printRemovedTasks(
@@ -153,17 +155,17 @@ function printRemovedTasks(
   terminal: Terminal,
 ): void {
   const { url, prune, file, set, dryRun } = options;
-  const ended = dryRun === true ? 'would be ended' : 'ended';
+  const ended = dryRun === true ? 'would be pruned' : 'pruned';
   for (const { task, line, isPruned, sharedWith } of removedTasks.slice(0, PRINTED_LINES_MAX)) {
     const notes = [
-      ...(line === null ? [] : [`line ${line.line} has it at ${line.job.schedule}`]),
+      ...(line === null ? [] : [`line ${line.line} now runs it at ${line.job.schedule}`]),
       ...(task.url === url ? [] : [`it calls ${task.url}`]),
       ...(sharedWith === null
         ? []
-        : [`the ${IMPORT_KIND_LABELS[importFile.kind].noun} "${sharedWith}" has it as well`]),
+        : [`the ${IMPORT_KIND_LABELS[importFile.kind].noun} "${sharedWith}" also contains it`]),
     ];
     const jobLabel = `${task.job.schedule} ${truncateText(task.job.command, COMMAND_SHOWN_CHARS_MAX)}`;
-    const summary = `${isPruned && sharedWith === null ? ended : 'without a line'}: ${jobLabel}`;
+    const summary = `${isPruned && sharedWith === null ? ended : 'no longer in the file'}: ${jobLabel}`;
     const message = toPrintable(notes.length === 0 ? summary : `${summary} (${notes.join('; ')})`);
     if (isPruned) terminal.out(message);
     else terminal.err(message);
@@ -178,9 +180,9 @@ function printRemovedTasks(
   const selector =
     exclusiveIds.length === removedTasks.length ? `--tag '${toPrintable(tagOfSet(set))}'` : exclusiveIds.join(' ');
   const advice = isEmpty
-    ? `"xcron task cancel ${selector}${formatNamespaceFlag(options)}" ends all that no other crontab has`
-    : `--prune${setFlag} ends them${prune === true ? ' when all lines are taken' : ''}`;
-  terminal.err(`xcron: tasks of earlier imports that have no line any more go on running. ${advice}`);
+    ? `"xcron task cancel ${selector}${formatNamespaceFlag(options)}" cancels those that are not in another crontab`
+    : `--prune${setFlag} cancels them${prune === true ? '  once all lines are accepted' : ''}`;
+  terminal.err(`xcron: tasks from earlier imports that are no longer in the file keep running. ${advice}`);
 }
 
 /**
@@ -191,7 +193,7 @@ const describeSimilarTasks = ({ plan, file }: ImportOutcome): readonly LineMessa
   [...plan.similar].map(([{ line }, task]) => {
     const [set] = setsOf(task);
     const note = set === undefined ? '' : ` for the ${IMPORT_KIND_LABELS[file.kind].noun} "${set}"`;
-    const reason = `task ${task.id} runs this command at ${task.schedule}${note}, and goes on. If this line takes its place: xcron task cancel ${task.id}`;
+    const reason = `task ${task.id} runs this command at ${task.schedule}${note}, and keeps running. If this line replaces it: xcron task cancel ${task.id}`;
     return { line, reason };
   });
 

@@ -27,7 +27,7 @@ export function parseCronJobs(source: string): ImportFile {
   const helm = HELM_TEMPLATE.exec(source);
   if (helm !== null) {
     const line = source.slice(0, helm.index).split('\n').length;
-    const reason = 'this is a template of Helm: import what "helm template" makes of it';
+    const reason = 'this is a Helm template: import the output of "helm template"';
     return { ...file, refused: [{ line, reason }], notes: [] };
   }
   const read = parseKubernetesManifests(source);
@@ -43,7 +43,7 @@ export function parseCronJobs(source: string): ImportFile {
   const notes =
     skippedKinds.size === 0
       ? []
-      : [`Passed over, because only CronJobs become tasks: ${formatNameList([...skippedKinds])}`];
+      : [`Skipped, because only CronJobs become tasks: ${formatNameList([...skippedKinds])}`];
   return { ...file, notes };
 }
 
@@ -58,7 +58,7 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
   const name = getText(metadata, 'name');
   if (typeof schedule !== 'string' || name === '') {
     const missing = name === '' ? 'metadata.name' : 'spec.schedule';
-    const reason = `the CronJob has no ${missing}. If this is a part for Kustomize, import what "kubectl kustomize" makes of it`;
+    const reason = `the CronJob has no ${missing}. If this is a Kustomize patch, import the output of "kubectl kustomize"`;
     return { line, reason };
   }
   const body = {
@@ -77,11 +77,11 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
   const backoff = Number(getField(job, 'backoffLimit') ?? Number.NaN);
   if (readSeconds(spec, 'startingDeadlineSeconds') !== null) {
     const reason =
-      'a missed run is made up for, however late. give_up_after would limit that, and how long a run takes';
+      'xcron catches up on a missed run, however late it is. give_up_after would limit that delay, but also the duration of a run';
     unused.push({ line: lineOf('spec', 'startingDeadlineSeconds'), name: 'startingDeadlineSeconds', reason });
   }
   if (deadlineSec !== null && deadlineSec * 1_000 > TIMEOUT_MAX_MS) {
-    const reason = `an answer is awaited for ${serializeDuration(TIMEOUT_MAX_MS)} at most. Longer jobs report their end, with completion: report`;
+    const reason = `xcron waits for a response for ${serializeDuration(TIMEOUT_MAX_MS)} at most. For longer jobs, set completion: report and have the job report its completion`;
     const at = lineOf('spec', 'jobTemplate', 'spec', 'activeDeadlineSeconds');
     unused.push({ line: at, name: 'activeDeadlineSeconds', reason });
   }

@@ -48,7 +48,7 @@ function convertExpression(event: string, timezone: string | null): Result<Conve
   const weekdays = parseWeekdays(weekdaySpec);
   const parts = DATE_AND_TIME.exec(text.slice(weekdaySpec.length).trim());
   const [, year = '*', month = '*', sign, day = '*', hour = '0', minute = '0', second = '0'] = parts ?? [];
-  if (/\.0*[1-9]/.test(second.replaceAll('..', '-'))) return refused('xcron has no fractions of seconds');
+  if (/\.0*[1-9]/.test(second.replaceAll('..', '-'))) return refused('xcron does not support fractional seconds');
   const isFromEnd = sign === '~';
   const years = parseComponent(year, 0, 2199);
   const dates = parseComponent(day, 1, isFromEnd ? 28 : 31, isFromEnd);
@@ -60,13 +60,13 @@ function convertExpression(event: string, timezone: string | null): Result<Conve
   const seconds = parseComponent(second.replace(/\.0+/g, ''), 0, 59);
   const isParsed = parts !== null && text !== '' && weekdays !== null;
   if (!isParsed || !years || !months || !dates || !hours || !minutes || !seconds)
-    return refused(`${JSON.stringify(event.slice(0, 64))} is no calendar event: see systemd.time(7)`);
+    return refused(`${JSON.stringify(event.slice(0, 64))} is not a calendar event: see systemd.time(7)`);
   if (years.text !== '*')
-    return refused(`a schedule has no year, such as ${year}: for a single run, use "xcron task create"`);
+    return refused(`a schedule cannot contain a year, such as ${year}: for a single run, use "xcron task create"`);
   const days = toDayFields(dates, isFromEnd, weekdays);
   if (days === null) {
     return refused(
-      `xcron has no line for ${weekdaySpec} on certain dates, unless these are the first to the fifth, or the last, of a month`,
+      `xcron cannot express ${weekdaySpec} on specific dates, unless they select the first to fifth, or the last, such weekday of a month`,
     );
   }
   const line = [minutes.text, hours.text, days.dates, months.text, days.weekdays];

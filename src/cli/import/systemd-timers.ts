@@ -19,7 +19,7 @@ export function parseSystemdTimers(lines: readonly string[], path: string): Impo
     if (command === null) {
       const reason = unit.file.includes('@.')
         ? `${unit.file} is a template: add a line below it with an instance, such as Unit=backup@home.service`
-        : 'nothing says which unit this timer starts: add a line below it, such as Unit=backup.service';
+        : 'the unit that this timer starts is not specified: add a line below it, such as Unit=backup.service';
       refused.push({ line: unit.line, reason });
       continue;
     }
@@ -28,7 +28,7 @@ export function parseSystemdTimers(lines: readonly string[], path: string): Impo
     for (const { line, name, value } of triggers) {
       const isStartupTrigger = /^On(?:Boot|Startup|Active)Sec$/.test(name);
       if (isStartupTrigger && isRecurring) {
-        unused.push({ line, name, reason: 'a task belongs to no machine that starts' });
+        unused.push({ line, name, reason: 'a task is not tied to the startup of a machine' });
         continue;
       }
       const read = name === 'OnCalendar' ? convertCalendarEvent(value) : convertInterval(name, value);
@@ -51,7 +51,7 @@ export function parseSystemdTimers(lines: readonly string[], path: string): Impo
     if (triggers.length === 0)
       refused.push({
         line: unit.line,
-        reason: 'this timer has no OnCalendar=, and so no times',
+        reason: 'this timer has no OnCalendar=, so it has no schedule',
         command: command.text,
       });
   }
@@ -149,10 +149,12 @@ function convertInterval(name: string, value: string): Interval {
   const ms = parseTimeSpanMs(value);
   const reject = (error: string): Interval => ({ ok: false, error });
   if (name === 'OnUnitInactiveSec')
-    return reject('this counts from the end of the run before: write OnUnitActiveSec, which counts from its start');
-  if (name !== 'OnUnitActiveSec') return reject('this is no time: it counts from the start of one machine');
+    return reject(
+      'this is relative to the end of the previous run: use OnUnitActiveSec, which is relative to its start',
+    );
+  if (name !== 'OnUnitActiveSec') return reject('this is not a schedule: it is relative to the startup of one machine');
   return ms === null
-    ? reject('this is no time span: see systemd.time(7)')
+    ? reject('this is not a time span: see systemd.time(7)')
     : { ok: true, value: { schedule: `@every ${serializeDuration(ms)}`, timezone: null } };
 }
 

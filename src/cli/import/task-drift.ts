@@ -64,7 +64,7 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
       (name) => !isDeepStrictEqual(getField(desiredBody, name), getField(currentBody, name)),
     );
     const hasDifferingKeys = typeof currentBody === 'object' && differingKeys.length > 0;
-    const current = `another ${hasDifferingKeys ? formatNameList(differingKeys) : 'body'}`;
+    const current = `a different ${hasDifferingKeys ? formatNameList(differingKeys) : 'body'}`;
     changes.push({ current, desired: '', option: `--body ${shellQuote(JSON.stringify(desiredBody))}` });
   }
   if (isPaused !== null && isPaused !== (task.state === 'paused'))

@@ -16,8 +16,8 @@ export const PAGES = {
     ...['ops/scripts/standalone-page.ts', 'ops/statecharts'],
   ],
   except: [],
-  doing: 'building the pages for the browser …',
-  without: 'the pages could not be built: see above; the API works without them',
+  doing: 'building the dashboard …',
+  without: 'the dashboard could not be built: see above; the API works without it',
 };
 
 /**
@@ -30,7 +30,7 @@ export const BUNDLE = {
   sources: ['src', 'machines', 'package.json'],
   except: ['src/ui', 'src/sim'],
   doing: 'bundling the node, so that it starts quickly …',
-  without: 'the bundle could not be made: see above; the node runs from its sources',
+  without: 'the bundle could not be built: see above; the node runs from its sources',
 };
 
 /** The file next to the build output that records which sources it was built from. It is written last. */

@@ -13,7 +13,7 @@ const EXIT_USAGE = 2;
 const CLI_ENTRY = 'src/cli/main.ts';
 const NOT_BUILT_MESSAGE =
   'npm has installed the sources from git, but has not built them, because it runs no scripts here (ignore-scripts): ' +
-  'run "npm install --ignore-scripts=false" with the same URL, or install the tarball that "npm run package" makes in a clone';
+  'run "npm install --ignore-scripts=false" with the same URL, or install the tarball that "npm run package" builds in a clone';
 
 /**
  * Runs the module at `entry`, a path relative to `root`. The module runs on import and reads process.argv from index 2.

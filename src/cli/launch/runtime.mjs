@@ -19,7 +19,7 @@ export function isClone(root) {
 export function minimumNode(root) {
   const engines = readJson(join(root, 'package.json')).engines.node;
   const match = /^>=(\d+)\.(\d+)$/.exec(engines);
-  if (!match) throw new Error(`package.json: engines.node is "${engines}", and must read ">=MAJOR.MINOR"`);
+  if (!match) throw new Error(`package.json: engines.node is "${engines}", but must have the form ">=MAJOR.MINOR"`);
   return { major: Number(match[1]), minor: Number(match[2]) };
 }
 
@@ -66,7 +66,7 @@ export function tooOldMessage(root) {
   const { platform, arch, versions } = process;
   const found = `needs Node ${major}.${minor} or newer, and this is Node ${versions.node} on ${platform}-${arch}`;
   if (isClone(root) && isPinned(root)) {
-    return `${found}; npm did not install the Node that this project brings along: run "npm ci --include=optional" and try again`;
+    return `${found}; npm did not install the Node version that this project pins: run "npm ci --include=optional" and try again`;
   }
   return `${found}: install Node 24 and try again`;
 }

@@ -102,7 +102,7 @@ async function openResources(
   if (values.secretsDir !== null && !existsSync(values.secretsDir))
     log.warn(
       { secrets_dir: resolve(values.secretsDir) },
-      'there is no such directory: callbacks that need a secret fail',
+      'the secrets directory does not exist: callbacks that need a secret fail',
     );
   const warnOnce = createLogOnce();
   const secrets = createSecrets({
@@ -125,7 +125,7 @@ async function openResources(
   });
   const signatureProblem = values.signature === null ? null : rules.validateSignature(values.signature);
   if (signatureProblem !== null)
-    log.warn({ signature: values.signature }, `no callback can be signed, so all fail: ${signatureProblem}`);
+    log.warn({ signature: values.signature }, `callbacks cannot be signed, so all of them fail: ${signatureProblem}`);
   const receivers = new Receivers(systemClock);
   prepareLegacyMigration(resolve(values.dataDir));
   node = await startNode({
@@ -315,8 +315,8 @@ async function startNatsAdminService(
     allowsWrites,
     statusOf: (code) => ERROR_CATALOGUE[code].status,
     events: {
-      available: () => log.info('operations are offered over NATS'),
-      unavailable: (why) => log.warn({ why }, 'operations are currently not offered over NATS'),
+      available: () => log.info('admin operations are available over NATS'),
+      unavailable: (why) => log.warn({ why }, 'admin operations are currently unavailable over NATS'),
       operationFinished: (verb, outcome) =>
         log.info({ verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code }, 'an operation was requested'),
     },
@@ -339,12 +339,12 @@ async function startNatsEventPublisher(
     node,
     clock: systemClock,
     events: {
-      connected: () => log.info('events are published over NATS while this node leads'),
+      connected: () => log.info('events are published over NATS while this node is the leader'),
       unavailable: (why) => log.warn({ why }, 'events are currently not published over NATS'),
       oversized: (kind, bytes, bytesMax) =>
         log.warn(
           { kind, bytes, bytes_max: bytesMax },
-          'an event is too long for the NATS server; only /v1/events has it',
+          'an event is too large for the NATS server; it is only available at /v1/events',
         ),
     },
   });

@@ -41,15 +41,15 @@ const PEER_HOSTS = 'peer.peer_hosts';
 const RAFT_DIR = 'raft_dir';
 /** Keys of the original xcron.toml, each with a note on its replacement. */
 const OBSOLETE_KEYS: ReadonlyMap<string, string> = new Map([
-  ['env', 'no longer applies: log_level says how much is logged. Remove it.'],
-  ['monitor_port', 'no longer applies: the metrics are at /metrics of http_port. Remove it.'],
+  ['env', 'no longer applies: log_level controls how much is logged. Remove it.'],
+  ['monitor_port', 'no longer applies: the metrics are at /metrics on http_port. Remove it.'],
   ['peer_port', 'no longer applies: nodes talk to each other through NATS. Remove it.'],
   [PEER_HOSTS, 'no longer applies: nodes find each other by name through NATS. Remove it.'],
   [RAFT_DIR, 'is now called data_dir. It still works; rename it.'],
 ]);
 const RAFT_DIR_WITH_DATA_DIR_NOTE =
   'is now called data_dir, which is also set and is the one that is used. Remove raft_dir. ' +
-  'If tasks of the original xcron wait there, copy raft.db and snapshots to data_dir first.';
+  'If it holds pending tasks of the original xcron, copy raft.db and snapshots to data_dir first.';
 
 export function readConfigurationFile(path: string, text: string): FileSettings {
   const rawValues = new Map<SettingName, RawSetting>();
@@ -60,7 +60,7 @@ export function readConfigurationFile(path: string, text: string): FileSettings 
   // no file on purpose.
   if (text.trim() === '' && path !== '/dev/null') {
     newNodeErrors.push(
-      `${path} is empty, so a new node would start with default settings only. Put the settings back, or remove the file`,
+      `${path} is empty, so a new node would start with default settings only. Restore the settings, or remove the file`,
     );
   }
   const lines = text.split(/\r?\n/);
@@ -118,7 +118,7 @@ function checkPeerHosts(value: unknown, at: string, file: string): readonly stri
   const named = hosts.filter((host) => host !== '');
   if (named.length < 2) return [];
   return [
-    `${at} names several nodes, but each of them would start a cluster of its own, because nodes find each other through NATS now. ` +
+    `${at} names several nodes, but each of them would bootstrap its own cluster, because nodes find each other through NATS now. ` +
       `Start a NATS server on one of the machines ("nats-server"), and put these lines at the top of ${file}:\n${formatPeerMigrationConfig(named)}`,
   ];
 }

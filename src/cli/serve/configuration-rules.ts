@@ -27,20 +27,20 @@ export function validateSettingCombinations(values: SettingValues): string[] {
   if (!isLoopbackHost(httpHost) && apiToken === null && !insecureOpen) {
     problems.push(
       `http_host = "${httpHost}" makes this node reachable from other machines, but no API token is set. Set XCRON_API_TOKEN (or ` +
-        '--api-token-file FILE), or listen on 127.0.0.1, or give --insecure-open if everyone who reaches the port may do everything',
+        '--api-token-file FILE), or listen on 127.0.0.1, or pass --insecure-open to give full access to anyone who can reach the port',
     );
   }
   for (const [one, other] of PAIRED_SETTINGS) {
     if ((values[one] === null) !== (values[other] === null))
-      problems.push(`${tomlKeyOf(one)} and ${tomlKeyOf(other)} go together: give both, or neither`);
+      problems.push(`${tomlKeyOf(one)} and ${tomlKeyOf(other)} must be set together: set both or neither`);
   }
   if (values.callbackProxy === null && (values.callbackProxyLogin !== null || values.callbackProxyExcept.length > 0))
-    problems.push('callback_proxy_login and callback_proxy_except are about a proxy: also give --callback-proxy');
+    problems.push('callback_proxy_login and callback_proxy_except require a proxy: also give --callback-proxy');
   const tooFewFiles = values.maxInFlight === null ? null : checkMaxInFlight(values.maxInFlight);
   if (tooFewFiles !== null) problems.push(tooFewFiles);
   const logins = NATS_LOGIN_SETTINGS.filter((name) => values[name] !== null).map(tomlKeyOf);
   if (logins.length > 1)
-    problems.push(`${logins.join(' and ')} are different ways to log in to NATS; give only one of them`);
+    problems.push(`${logins.join(' and ')} are different NATS authentication methods; give only one of them`);
   if (natsUrl.length === 0) {
     const clusterSettings = [peers.length > 0 && 'peers', join && 'join', role === 'worker' && 'role = "worker"'];
     for (const setting of clusterSettings.filter((one) => one !== false))
@@ -61,14 +61,14 @@ export function validateSettingCombinations(values: SettingValues): string[] {
   }
   if (peers.length > 0 && join) {
     problems.push(
-      `join and ${list} contradict each other: peers forms a new cluster, join enters an existing one; give only one of them`,
+      `join and ${list} contradict each other: peers bootstraps a new cluster, and join joins an existing one; give only one of them`,
     );
   }
   // If a NATS server does not authenticate its clients, any client could impersonate any node.
   const remoteUrl = natsUrl.find((url) => !isLoopbackHost(hostOfUrl(url)));
   if (remoteUrl !== undefined && clusterSecret === null && !hasNatsLogin(values)) {
     problems.push(
-      `nats_url names ${remoteUrl}, which other machines can reach, but nothing proves who sends a message there. Set XCRON_CLUSTER_SECRET (or ` +
+      `nats_url contains ${remoteUrl}, which other machines can reach, but messages sent there are not authenticated. Set XCRON_CLUSTER_SECRET (or ` +
         '--cluster-secret-file FILE) on all nodes, or give the nodes a user, token, nkey seed, credentials file or certificate',
     );
   }

@@ -110,7 +110,7 @@ export function loadConfiguration(input: ConfigurationInput): Configuration {
   for (const name of SETTING_NAMES) {
     if (isSecretSetting(name) && flags[name] !== undefined) {
       problems.push(
-        `${cliFlagOf(name)}: everyone on the machine can read a command line; set ${envVariableOf(name)}, or give ${cliFlagOf(name)}-file FILE`,
+        `${cliFlagOf(name)}: command-line arguments are visible to all users of the machine; set ${envVariableOf(name)}, or give ${cliFlagOf(name)}-file FILE`,
       );
       continue;
     }
@@ -162,7 +162,7 @@ function readFile({ flags, environment, readText }: ConfigurationInput): FileSet
   const source = flags.config === undefined ? CONFIG_VARIABLE : '--config';
   return {
     ...EMPTY_FILE_SETTINGS,
-    problems: [`${toPrintable(path)} (from ${source}) does not exist; allowed: a file in TOML`],
+    problems: [`${toPrintable(path)} (from ${source}) does not exist; allowed: a TOML file`],
   };
 }
 
@@ -233,7 +233,7 @@ function formatInvalidValue(name: SettingName, { from, text }: RawSetting): stri
   const invalidItem = splitList(text).find((one) => item?.read(one) === null) ?? text;
   // A comma splits a password, and its first half would be printed like any other list item.
   const isPartOfPassword = text.includes('@') && !invalidItem.includes('@');
-  const part = invalidItem === text || isPartOfPassword ? '' : `, of which ${quoteRedacted(invalidItem)} is wrong`;
+  const part = invalidItem === text || isPartOfPassword ? '' : `, of which ${quoteRedacted(invalidItem)}  is invalid`;
   // A Kubernetes service named xcron-http injects XCRON_HTTP_PORT=tcp://… into every pod of its namespace.
   const injected = from === envVariableOf(name) && text.startsWith('tcp://');
   const stray = findStrayText(text);
@@ -313,9 +313,9 @@ export function loadPeeringSettings(
     return null;
   };
   const creds = readFileContaining('natsCredsFile', '-----BEGIN USER NKEY SEED-----', 'NATS credentials');
-  const ca = readFileContaining('natsCaFile', '-----BEGIN CERTIFICATE-----', 'certificate in PEM');
-  const cert = readFileContaining('natsCertFile', '-----BEGIN CERTIFICATE-----', 'certificate in PEM');
-  const key = readFileContaining('natsKeyFile', 'PRIVATE KEY-----', 'private key in PEM');
+  const ca = readFileContaining('natsCaFile', '-----BEGIN CERTIFICATE-----', 'PEM certificate');
+  const cert = readFileContaining('natsCertFile', '-----BEGIN CERTIFICATE-----', 'PEM certificate');
+  const key = readFileContaining('natsKeyFile', 'PRIVATE KEY-----', 'PEM private key');
   if (problems.length > 0) return refused(problems);
   const tls = { ...(ca === null ? {} : { ca }), ...(cert === null ? {} : { cert }), ...(key === null ? {} : { key }) };
   return ok({

@@ -148,7 +148,7 @@ function checkSecrets(
     if (signature !== null) {
       const found = secrets.read(signature);
       const keys = found.ok ? parseSigningKeys(signature, found.value) : found;
-      if (!keys.ok) warnings.add(`no callback can be signed, so all fail: ${keys.error}`);
+      if (!keys.ok) warnings.add(`callbacks cannot be signed, so all of them fail: ${keys.error}`);
     }
     for (const name of names.sort()) {
       const found = secrets.read(name);
@@ -212,7 +212,7 @@ async function checkClock(): Promise<CheckResult> {
   const driftMs = Date.now() - wallMs - (performance.now() - monotonicMs);
   const now = new Date(wallMs).toISOString();
   if (wallMs < EARLIEST_PLAUSIBLE_MS || wallMs > CENTURY_END_MS) {
-    return checkResult('clock', 'failed', `it says ${now}; set it, and synchronize it with NTP`, EXIT.usage);
+    return checkResult('clock', 'failed', `the system time is ${now}; set it, and synchronize it with NTP`, EXIT.usage);
   }
   if (Math.abs(driftMs) > CLOCK_DRIFT_MS_MAX) {
     return checkResult(
@@ -225,7 +225,7 @@ async function checkClock(): Promise<CheckResult> {
 }
 
 const UPDATE_TZDATA_HINT =
-  'renew it with the packages of your system (the one named tzdata), and a running node follows by itself';
+  'update the tzdata package of your system; a running node picks up the new data automatically';
 
 /**
  * Checks the age of the time zone data. Time zone rules change several times a year, so data that is two calendar years
@@ -239,7 +239,7 @@ function checkTimeZones(environment: CommandContext['environment']): CheckResult
   const provenance = usesSystemData
     ? `from ${system.directory}; Node has ${bundledVersion}`
     : `from Node; ${system === null ? 'the system has none' : `${system.directory} has ${system.version}`}`;
-  const message = `data of version ${used}, ${provenance}`;
+  const message = `tzdata version ${used}, ${provenance}`;
   const isOld = Number.parseInt(used, 10) < new Date().getUTCFullYear() - 1;
   return checkResult('time zones', isOld ? 'warning' : 'ok', isOld ? `${message}: ${UPDATE_TZDATA_HINT}` : message);
 }
@@ -253,7 +253,7 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   if (nodeWarnings === null) return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT.usage)];
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
-    ...nodeWarnings.map((message) => checkResult('that node', 'warning', message)),
+    ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
   ];
 }
 

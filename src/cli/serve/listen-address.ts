@@ -40,13 +40,13 @@ export function describeListenError(error: NodeJS.ErrnoException, host: string, 
     case 'EADDRINUSE':
       return `${address} is in use by another process; stop that process, or use another port (--http-port)`;
     case 'EACCES':
-      return `${address} may not be opened by this user; use a port above 1023`;
+      return `${address} cannot be bound by this user; use a port above 1023`;
     case 'EADDRNOTAVAIL':
       return `${host} is not an address of this machine`;
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
       return `${host} cannot be resolved to an address`;
     default:
-      return `${address} cannot be opened: ${error.message}`;
+      return `${address} cannot be bound: ${error.message}`;
   }
 }

@@ -42,32 +42,32 @@ const createMigrationEventLogger = (log: Logger): MigrationEvents => ({
   onDirectoryInUse: (pid) =>
     log.warn(
       { pid },
-      'the original xcron still runs on this data directory: its tasks are taken over as soon as it is stopped',
+      'the original xcron is still running on this data directory: its tasks will be migrated as soon as it stops',
     ),
   onMigrated({ created, existing, old, left, leftFirst, damage, list }) {
     log.info(
       { created, existing, older_than_7_days: old },
-      'took over the tasks that waited in the original xcron; each has its old id as its key',
+      'migrated the pending tasks of the original xcron; each has its old id as its key',
     );
     if (left > 0)
       log.warn(
         { tasks: left, first: leftFirst.slice(0, LOGGED_TASKS_MAX), list },
-        'some tasks of the original xcron were not taken over: create them again if you still need them',
+        'some tasks of the original xcron were not migrated: create them again if you still need them',
       );
     if (damage !== null)
       log.error(
         { damage, list },
-        'part of the log of the original xcron cannot be read, so tasks may be missing: put back raft.db and snapshots from a copy, write {} into the list, and start again',
+        'part of the log of the original xcron cannot be read, so tasks may be missing: restore raft.db and snapshots from a backup, write {} into the file that `list` names, and restart the node',
       );
   },
   onMigrationSkipped: (list) =>
     log.info(
       { list },
-      'the tasks in raft.db of the original xcron are left alone, because this node was started here before it could take them over: if you still need them and have not created them again, write {} into the list, and start again',
+      'the tasks in raft.db of the original xcron are not migrated, because this node was started here before it could migrate them: if you still need them and have not created them again, write {} into the file that `list` names, and restart the node',
     ),
   onError: (why) =>
     log.error(
       { why },
-      'not all tasks of the original xcron could be taken over from its log raft.db: fix the problem that `why` names, and start again',
+      'not all tasks of the original xcron could be migrated from its log raft.db: fix the problem that `why` names, and restart the node',
     ),
 });

@@ -45,7 +45,7 @@ export function checkNewNode(
     const other = findNodeInOtherDirectory(values.dataDir, directory, context);
     if (other !== undefined) {
       problems.push(
-        `data_dir = "${toPrintable(values.dataDir)}" means ${toPrintable(directory)} here, but there is a node in ${toPrintable(other)}. ` +
+        `data_dir = "${toPrintable(values.dataDir)}" resolves to ${toPrintable(directory)} here, but there is a node in ${toPrintable(other)}. ` +
           `Give the full path of the one you mean, such as --data-dir ${toPrintable(other)}`,
       );
     }
@@ -61,8 +61,8 @@ export function findPathMistake(path: string): string | null {
   const stray = findStrayText(path);
   if (stray !== null) {
     return (
-      `contains ${stray.description} that is probably not part of the path, and there is no such directory. ` +
-      `Write ${toPrintable(stray.cleaned)} alone, or create the directory if this is its name`
+      `contains ${stray.description} that is probably not part of the path, and the directory does not exist. ` +
+      `Use just ${toPrintable(stray.cleaned)}, or create the directory if this is its name`
     );
   }
   const needsShellExpansion = /^[~$%]|\$[\w{(]/.test(path);

@@ -31,7 +31,7 @@ export function addDoctorCommand(program: Command, run: ActionRunner): void {
 const CONFIGURATION_HELP = `
 Flags override the environment, which overrides xcron.toml, which overrides defaults. --http-port is XCRON_HTTP_PORT in the environment and
 http_port in xcron.toml (in this directory, or --config FILE). Lists are separated by commas. The API token has no flag, because
-everyone on the machine can read a command line: set XCRON_API_TOKEN, or give --api-token-file.`;
+command-line arguments are visible to all users of the machine: set XCRON_API_TOKEN, or give --api-token-file.`;
 
 function addSettingOptions(command: Command): Command {
   command.addOption(new Option('--config <FILE>', 'configuration file (default: ./xcron.toml, if there is one)'));

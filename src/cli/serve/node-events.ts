@@ -24,8 +24,8 @@ export function createNatsEventLogger(
       if (narrow !== null) log.warn({ server }, narrow);
     },
     disconnected: (why) => log.warn({ why, servers }, 'no connection to a NATS server: other nodes cannot be reached'),
-    refused: (what) => logOnce(what, () => log.error({ what }, 'the NATS server does not permit this node to do that')),
-    permitted: (what) => log.info({ what }, 'the NATS server permits this node to do that now'),
+    refused: (what) => logOnce(what, () => log.error({ what }, 'the NATS server denied this node a permission')),
+    permitted: (what) => log.info({ what }, 'the NATS server now grants this node a permission that it had denied'),
     dropped: (from, cause) =>
       logOnce(`${from} ${cause}`, () => log.warn({ from, cause }, 'dropped an invalid message from NATS; logged once')),
     duplicateProcess: () =>
@@ -66,7 +66,7 @@ export function createNodeEventLogger(
       );
     },
     claimsReclaimed: (count) =>
-      log.warn({ executions: count }, 'settled executions that lost or restarted nodes had left open'),
+      log.warn({ executions: count }, 'reclaimed runs that lost or restarted nodes had left unfinished'),
     queueBehind: ({ target, namespace, limit, kind, depth, blockedBy }, ageMs) =>
       log.warn(
         { target, namespace, limit, kind, waiting: depth, age_s: Math.round(ageMs / 1_000), blocked_by: blockedBy },
@@ -77,23 +77,24 @@ export function createNodeEventLogger(
       if (down.length > 0)
         log.warn(
           { targets: down.map(targets) },
-          `${formatDownTargets(down, nowMs).join('; ')}: failed runs are retried until it is back`,
+          `${formatDownTargets(down, nowMs).join('; ')}: failed runs are retried until it recovers`,
         );
       if (back.length > 0) log.warn({ targets: back.map(targets) }, formatRecoveredTargets(back).join('; '));
     },
     watchdogPingChanged(problem) {
-      if (problem === null) log.info('the monitor at --heartbeat-url answers again');
-      else log.warn({ problem }, 'the monitor at --heartbeat-url does not take the sign of life');
+      if (problem === null) log.info('the monitor at --heartbeat-url is responding again');
+      else log.warn({ problem }, 'the monitor at --heartbeat-url did not accept the heartbeat');
     },
     clockJumped({ fromMs, toMs }, wasSeen) {
       const jump = { from: new Date(fromMs).toISOString(), to: new Date(toMs).toISOString() };
-      if (toMs < fromMs) log.warn(jump, 'the clock went back: due times are computed again, and nothing is sent twice');
+      if (toMs < fromMs)
+        log.warn(jump, 'the clock jumped backward: due times are recomputed, and nothing is sent twice');
       else if (wasSeen) log.warn(jump, 'the clock jumped forward: it was set, or the machine slept');
-      else log.info(jump, 'for a while no node was running, or too few for a majority; or the clock is ahead');
+      else log.info(jump, 'no node was running or the cluster had no quorum for a while, or the clock is ahead');
     },
     clockImplausible(shownMs) {
       if (shownMs === null)
-        log.info('the clock of this machine was corrected, or this node now goes by the clocks of other nodes');
+        log.info('the clock of this machine was corrected, or this node now uses the clocks of other nodes');
       else {
         const shows = new Date(shownMs).toISOString();
         log.warn({ shows }, `This machine's clock is wrong (it shows ${shows.slice(0, 10)}). Correct it.`);
@@ -131,42 +132,42 @@ export function createNodeEventLogger(
     },
     messageDropped: (from, cause) =>
       logOnce(`${from} ${cause}`, () =>
-        log.warn({ from, cause }, 'dropped an impossible message from another node; logged once'),
+        log.warn({ from, cause }, 'dropped an inconsistent message from another node; logged once'),
       ),
     compactionPostponed: (error) =>
       log.error(
         { error: error.message },
-        'the state could not be copied, so the log is not compacted: check the free disk space',
+        'the state snapshot could not be written, so the log is not compacted: check the free disk space',
       ),
     stateRepair(damage, lost = null) {
       if (damage !== null)
         log.error(
           { damage: damage.message },
-          'the state is damaged: it is being rebuilt from the last copy and the log',
+          'the state is corrupt: it is being rebuilt from the last snapshot and the log',
         );
       else if (lost === null) log.info('the state is repaired');
-      else log.error({ lost }, 'the state is repaired, except for tasks that were damaged in every copy');
+      else log.error({ lost }, 'the state is repaired, except for tasks that were corrupt in every copy');
     },
     logSalvaged: (damage, damagedCopy) =>
       log.error(
         { damage: damage.message, damaged_files: damagedCopy },
-        'the log was damaged but nothing is lost, so it was rewritten: check the disk',
+        'the log was corrupt but nothing is lost, so it was rewritten: check the disk',
       ),
     fetchingState: (why) =>
       log.error(
         { damage: why.message },
-        'every copy of the state on this disk is damaged: the state is fetched from another member, and this node stays a member',
+        'every copy of the state on this disk is corrupt: the state is fetched from another member, and this node stays a member',
       ),
     failed(kind, error) {
       if (kind === 'invariant') onInvariantViolation(error);
       else {
-        const storageRemedy = diagnoseStorageError(error, dataDir)?.remedy ?? 'Repair the disk, and start again.';
+        const storageRemedy = diagnoseStorageError(error, dataDir)?.remedy ?? 'Repair the disk, and restart the node.';
         const remedy = isDiskFullError(error) ? 'Free some disk space.' : storageRemedy;
         log.error(
           { error: error.message, remedy },
           isDiskFullError(error)
-            ? 'the disk failed, because it is full: writes are refused, and the node starts again by itself once there is room'
-            : 'the disk failed: writes are refused until it is repaired and the node restarted',
+            ? 'the disk is full: writes are rejected, and the node restarts automatically once there is free space'
+            : 'the disk failed: writes are rejected until it is repaired and the node restarted',
         );
         if (isDiskFullError(error)) onDiskFull(() => mayRestart);
       }
@@ -174,19 +175,19 @@ export function createNodeEventLogger(
   };
 }
 
-const UNIQUE_NODE_HINT = 'Each machine needs a --node-id and a data directory of its own';
+const UNIQUE_NODE_HINT = 'Each machine needs its own --node-id and data directory';
 const DUPLICATE_STARTED_MESSAGE =
-  'was started as this node, on a copy of its data directory, and was told that this one runs';
+  'was started as this node, on a copy of its data directory, and was notified that this process is already running';
 const DUPLICATE_RUNNING_MESSAGE =
-  'runs as this node, on a copy of its data directory, and the others listen to that one: this one waits until it ends';
+  'is running as this node, on a copy of its data directory, and the other nodes accept that process: this process waits until it exits';
 const DUPLICATE_EXITED_MESSAGE =
-  'has run as this node, on a copy of its data directory, or this directory is an older copy: the node starts anew, and has no vote ' +
+  'has run as this node, on a copy of its data directory, or this directory is an older copy: the node restarts, and does not vote ' +
   'until it has caught up';
 const FENCING_FAILED_MESSAGE =
   'this data directory is a stale copy, and the disk failed before the node could record that: the node does not restart. ' +
   'Do not start it on this directory, because its vote could lose committed writes';
 const MISREAD_SCHEDULES_MESSAGE =
-  'an earlier version misread the schedules of some tasks; they keep those times until you update them';
+  'an earlier version misparsed the schedules of some tasks; they keep those times until you update them';
 
 /**
  * Logs admin operations, their outcomes and the resulting membership changes. They are logged by the leader, or by the
@@ -202,15 +203,15 @@ export function createOperationLogger(
       const fields = { ...toLogFields(operation, by), outcome: end.kind };
       if (end.kind === 'done') log.info(fields, 'the requested operation is done');
       else if (end.kind === 'refused')
-        log.warn({ ...fields, reason: end.reason }, 'the requested operation was refused');
+        log.warn({ ...fields, reason: end.reason }, 'the requested operation was rejected');
       else log.warn(fields, 'the outcome of the requested operation is unknown');
     },
     memberAdmitted: ({ nodeId, instance, kind }) =>
-      log.info({ member: nodeId, instance, kind }, 'a new node asked to join, and was added'),
+      log.info({ member: nodeId, instance, kind }, 'a new node requested to join, and was added'),
     membersChanged: ({ members, featureLevel }) =>
       log.info(
         { members: members.map(({ nodeId, kind }) => `${nodeId} ${kind}`), feature_level: featureLevel },
-        'the members changed',
+        'the cluster membership changed',
       ),
   };
 }

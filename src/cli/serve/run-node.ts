@@ -51,19 +51,19 @@ async function runWithRestarts(
   const files = certificateFilesOf(values);
   const certificate = files === null ? null : readCertificate(files);
   if (certificate?.ok === false) {
-    terminal.err(`xcron: the certificate for HTTPS cannot be used: ${certificate.error}`);
+    terminal.err(`xcron: the TLS certificate cannot be used: ${certificate.error}`);
     return EXIT.usage;
   }
   const exitNow = (reason: string): never => {
-    log.warn(`${reason}: ending immediately; everything acknowledged is on disk`);
+    log.warn(`${reason}: exiting immediately; everything acknowledged is on disk`);
     exitImmediately(EXIT.done);
   };
   // Handle signals from here on, so that a stop during startup also shuts down gracefully.
-  const stopSignal = waitForStopSignal(() => exitNow('told to stop a second time'));
+  const stopSignal = waitForStopSignal(() => exitNow('received a second stop signal'));
   let isStarting = true;
   void stopSignal
     .then(() => pause(STARTUP_STOP_GRACE_MS, undefined, { ref: false }))
-    .then(() => isStarting && exitNow('told to stop during a start that takes long'));
+    .then(() => isStarting && exitNow('received a stop signal during a slow startup'));
   const printListenError = (error: NodeJS.ErrnoException): ExitCode => {
     terminal.err(`xcron: ${describeListenError(error, values.httpHost, values.httpPort)}`);
     return EXIT.usage;
@@ -123,11 +123,11 @@ async function runWithRestarts(
 /** Exits immediately (exit code 70), because a node whose state cannot be trusted must not continue. */
 function exitOnInvariantViolation(log: Logger, error: Error): never {
   if (error instanceof NewerEntryError) {
-    log.error({ error: error.message }, 'the cluster runs a newer version than this node: the node ends');
+    log.error({ error: error.message }, 'the cluster runs a newer version than this node: the node exits');
     exitImmediately(EXIT.storage);
   }
   const invariant = error instanceof InvariantBroken ? error.invariant : 'none';
-  log.error({ invariant, error: error.message, stack: error.stack ?? '' }, 'an invariant is broken: the node ends');
+  log.error({ invariant, error: error.message, stack: error.stack ?? '' }, 'an invariant was violated: the node exits');
   exitImmediately(EXIT.invariantBroken);
 }
 
@@ -162,7 +162,7 @@ function formatStartupBanner(
     `xcron ${manifest.version}: node ${values.nodeId} listens on ${formatHttpUrl(address.host, address.port, isSecure)}${values.httpBasePath}`,
     `data in ${resolve(values.dataDir)}`,
     `dashboard at ${url}/`,
-    `A first task, in ten seconds${mayCallLoopback ? ` (run "${command} listen" in a second terminal to see it arrive)` : ''}:`,
+    `Create a first task, due in ten seconds${mayCallLoopback ? ` (run "${command} listen" in a second terminal to see it arrive)` : ''}:`,
     `  curl ${url}/v1/tasks -H 'content-type: application/json'${token} -d '{"schedule":"'$(($(date +%s)+10))'",` +
       `"callback":{"url":"${callback}","body":{"hello":"world"}}}'`,
   ];

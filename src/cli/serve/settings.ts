@@ -113,7 +113,7 @@ const host = defineType('ADDRESS', 'an IP address or a host name of this machine
   return HOST_NAME.test(input) && !/^[\d.]+$/.test(input) ? input : null;
 });
 
-const basePath = stringType('PATH', 'empty, or a path such as /scheduler without a slash at the end', (input) =>
+const basePath = stringType('PATH', 'empty, or a path such as /scheduler without a trailing slash', (input) =>
   /^(?:\/[A-Za-z0-9._~-]+){0,8}$/.test(input),
 );
 
@@ -127,7 +127,7 @@ const isUrl = (input: string): boolean =>
 const httpUrl = stringType(
   'URL',
   `a URL such as http://n1.example:8000 or https://example.com/scheduler, up to ${HTTP_URL_CHARS_MAX} characters; without user, query or fragment, ` +
-    'without a slash at the end, and not 0.0.0.0 or [::]',
+    'without a trailing slash, and not 0.0.0.0 or [::]',
   (input) => {
     const [match, path = ''] = /^https?:\/\/[^\s/\\?#@]+(\/.*)?$/.exec(input) ?? [];
     return (
@@ -243,59 +243,59 @@ export const SETTINGS = {
   httpPort: setting(
     wholeNumber('PORT', 0, PORT_MAX, ' (0: any free port)'),
     8000,
-    'port to listen on; 0 takes any free one',
+    'port to listen on; 0 selects any free port',
   ),
   httpBasePath: setting(basePath, '', 'prefix of every path, for a proxy that does not remove it'),
   httpHostNames: setting(
     listOf(HOST_NAMES_MAX, host),
     [],
-    'more host names that clients may use for this node if no API token is set',
+    'additional host names that clients may use for this node if no API token is set',
   ),
   httpUrl: optional(
     httpUrl,
     'URL where other nodes reach this one, including the base path; by default the address it listens on, unless that is 0.0.0.0 or ::',
   ),
-  tlsCert: file('certificate for HTTPS on the port of this node, in PEM, with its chain; read again when it changes'),
-  tlsKey: file('key of that certificate, in PEM'),
+  tlsCert: file('TLS certificate for serving HTTPS, in PEM format, with its chain; reloaded when it changes'),
+  tlsKey: file('private key of the TLS certificate, in PEM format'),
   natsUrl: setting(
     listOf(NATS_SERVERS_MAX, natsUrl),
     [],
-    'NATS servers through which the nodes of a cluster communicate; without them, this node runs alone',
+    'NATS servers through which the nodes of a cluster communicate; without them, this node runs in single-node mode',
   ),
   natsEvents: setting(
     booleanType,
     false,
-    'publish events to xcron.CLUSTER.events.KIND while this node is the leader; set it alike on every node',
+    'publish events to xcron.CLUSTER.events.KIND while this node is the leader; set the same on every node',
   ),
   peers: setting(
     listOf(PEERS_MAX, nodeName),
     [],
     'nodes that form a new cluster, including this one; only used while the data directory is empty',
   ),
-  join: setting(booleanType, false, 'with an empty data directory: ask an existing cluster to add this node'),
-  role: setting<NodeRole>(oneOf(NODE_ROLES), 'voter', 'a worker sends callbacks and never votes'),
+  join: setting(booleanType, false, 'with an empty data directory: join an existing cluster'),
+  role: setting<NodeRole>(oneOf(NODE_ROLES), 'voter', 'a worker node sends callbacks and never votes'),
   natsUser: optional(visibleAscii('NAME', 1, USER_CHARS_MAX), 'user name for the NATS server'),
-  natsPassword: secret(token, 'password of that user'),
-  natsPasswordFile: file('file that holds that password'),
+  natsPassword: secret(token, 'password of the NATS user'),
+  natsPasswordFile: file('file that holds the NATS password'),
   natsToken: secret(token, 'token for the NATS server'),
-  natsTokenFile: file('file that holds that token'),
+  natsTokenFile: file('file that holds the NATS token'),
   natsSeed: secret(nkeySeed, 'nkey seed for the NATS server'),
-  natsSeedFile: file('file that holds that seed'),
+  natsSeedFile: file('file that holds the nkey seed'),
   natsCredsFile: file('credentials file (.creds) for the NATS server'),
-  natsCaFile: file('certificate authorities of the NATS server, in PEM'),
-  natsCertFile: file('certificate that this node shows to the NATS server, in PEM'),
-  natsKeyFile: file('key of that certificate, in PEM'),
+  natsCaFile: file('CA certificates for verifying the NATS server, in PEM format'),
+  natsCertFile: file('client certificate that this node presents to the NATS server, in PEM format'),
+  natsKeyFile: file('private key of the NATS client certificate, in PEM format'),
   clusterSecret: secret(clusterSecret, 'secret that signs the messages between the nodes of the cluster'),
-  clusterSecretFile: file('file that holds that secret'),
+  clusterSecretFile: file('file that holds the cluster secret'),
   featureLevel: setting(
     wholeNumber('N', 1, ENTRY_VERSION),
     ENTRY_VERSION,
-    'newest version of log entries that this node claims to read; a lower one makes it behave like an older xcron',
+    'newest log entry version that this node advertises support for; a lower one makes it behave like an older xcron',
   ),
   lookAhead: setting(
     durationUpTo(LOOK_AHEAD_MAX_MS),
     LOOK_AHEAD_MS,
-    'how long before its due time a cluster hands a task to the node that sends it, so that neither a commit nor an election delays it; 0s turns this off; a node alone looks at most half a second ahead',
+    'how long before its due time a cluster assigns a run to the node that sends it, so that neither a commit nor an election delays it; 0s turns this off; in single-node mode, at most half a second',
   ),
   maxInFlight: optional(
     wholeNumber('N', IN_FLIGHT_MIN, IN_FLIGHT_MAX),
@@ -304,7 +304,7 @@ export const SETTINGS = {
   stopTimeout: setting(
     durationUpTo(STOP_TIMEOUT_MAX_MS),
     STOP_TIMEOUT_MS,
-    'how long a stop waits for callbacks in progress; systemd or Docker should wait longer before they kill the node',
+    'how long a graceful shutdown waits for in-flight callbacks; systemd or Docker should wait longer before they kill the node',
   ),
   dataDir: setting(path, './data', 'directory for all data of the node'),
   apiToken: secret(token, 'bearer token that clients must send'),
@@ -312,28 +312,31 @@ export const SETTINGS = {
   insecureOpen: setting(
     booleanType,
     false,
-    'listen beyond loopback without an API token: everyone who reaches the port may do everything',
+    'listen on a non-loopback address without an API token: anyone who can reach the port has full access',
   ),
-  callbackAllow: setting(cidrs, [], 'addresses that callbacks may reach although the guard would block them'),
+  callbackAllow: setting(cidrs, [], 'addresses that callbacks may reach although the SSRF guard would block them'),
   callbackDeny: setting(cidrs, [], 'addresses that callbacks may never reach'),
-  callbackProxy: optional(proxyUrl, 'HTTP proxy for callbacks to other machines, where nothing else leads out'),
-  callbackProxyLogin: secret(proxyLogin, 'user and password for that proxy'),
-  callbackProxyLoginFile: file('file that holds them'),
+  callbackProxy: optional(
+    proxyUrl,
+    'HTTP proxy for callbacks to other machines, for networks without direct outbound access',
+  ),
+  callbackProxyLogin: secret(proxyLogin, 'user and password for the callback proxy'),
+  callbackProxyLoginFile: file('file that holds the user and password for the callback proxy'),
   callbackProxyExcept: setting(
     listOf(PROXY_EXCEPTIONS_MAX, hostOrNetwork),
     [],
-    'hosts that are called without the proxy: names with all below them, addresses and networks',
+    'hosts that are called without the proxy: host names (including their subdomains), addresses and networks',
   ),
   secretsDir: file(
-    'directory with one file for each secret that tasks can sign callbacks with; changed files are read again',
+    'directory with one file for each secret that tasks can sign callbacks with; changed files are reloaded',
   ),
   signature: optional(
     stringType('NAME', 'the name of a secret', (input) => SECRET_NAME.test(input)),
-    'name of the secret that signs the callbacks of tasks without a signature of their own; set it alike on every node',
+    'name of the secret that signs the callbacks of tasks without a signature of their own; set the same on every node',
   ),
   onFailureUrl: optional(
     callbackUrl,
-    'URL to call when a run has failed for good and its task has no on_failure; set it alike on every node',
+    'URL to notify when a run has permanently failed and its task has no on_failure; set the same on every node',
   ),
   onTargetUrl: optional(
     callbackUrl,
@@ -341,14 +344,14 @@ export const SETTINGS = {
   ),
   heartbeatUrl: optional(
     callbackUrl,
-    'URL to call with GET each minute while callbacks can be sent, so that a monitor elsewhere notices if they cannot; set it alike on every node',
+    'URL to call with GET each minute while callbacks can be sent, so that an external monitor detects when they cannot; set the same on every node',
   ),
   notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),
     'json',
-    'what --on-failure-url and --on-target-url get: json, or chat for {"text": "…"}, which most chats take',
+    'payload format for --on-failure-url and --on-target-url: json, or chat for {"text": "…"}, which most chat services accept',
   ),
-  defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not name one'),
+  defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
   logLevel: setting<LogLevel>(oneOf(LOG_LEVELS), 'info', 'lowest level that is logged'),
 } as const;
 

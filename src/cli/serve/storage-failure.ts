@@ -28,7 +28,7 @@ export function diagnoseStorageError(error: unknown, dataDir?: string): StorageD
   const { message } = error;
   const addRescueAdvice = (remedy: string): string =>
     dataDir === undefined ? remedy : `${addDataDirFlag(remedy, dataDir)} ${formatRescueAdvice(dataDir)}`;
-  if (isDiskFullError(error)) return { message, remedy: 'Free some disk space, and start again.' };
+  if (isDiskFullError(error)) return { message, remedy: 'Free some disk space, and restart.' };
   if (isStorageRefused(error)) {
     const mayBeCorruption =
       error.code === 'damaged' || (error.code === 'io' && !ACCESS_ERROR_CODES.test(codeOf(error.cause)));
@@ -38,18 +38,17 @@ export function diagnoseStorageError(error: unknown, dataDir?: string): StorageD
   }
   const code = codeOf(error);
   if (error.name !== 'StorageFailed' && !DISK_ERROR_CODES.test(code)) return null;
-  if (ACCESS_ERROR_CODES.test(code)) return { message, remedy: 'Give this user access to the file, and start again.' };
-  if (/^E[MN]FILE$/.test(code))
-    return { message, remedy: 'Allow this process more open files (ulimit -n), and start again.' };
+  if (ACCESS_ERROR_CODES.test(code)) return { message, remedy: 'Give this user access to the file, and restart.' };
+  if (/^E[MN]FILE$/.test(code)) return { message, remedy: 'Raise the file descriptor limit (ulimit -n), and restart.' };
   return {
     message,
-    remedy: addRescueAdvice('Repair the disk, or give this user access to the files, and start again.'),
+    remedy: addRescueAdvice('Repair the disk, or give this user access to the files, and restart.'),
   };
 }
 
 /** Returns the last-resort advice to run `xcron store rescue`. */
 export const formatRescueAdvice = (dataDir: string): string =>
-  `If nothing else helps: \`xcron store rescue FILE --data-dir ${shellQuote(resolve(dataDir))}\` saves every undamaged task, and changes ` +
+  `If nothing else helps: \`xcron store rescue FILE --data-dir ${shellQuote(resolve(dataDir))}\` saves every intact task, and changes ` +
   'nothing in that directory.';
 
 /**
@@ -116,6 +115,6 @@ export async function waitForDiskSpace(
     if (bavail * bsize >= Math.min(RESTART_FREE_BYTES, blocks * bsize * RESTART_FREE_FRACTION)) break;
   }
   if (!mayRestart()) return false;
-  log.info('the disk has room again: the node starts anew');
+  log.info('the disk has free space again: the node restarts');
   return true;
 }

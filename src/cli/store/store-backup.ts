@@ -31,7 +31,7 @@ export async function runBackup(
     terminal.out(`State hash ${record.stateHash}: every row was read and verified.`);
     if (lastIndex > record.index) {
       terminal.out(
-        `The log continues to entry ${lastIndex}. A stopped node cannot know whether the other voters agreed on those entries, so they are not in the backup.`,
+        `The log continues to entry ${lastIndex}. A stopped node cannot know whether those entries were committed, so they are not in the backup.`,
       );
     }
     return EXIT.done;
@@ -64,15 +64,15 @@ export async function runRestore(
       `Its state is that of cluster ${from.clusterId} at entry ${from.index}, backed up ${new Date(from.madeAtMs).toISOString()}.`,
     );
     terminal.out(
-      'Callbacks that were in progress at that time are settled at the first start, and sent again if their task allows it.',
+      'Callbacks that were in flight at that time are reclaimed at the first start, and sent again if their task allows it.',
     );
     if (paused === true) {
       terminal.out(
-        'All scheduling is paused, so the node calls nothing. "xcron cluster resume" goes on, and then it calls the real targets.',
+        'All scheduling is paused, so the node sends no callbacks. "xcron cluster resume" resumes scheduling, and the node then calls the real targets.',
       );
     }
     if (tokens.length > 0) {
-      const warning = 'work again, even if they were revoked since then: revoke those that must not';
+      const warning = 'are valid again, even if they were revoked after the backup: revoke those that must not be';
       terminal.out(`The tokens ${tokens.map(toPrintable).join(', ')} ${warning}, with "xcron token revoke NAME".`);
     }
     return EXIT.done;
@@ -103,10 +103,10 @@ export async function runForceNewCluster(
 function describeQuorumLoss({ oldClusterId, lastIndex, removedVoters, lostTail }: ForcedCluster): readonly string[] {
   const otherVoters = removedVoters.map(({ nodeId }) => nodeId).join(', ');
   return [
-    `The log is kept up to entry ${lastIndex - 1}, and all of it counts as agreed.`,
+    `The log is kept up to entry ${lastIndex - 1}, and all of it is treated as committed.`,
     otherVoters === ''
       ? 'There were no other voters, so nothing is lost.'
-      : `Everything that ${otherVoters} agreed on and this node never received is lost. Those nodes stay in cluster ${oldClusterId} and cannot enter this one.`,
+      : `Everything that ${otherVoters} committed and this node never received is lost. Those nodes stay in cluster ${oldClusterId} and cannot join this one.`,
     ...(lostTail ? ['The end of this log was lost earlier, so acknowledged changes may be missing as well.'] : []),
   ];
 }

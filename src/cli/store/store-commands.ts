@@ -17,7 +17,7 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     );
   store
     .command('truncate')
-    .description('cut a damaged log before the damage; everything after it is lost')
+    .description('truncate a corrupt log before the corruption; everything after it is lost')
     .addOption(dataDir)
     .option('--accept-loss', 'confirm that entries may be lost; without it, nothing is changed')
     .action((options: TruncateFlags) =>
@@ -25,7 +25,7 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     );
   store
     .command('rebuild')
-    .description('set a damaged state file aside; the next start rebuilds it from the log')
+    .description('move a corrupt state file aside; the next start rebuilds it from the log')
     .addOption(dataDir)
     .action((options: { readonly dataDir: string }) =>
       run(async (context) => (await import('./store-maintenance.ts')).runRebuild(options, context)),
@@ -40,20 +40,22 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     );
   store
     .command('rescue')
-    .description('save every undamaged task from a damaged directory, and list the others; changes nothing there')
+    .description(
+      'save every intact task from a corrupt data directory, and list the others; does not modify the directory',
+    )
     .argument('<FILE>', 'a new file outside of the directory, for "xcron store restore"')
     .addOption(dataDir)
-    .option('--backup <PATH>', 'save the tasks of this damaged backup instead')
+    .option('--backup <PATH>', 'save the tasks of this corrupt backup instead')
     .action((file: string, options: { readonly dataDir: string; readonly backup?: string }) =>
       run(async (context) => (await import('./store-rescue.ts')).runRescue(file, options, context)),
     );
   store
     .command('restore')
-    .description('create a new cluster of one node in an empty directory, with the state of a backup')
+    .description('create a new single-node cluster in an empty directory, from a backup')
     .argument('<FILE>', 'a file that "xcron store backup" or "xcron store rescue" wrote')
     .addOption(dataDirOption('the empty directory'))
     .option('--node-id <ID>', 'name of the node', SETTINGS.nodeId.fallback)
-    .option('--paused', 'call nothing until "xcron cluster resume", to rehearse a restore')
+    .option('--paused', 'send no callbacks until "xcron cluster resume", to test a restore')
     .action((file: string, options: RestoreFlags) =>
       run(async (context) => (await import('./store-backup.ts')).runRestore(file, options, context)),
     );
@@ -61,7 +63,7 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .command('force-new-cluster')
     .description('make this node the only voter of a new cluster; changes that never reached it are lost')
     .addOption(dataDir)
-    .option('--i-know-this-loses-quorum', 'confirm that changes which most of the old voters agreed on may be lost')
+    .option('--i-know-this-loses-quorum', 'confirm that changes committed by a quorum of the old voters may be lost')
     .action((options: { readonly dataDir: string; readonly iKnowThisLosesQuorum?: true }) =>
       run(async (context) => (await import('./store-backup.ts')).runForceNewCluster(options, context)),
     );

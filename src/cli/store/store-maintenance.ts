@@ -40,7 +40,7 @@ export async function runStoreCheck(
   if (!existsSync(dataDir)) {
     // This is an error, so that a script with a mistyped path does not conclude that the store is healthy.
     terminal.err(
-      `xcron: there is no directory ${toPrintable(resolve(dataDir))}: give the data directory of the node with --data-dir`,
+      `xcron: directory ${toPrintable(resolve(dataDir))} does not exist: give the data directory of the node with --data-dir`,
     );
     return EXIT.usage;
   }
@@ -60,8 +60,8 @@ function checkBackup(file: string, isJson: boolean, terminal: Terminal): Promise
     const madeAt = new Date(record.madeAtMs).toISOString();
     if (isJson) terminal.out(JSON.stringify({ kind: 'backup', ...record }));
     else {
-      terminal.out(`${toPrintable(resolve(file))}: whole. Every row was read and verified.`);
-      terminal.out(`It is a backup of cluster ${record.clusterId} at entry ${record.index}, made ${madeAt}.`);
+      terminal.out(`${toPrintable(resolve(file))}: intact. Every row was read and verified.`);
+      terminal.out(`It is a backup of cluster ${record.clusterId} at entry ${record.index}, created ${madeAt}.`);
     }
     return EXIT.done;
   });
@@ -106,7 +106,7 @@ export async function runRebuild(
 ): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
     const { from, appliedIndex } = await rebuildState(dataDir);
-    const source = from === 'log' ? 'from the first entry of the log' : `from the copy at entry ${appliedIndex}`;
+    const source = from === 'log' ? 'from the first entry of the log' : `from the snapshot at entry ${appliedIndex}`;
     terminal.out(`The next start rebuilds the state ${source}.`);
     return EXIT.done;
   });
@@ -133,23 +133,24 @@ function formatVerifyReport(report: VerifyReport, dataDir: string): readonly str
     case 'same':
     case 'different': {
       const { index, rebuiltFrom, entries, recorded, rebuilt } = report;
-      const from = rebuiltFrom === 'log' ? 'from the log' : 'from the copy made at the last compaction, and the log';
+      const from =
+        rebuiltFrom === 'log' ? 'from the log' : 'from the snapshot taken at the last compaction, and the log';
       return [
         `${path}: rebuilt ${from}, ${entries} entries replayed up to entry ${index}.`,
         report.kind === 'same'
-          ? `State hash ${recorded}: the same.`
+          ? `State hash ${recorded}: identical.`
           : `State hash ${recorded} in the file, ${rebuilt} rebuilt: DIFFERENT. "xcron store rebuild" rebuilds the state from the log.`,
       ];
     }
     case 'rows-damaged':
       return [
-        `${path}: DAMAGED. ${report.damagedRows} rows of the state have changed since they were written: ${report.examples.map(toPrintable).join(', ')}.`,
+        `${path}: CORRUPT. ${report.damagedRows} rows of the state have changed since they were written: ${report.examples.map(toPrintable).join(', ')}.`,
         '"xcron store rebuild" rebuilds the state from the log.',
       ];
     case 'out-of-reach':
       return [
-        `${path}: every row of the state is as it was written, at entry ${report.index}.`,
-        `The state cannot be rebuilt to compare it: the log begins at entry ${report.logBegins}, and there is no copy of the state from before.`,
+        `${path}: every row of the state is intact, at entry ${report.index}.`,
+        `The state cannot be rebuilt to compare it: the log begins at entry ${report.logBegins}, and there is no earlier snapshot of the state.`,
       ];
   }
 }
@@ -198,14 +199,14 @@ function formatStoreReport(report: StoreReport, dataDir: string): readonly strin
       const entries =
         lastIndex < firstIndex ? 'no entries' : `entries ${firstIndex} to ${lastIndex}, the last of term ${lastTerm}`;
       return [
-        `${path}: whole. Node ${identity.nodeId}, start ${identity.incarnation}.`,
-        `Log: ${entries}, ${sizeBytes} bytes, every one read and verified.`,
+        `${path}: intact. Node ${identity.nodeId}, incarnation ${identity.incarnation}.`,
+        `Log: ${entries}, ${sizeBytes} bytes, all read and verified.`,
         `State: ${formatAppliedIndex(appliedIndex)}.`,
       ];
     }
     case 'damaged':
       return [
-        `${path}: DAMAGED.`,
+        `${path}: CORRUPT.`,
         ...report.corruptions.map((damage) => `  ${toPrintable(describeStoreDamage(damage))}`),
         `State: ${formatAppliedIndex(report.appliedIndex)}.`,
         `Lost: at least ${report.entriesLostAtLeast} entries.`,

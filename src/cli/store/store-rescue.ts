@@ -23,12 +23,12 @@ export async function runRescue(
       return EXIT.refused;
     }
     const { tasks, doubtful } = result.value;
-    const verified = doubtful.length === 0 ? 'every row verified' : `${doubtful.length} of them in doubt`;
+    const verified = doubtful.length === 0 ? 'every row verified' : `${doubtful.length} of them suspect`;
     terminal.out(`${toPrintable(resolve(file))}: ${tasks} ${tasks === 1 ? 'task' : 'tasks'}, ${verified}.`);
     const losses = describeLosses(result.value);
     for (const line of losses.length === 0 ? ['No task is missing.'] : losses) terminal.out(line);
     for (const line of describeUncommittedRisk(result.value)) terminal.out(line);
-    terminal.out(`"xcron store restore ${toPrintable(file)} --data-dir EMPTY" makes a node with them.`);
+    terminal.out(`"xcron store restore ${toPrintable(file)} --data-dir EMPTY" creates a node with these tasks.`);
     return losses.length === 0 ? EXIT.done : EXIT.storage;
   });
 }
@@ -49,19 +49,19 @@ function describeLosses({
     ...(changed.length === 0
       ? []
       : [
-          `In doubt: ${changed.length}. What is lost may have changed or deleted these tasks. They are saved as paused: check them, and resume them:`,
+          `Suspect: ${changed.length}. The lost entries may have changed or deleted these tasks. They are saved as paused: check them, and resume them:`,
           ...changed.map(formatTaskLine),
         ]),
     ...(created.length === 0
       ? []
       : [
-          `In doubt: ${created.length}. Something in the text of these tasks is damaged, or nothing is left to check it by. They are saved as paused. Compare each with what you know of it, its id, URL and body too, before you resume it:`,
+          `Suspect: ${created.length}. The data of these tasks is partly corrupt, or cannot be verified. They are saved as paused. Review each one, including its id, URL and body, before you resume it:`,
           ...created.map((task) => `${formatTaskLine(task)}${describeCorruptFields(task)}`),
         ]),
     ...(hasSettings && lostEntries.length === 0
       ? []
       : [
-          'Limits, calendars, target settings, health checks, tokens and a pause of all scheduling may be lost or out of date. "xcron store restore --paused" lets you look first.',
+          'Limits, calendars, target settings, health checks, tokens and a cluster-wide pause may be lost or out of date. "xcron store restore --paused" lets you check them first.',
         ]),
   ];
 }
@@ -70,24 +70,22 @@ function describeMissingTasks(missing: readonly NamedTask[], atMost: number | nu
   const known = missing.length;
   const list = missing.map(formatTaskLine);
   if (atMost !== null && atMost > known) {
-    const summary = `Missing: up to ${atMost}. Nobody knows which`;
-    return known === 0 ? [`${summary}.`] : [`${summary}, but for these ${known}. Create them again:`, ...list];
+    const summary = `Missing: up to ${atMost}. It is unknown which ones`;
+    return known === 0 ? [`${summary}.`] : [`${summary}, except for these ${known}. Create them again:`, ...list];
   }
   return [
     ...(known === 0 ? [] : [`Missing: ${known}. Create them again:`, ...list]),
-    ...(atMost === null ? ['More tasks may be missing: nobody knows which, or how many.'] : []),
+    ...(atMost === null ? ['More tasks may be missing: it is unknown which, or how many.'] : []),
   ];
 }
 
 const describeCorruptFields = ({ wrong }: SuspectTask): string =>
-  wrong.length === 0 ? '' : `  (certainly damaged, and set to its default: ${wrong.map(toPrintable).join(', ')})`;
+  wrong.length === 0 ? '' : `  (known to be corrupt, and reset to the default: ${wrong.map(toPrintable).join(', ')})`;
 
 function describeUncommittedRisk({ record }: RescueReport): readonly string[] {
   const voters = record.configuration?.members.filter(({ kind }) => kind === 'voter') ?? [];
   return voters.length > 1
-    ? [
-        'This node was one of several voters: the last changes in its log are saved even if the others never agreed on them.',
-      ]
+    ? ['This node was one of several voters: the last changes in its log are saved even if they were never committed.']
     : [];
 }
 
@@ -95,8 +93,8 @@ const formatTaskLine = ({ taskId, name }: NamedTask): string =>
   `  ${taskId}${name === null ? '' : `  ${toPrintable(name)}`}`;
 
 function describeLostRange({ from, through }: EntryRange): string {
-  const unknown = 'Nobody knows which tasks were created, changed or deleted there.';
+  const unknown = 'It is unknown which tasks those entries created, changed or deleted.';
   if (through === null) return `Lost: everything after entry ${from - 1} of the log, if there was more. ${unknown}`;
-  if (from === 1) return `Everything before entry ${through + 1} is lost: nobody knows which tasks.`;
+  if (from === 1) return `Everything before entry ${through + 1} is lost: it is unknown which tasks are affected.`;
   return `Lost: ${from === through ? `entry ${from}` : `entries ${from} to ${through}`} of the log. ${unknown}`;
 }

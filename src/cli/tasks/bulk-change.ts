@@ -28,10 +28,10 @@ const BULK_ACTIONS: Readonly<
 > = {
   pause: { path: '/v1/tasks/bulk/pause', done: 'paused', noun: 'tasks' },
   resume: { path: '/v1/tasks/bulk/resume', done: 'resumed', noun: 'tasks' },
-  run: { path: '/v1/tasks/bulk/run', done: 'started once', noun: 'tasks' },
+  run: { path: '/v1/tasks/bulk/run', done: 'run manually', noun: 'tasks' },
   cancel: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'tasks' },
   retry: { path: '/v1/dead-letters/retry', done: 'retried', noun: 'runs' },
-  hurry: { path: '/v1/tasks/bulk/retry', done: 'tried now', noun: 'tasks with waiting runs' },
+  hurry: { path: '/v1/tasks/bulk/retry', done: 'retried now', noun: 'tasks with waiting runs' },
 };
 
 const PRINTED_FAILURES_MAX = 20;
@@ -54,7 +54,7 @@ export async function runBulkAction(
   const { terminal } = context;
   const { tag, name, state, target, all, taskId, dryRun = false } = options;
   if (!hasTaskFilter(options))
-    return printUsageError(terminal, `say which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
+    return printUsageError(terminal, `specify which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
   const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
@@ -99,7 +99,7 @@ export async function runBulkAction(
       if (!response.ok) {
         const exit = printFailure(terminal, response);
         // If the first request failed, possibly because of the options, there is nothing to resume.
-        if (cursor !== null) terminal.err(`${formatSummary()} before that. ${formatResumeHint(action, cursor)}`);
+        if (cursor !== null) terminal.err(`${formatSummary()}  before the error. ${formatResumeHint(action, cursor)}`);
         return exit;
       }
       matched += getCount(response.json, 'matched');

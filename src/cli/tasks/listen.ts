@@ -10,21 +10,24 @@ import { forwardCallback } from './forward-callback.ts';
 
 export function addListenCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('listen'))
-    .description('print every callback that arrives and how late it is: a target to try out xcron')
+    .description('print every callback that arrives and how late it is: a test target for trying out xcron')
     .option('--port <PORT>', 'port to listen on; 0 means any free port', integerInRange(0, 65_535), 9000)
     .option('--host <ADDRESS>', 'address to listen on', '127.0.0.1')
     .addOption(
       new Option(
         '--as <NAME>',
-        'get the callbacks of xcron://NAME/ over a connection to a node, without a port of your own',
+        'run as a worker: receive the callbacks for xcron://NAME/ over a connection to a node, without opening a port',
       ).conflicts(['port', 'host']),
     )
     .addOption(
-      new Option('--forward <URL>', 'with --as: send them on to this server, and its answers back').conflicts('status'),
+      new Option(
+        '--forward <URL>',
+        'with --as: forward the callbacks to this server, and return its responses',
+      ).conflicts('status'),
     )
     .option(
       '--status <CODE>',
-      'HTTP status to answer with, for example 500 to see retries',
+      'HTTP status to respond with, for example 500 to see retries',
       integerInRange(200, 599),
       200,
     )
@@ -109,7 +112,7 @@ async function listenAtPort(options: ListenOptions, terminal: Terminal, listener
   if (listenError !== null)
     return printUsageError(terminal, describeListenError(listenError, options.host, options.port));
   const { port } = server.address() as AddressInfo;
-  terminal.err(`listening on ${formatHttpUrl(options.host, port)} · Ctrl-C ends`);
+  terminal.err(`listening on ${formatHttpUrl(options.host, port)} · Ctrl-C to stop`);
   await waitForStopOrClosedPipe(terminal);
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
@@ -152,8 +155,8 @@ async function listenAsReceiver(
     listener,
   );
   void receiver.ready.then(() => {
-    const to = forward === undefined ? '' : ` for ${toPrintable(forward)}`;
-    terminal.err(`getting the callbacks of xcron://${name}/ from ${server}${to} · Ctrl-C ends`);
+    const to = forward === undefined ? '' : ` , forwarding to ${toPrintable(forward)}`;
+    terminal.err(`receiving callbacks for xcron://${name}/ from ${server}${to} · Ctrl-C to stop`);
   });
   const stopped = waitForStopOrClosedPipe(terminal, () => exitImmediately(EXIT.unknown)).then(() => EXIT.done);
   const code = await Promise.race([stopped, refused.promise]);
@@ -203,7 +206,7 @@ function formatCallback(received: ReceivedCallback, isForwarded: boolean): strin
   const late = latenessMs === null ? 'not from xcron' : `${latenessMs >= 0 ? '+' : ''}${latenessMs} ms`;
   const identifiers = [
     taskId === '' ? '' : `task ${taskId}`,
-    execution === '' ? '' : `execution ${execution}`,
+    execution === '' ? '' : `run ${execution}`,
     attempt === '' ? '' : `attempt ${attempt}`,
   ];
   const parts = [
@@ -253,8 +256,8 @@ function createCallbackStats() {
         }
     },
     print(terminal: Terminal): void {
-      const latest = maxLatenessMs === null ? '' : ` · latest by ${maxLatenessMs} ms`;
-      terminal.err(`${callbacks} callbacks · ${repeated} repeated${latest}`);
+      const latest = maxLatenessMs === null ? '' : ` · max lateness ${maxLatenessMs} ms`;
+      terminal.err(`${callbacks} callbacks · ${repeated} duplicates${latest}`);
     },
   };
 }

@@ -24,7 +24,7 @@ export async function skipRun(id: string, options: SkipOptions, context: Command
   }
   const nextAt = getText(response.json, 'next_at');
   const next = nextAt === '' ? 'that was its last run' : `next at ${toPrintable(nextAt)}`;
-  terminal.out(`the run of ${toPrintable(getText(response.json, 'skipped_at'))} is skipped; ${next}`);
+  terminal.out(`the run due at ${toPrintable(getText(response.json, 'skipped_at'))} is skipped; ${next}`);
   return EXIT.done;
 }
 
@@ -54,7 +54,7 @@ export async function backfillTask(id: string, options: BackfillOptions, context
     const { response } = await sendWithRetries(client, request, !again);
     if (!response.ok) {
       const exit = printFailure(terminal, response);
-      if (runs > 0) terminal.err(`${formatSummary()} before that. To continue, give --from ${toPrintable(from)}`);
+      if (runs > 0) terminal.err(`${formatSummary()} before the error. To continue, give --from ${toPrintable(from)}`);
       return exit;
     }
     runs += Number(getText(response.json, 'matched'));
@@ -71,6 +71,6 @@ export async function backfillTask(id: string, options: BackfillOptions, context
 async function stopBackfill(id: string, client: ApiClient, { terminal }: CommandContext): Promise<ExitCode> {
   const { response } = await sendWithRetries(client, { method: 'DELETE', path: `${taskPath(id)}/backfill` });
   if (!response.ok) return printFailure(terminal, response);
-  terminal.out('stopped; runs that have begun go on');
+  terminal.out('stopped; runs that have already started continue');
   return EXIT.done;
 }

@@ -13,7 +13,7 @@ type TaskAction = 'pause' | 'resume' | 'run' | 'cancel';
 const PAST_TENSE: Readonly<Record<TaskAction, string>> = {
   pause: 'paused',
   resume: 'resumed',
-  run: 'started once',
+  run: 'run manually',
   cancel: 'cancelled',
 };
 
@@ -78,7 +78,7 @@ export async function retryRuns(
   if (hasTaskFilter(options))
     return printUsageError(terminal, 'give either a task or a filter such as --tag, not both');
   if (run !== undefined && options.dryRun === true)
-    return printUsageError(terminal, '--dry-run counts runs: leave out the number of the run');
+    return printUsageError(terminal, '--dry-run counts runs: omit the run number');
   const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const path = taskPath(id);
@@ -93,7 +93,7 @@ export async function retryRuns(
   }
   const response = await client.send({ method: 'POST', path: `${path}/executions/${run}/retry` });
   if (!response.ok) return printFailure(terminal, response);
-  terminal.out(`run ${run} of task ${toPrintable(id)} starts again`);
+  terminal.out(`run ${run} of task ${toPrintable(id)} is being retried`);
   return EXIT.done;
 }
 
@@ -117,7 +117,7 @@ async function retryWaiting(
   // Failures are ignored: an older node lacks this route, and any other error is reported by the following request for
   // the failed runs.
   const isWaiting = response.ok && getCount(response.json, isDryRun === true ? 'matched' : 'done') > 0;
-  if (isWaiting) terminal.out(`waiting runs ${isDryRun === true ? 'would be' : 'are'} tried now`);
+  if (isWaiting) terminal.out(`waiting runs ${isDryRun === true ? 'would be' : 'are'} retried now`);
   return isWaiting;
 }
 

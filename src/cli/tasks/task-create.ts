@@ -45,7 +45,9 @@ export async function createTask(options: CreateOptions, context: CommandContext
   const next = task.nextAt === '' ? 'never again' : task.nextAt;
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';
   if (getField(response.json, 'expect') && !getField(response.json, 'on_failure'))
-    terminal.err('xcron: add --on-failure URL: otherwise nobody is told, unless the nodes have --on-failure-url');
+    terminal.err(
+      'xcron: add --on-failure URL: otherwise no notification is sent, unless the nodes have --on-failure-url',
+    );
   terminal.out(`task ${toPrintable(task.id)}${replayNote} · next at ${toPrintable(next)} · ${toPrintable(task.url)}`);
   return EXIT.done;
 }

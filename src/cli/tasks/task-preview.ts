@@ -26,7 +26,7 @@ export async function previewSchedule(
   const count = options.count === undefined ? undefined : String(options.count);
   const isTask = TASK_REFERENCE.test(line);
   if (isTask && Object.values({ timezone, ...extraParams }).some((value) => value !== undefined))
-    return printUsageError(terminal, 'a task has its own schedule: of these options, only --count goes with it');
+    return printUsageError(terminal, 'a task has its own schedule: of these options, only --count applies to it');
   const client = openClient(options, context);
   if (client === null) return EXIT.usage;
   const path = isTask
@@ -45,7 +45,7 @@ export async function previewSchedule(
   const rows = fires.map((fire) => ['at', 'local', 'note'].map((key) => toPrintable(getText(fire, key))));
   const note = getText(response.json, 'note');
   if (note !== '') terminal.err(toPrintable(note));
-  if (rows.length === 0) terminal.err('it never fires again');
+  if (rows.length === 0) terminal.err('the schedule never fires again');
   else for (const row of formatTable(['AT', 'LOCAL', ''], rows)) terminal.out(row);
   return EXIT.done;
 }

@@ -69,7 +69,7 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
   } while (options.all === true && cursor !== null);
   if (options.json === true) return EXIT.done;
   if (shown === 0) terminal.err('no tasks');
-  else if (cursor !== null) terminal.err(`these are the first ${shown}; for more, give --limit N or --all`);
+  else if (cursor !== null) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
   return EXIT.done;
 }
 
@@ -188,12 +188,12 @@ export async function showHistory(
   const page = readPage(response.json);
   const executions = page.items.map(readExecution);
   const lines = formatTable(
-    ['RUN', 'SCHEDULED', 'EXECUTION', 'STATE', 'ATTEMPT', 'RESULT', 'ANSWER', 'STARTED', 'TOOK', 'NODE'],
+    ['RUN', 'SCHEDULED', 'EXECUTION', 'STATE', 'ATTEMPT', 'RESULT', 'RESPONSE', 'STARTED', 'TOOK', 'NODE'],
     executions.flatMap(formatHistoryRows),
   );
-  if (page.items.length === 0) terminal.err('no executions yet');
+  if (page.items.length === 0) terminal.err('no runs yet');
   else for (const line of lines) terminal.out(line);
-  if (page.nextCursor !== null) terminal.err('there are older executions; for more, give --limit N');
+  if (page.nextCursor !== null) terminal.err('there are older runs; for more, give --limit N');
   const reason = describeLatestFailure(page.items);
   if (reason !== null) terminal.err(reason);
   if (executions.some(({ attempts }) => attempts.some(({ response }) => TIMEOUT_ERRORS.has(response))))
@@ -219,7 +219,7 @@ function describeLatestFailure(executions: readonly unknown[]): string | null {
 const TIMEOUT_ERRORS: ReadonlySet<string> = new Set(['headers_timeout', 'total_timeout']);
 /** The target is unaware of the timeout, so it may repeat the entire job on each attempt. */
 const TIMEOUT_HINT =
-  'Some attempts took longer than the timeout of the task, and their work may be done again: give it more time (xcron task update ID --timeout 10m), or let the target report when it is done (--completion report).';
+  'Some attempts took longer than the timeout of the task, and their work may be done again: increase the timeout (xcron task update ID --timeout 10m), or let the target report when it is done (--completion report).';
 
 /** Formats one row for the execution and its first attempt, and one row for each further attempt. */
 function formatHistoryRows(execution: ExecutionView): readonly (readonly string[])[] {

@@ -61,7 +61,7 @@ const unavailable = (reason: UnavailableReason): OperationOutcome => ({
 const TOO_LARGE: OperationOutcome = {
   outcome: 'refused',
   code: 'operation_refused',
-  message: 'it is too large for the log',
+  message: 'the operation is too large for the log',
 };
 interface ApprovedOperation {
   readonly operation: ClusterOperation;
@@ -258,7 +258,7 @@ export class AdminService {
           .filter((member) => featureLevelOfMember(member) === null)
           .map(({ nodeId }) => nodeId);
         if (isOld || unknownMembers.length === 0) return featureLevelTooLow(level);
-        const message = `the leader has not heard yet whether ${unknownMembers.join(', ')} can read operations: start them if they are not running`;
+        const message = `the leader does not know yet whether ${unknownMembers.join(', ')} can read operations: start them if they are not running`;
         return { outcome: 'refused', code: 'feature_level_too_low', message };
       }
       await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));

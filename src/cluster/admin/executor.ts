@@ -133,14 +133,14 @@ function fromTransferOutcome(to: string | null, outcome: TransferOutcome): Opera
     case 'refused':
       return refused(outcome.reason);
     case 'timed-out':
-      return refused(`${to} did not take over in time, so this node is still the leader`);
+      return refused(`${to} did not become the leader in time, so this node is still the leader`);
     case 'unknown':
       return OPERATION_UNKNOWN;
   }
 }
 
 const formatNoContactWarning = (nodeId: string): string =>
-  `${nodeId} is now a member, but did not answer within ${NEW_MEMBER_CONTACT_TIMEOUT_MS / 1_000} s. If it is already running, check its name and its instance, and that it runs with --join in this cluster and with the same NATS servers. If the name is wrong, undo this with "remove"`;
+  `${nodeId} is now a member, but did not respond within ${NEW_MEMBER_CONTACT_TIMEOUT_MS / 1_000} s. If it is already running, check its name and its instance, and that it runs with --join in this cluster and with the same NATS servers. If the name is wrong, undo this with "remove"`;
 
 export interface OperationResultRecorderOptions {
   readonly replica: Replica;
@@ -194,7 +194,7 @@ export class OperationResultRecorder {
 
   /** Records a result reported by another node. Returns false if this node could not commit it. */
   async decide({ requestId, end, nodeId }: Extract<RpcRequest, { type: 'operation-ended' }>): Promise<boolean> {
-    if (!isOperationEnd(end)) throw new TypeError('the end of an operation that is none');
+    if (!isOperationEnd(end)) throw new TypeError('malformed admin operation result');
     return (await this.#record(requestId, end, nodeId)).outcome === 'recorded';
   }
 

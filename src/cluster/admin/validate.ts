@@ -71,7 +71,7 @@ export function validateOperation(operation: ClusterOperation, view: OperationCo
       if (named.every(({ kind }) => kind === 'voter')) return NO_CHANGE;
       return named.some(({ kind }) => kind === 'learner')
         ? approve()
-        : refuse('operation_refused', `${operation.nodeId} is a worker, and workers cannot be promoted`);
+        : refuse('operation_refused', `${operation.nodeId} is a worker node, and worker nodes cannot be promoted`);
     case 'remove-member': {
       if (named.length === 0)
         return meta.nodes[operation.nodeId] === undefined ? memberNotFound(operation.nodeId) : NO_CHANGE;
@@ -81,8 +81,7 @@ export function validateOperation(operation: ClusterOperation, view: OperationCo
       return problem ?? (drained ? approve({ type: 'NodeUndrained', nodeId: operation.nodeId }) : approve());
     }
     case 'transfer-leadership':
-      if (operation.to === null)
-        return refuse('operation_refused', 'there is no other voter that answers and is not drained');
+      if (operation.to === null) return refuse('operation_refused', 'all other voters are unreachable or drained');
       if (operation.to === self) return NO_CHANGE;
       if (!members.some(({ nodeId }) => nodeId === operation.to)) return memberNotFound(operation.to);
       return meta.drained?.includes(operation.to) === true
@@ -151,7 +150,10 @@ function validateSetTarget(
   const known = targets[target]?.concurrency ?? null;
   const { concurrency = known } = operation;
   if (known === null && concurrency !== null && Object.keys(targets).length >= LIMITS_MAX)
-    return refuse('operation_refused', `${LIMITS_MAX} targets already have their own, which is the maximum`);
+    return refuse(
+      'operation_refused',
+      `${LIMITS_MAX} targets already have their own concurrency limit, which is the maximum`,
+    );
   if (healthCheck === undefined || healthCheck.url === (healthChecks[healthCheck.prefix] ?? null))
     return concurrency === known ? NO_CHANGE : approve({ type: 'TargetSet', target, concurrency });
   if (!Object.hasOwn(healthChecks, healthCheck.prefix) && Object.keys(healthChecks).length >= HEALTH_CHECKS_MAX)
@@ -173,7 +175,7 @@ function validateSetCalendar(
   if (others.reduce((sum, [, text]) => sum + text.length, days.length) > CALENDARS_CHARS_MAX)
     return refuse(
       'operation_refused',
-      'all calendars together have too many days: remove some, or join neighbouring days',
+      'the calendars have too many excluded days in total: remove some, or merge consecutive days into ranges',
     );
   return approve({ type: 'CalendarSet', name, days });
 }
@@ -186,7 +188,7 @@ function validateCreateToken(
   const known = tokenOf(meta, granted.name);
   if (known?.hash === hash) return NO_CHANGE;
   if (known !== undefined && !isExpired(known, nowMs))
-    return refuse('token_exists', `there is already a token ${granted.name}: revoke it first, or choose another name`);
+    return refuse('token_exists', `token ${granted.name} already exists: revoke it first, or choose another name`);
   if (Object.values(meta.tokens ?? {}).filter((one) => !isExpired(one, nowMs)).length >= TOKENS_MAX)
     return refuse('operation_refused', `there are already ${TOKENS_MAX} tokens, which is the maximum: revoke some`);
   return approve({ type: 'TokenCreated', hash, ...granted });
@@ -200,7 +202,7 @@ function checkMajority(removed: string, { members, isAlive }: OperationContext):
   if (remaining.length === 0 || alive >= needed) return null;
   return refuse(
     'would_lose_majority',
-    `${remaining.length} voters would be left, and ${alive} of them answer, but ${needed} are needed for a majority; use accept_lost_majority (--accept-lost-majority) to do it anyway`,
+    `${remaining.length} voters would remain, and ${alive} of them are reachable, but ${needed} are needed for a quorum; use accept_lost_majority (--accept-lost-majority) to do it anyway`,
   );
 }
 
@@ -216,7 +218,7 @@ function checkLastSenderRemoval(removed: string, view: OperationContext): Operat
   if (drained.length === 0 || last !== removed || others.length > 0) return null;
   return refuse(
     'would_leave_no_sender',
-    `no other node could send callbacks, because all others are drained or do not answer; undrain one of ${drained.join(', ')} first`,
+    `no other node could send callbacks, because all others are drained or unreachable; undrain one of ${drained.join(', ')} first`,
   );
 }
 
@@ -224,6 +226,6 @@ function checkLastSenderDrain(drained: string, view: OperationContext): Operatio
   if (listSenders(view).some((nodeId) => nodeId !== drained)) return null;
   return refuse(
     'would_leave_no_sender',
-    'no other node answers and is not drained, so nobody could send callbacks; use accept_no_sender (--accept-no-sender) to do it anyway',
+    'all other nodes are unreachable or drained, so no node could send callbacks; use accept_no_sender (--accept-no-sender) to do it anyway',
   );
 }

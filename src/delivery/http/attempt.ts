@@ -151,12 +151,12 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#isFinished) {
-      controller.abort(new Error('the attempt is over'));
+      controller.abort(new Error('the attempt has already ended'));
       return;
     }
     // undici must never send one attempt twice.
     if (this.#state !== 'waiting') {
-      controller.abort(new Error('sent already'));
+      controller.abort(new Error('the attempt was already sent'));
       this.#options.broken(new InvariantBroken('I6', `attempt ${this.#options.request.key} would be sent twice`));
       return;
     }
@@ -177,8 +177,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#isFinished || statusCode < 200) return;
     if (statusCode === 407 && this.#options.connection.proxied != null) {
       // The request never reached the target.
-      this.#fail('failed', 'connect_failed', 'the proxy wants a login: see callback_proxy_login', false);
-      controller.abort(new Error('no login'));
+      this.#fail('failed', 'connect_failed', 'the proxy requires authentication: see callback_proxy_login', false);
+      controller.abort(new Error('proxy authentication required'));
       return;
     }
     this.#transitionOn('answered');
@@ -198,7 +198,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#excerpt.append(chunk);
     if (this.#bodyBytes > this.#options.responseBytesMax) {
       this.#finishWithResponse(false);
-      controller.abort(new Error('enough was read'));
+      controller.abort(new Error('the response body exceeds the read limit'));
     }
   }
 
@@ -241,7 +241,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#transitionOn(event);
     // `reused` is read only now, because undici may have replaced a closed connection before the request was sent.
     const redacted = this.#redact(detail);
-    const fullDetail = sent && this.#options.connection.reused ? `${redacted} (on a kept connection)` : redacted;
+    const fullDetail = sent && this.#options.connection.reused ? `${redacted} (on a reused connection)` : redacted;
     const times = { startedAtMs: this.#startedAtMs, endedAtMs: this.#endedAtMs };
     this.#finish({ kind: 'error', error, detail: fullDetail, sent, ...times }, false);
   }
@@ -255,7 +255,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
    */
   #excerptOf(complete: boolean): string | null {
     const body = this.#excerpt?.text(complete) ?? null;
-    const lines = [this.#redirectUrl === null ? [] : `It leads to ${this.#redirectUrl}`, body ?? []].flat();
+    const lines = [this.#redirectUrl === null ? [] : `Redirects to ${this.#redirectUrl}`, body ?? []].flat();
     if (lines.length === 0) return null;
     return truncateToBytes(
       this.#redact(lines.join('\n')),

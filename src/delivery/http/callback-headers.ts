@@ -58,7 +58,7 @@ export function checkCallbackHeaders(
   for (const [name, value] of entries) {
     const message =
       validateName(name) ??
-      (seen.has(name.toLowerCase()) ? 'given twice' : null) ??
+      (seen.has(name.toLowerCase()) ? 'duplicate header' : null) ??
       validateValue(value) ??
       validateExtra(value);
     if (message !== null) errors.push({ path: `/${pointerToken(name)}`, message });
@@ -68,7 +68,7 @@ export function checkCallbackHeaders(
   if (chars > CALLBACK_HEADERS_CHARS_MAX) {
     errors.push({
       path: '',
-      message: `${chars} characters in all; at most ${CALLBACK_HEADERS_CHARS_MAX} are allowed`,
+      message: `${chars} characters in total; at most ${CALLBACK_HEADERS_CHARS_MAX} are allowed`,
     });
   }
   return errors.length === 0 ? ok(headers) : refused(errors);

@@ -71,13 +71,19 @@ export function openTunnel(
     socket.pause();
     done(refusal);
   };
-  const onClose = (): void => end('closed the connection');
+  const onClose = (): void => end('closed the connection before responding');
   const onData = (chunk: Buffer): void => {
     head += chunk.toString('latin1');
     const endsAt = head.indexOf('\r\n\r\n');
     if (endsAt === -1 && head.length <= HEADER_CHARS_MAX) return;
     const [, status = ''] = /^HTTP\/1\.\d ([1-9]\d\d)/.exec(head) ?? [];
-    end(endsAt !== -1 && status.startsWith('2') ? null : status === '' ? 'speaks no HTTP' : `answered ${status}`);
+    end(
+      endsAt !== -1 && status.startsWith('2')
+        ? null
+        : status === ''
+          ? 'sent a non-HTTP response'
+          : `responded with ${status}`,
+    );
   };
   // After an error, the socket closes.
   socket

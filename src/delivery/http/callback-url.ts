@@ -38,7 +38,7 @@ export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlE
   // The WHATWG parser strips tabs, line breaks and outer spaces, so the URL that is called would differ from the input.
   // Such a URL is rejected. API requests are parsed more strictly (`normalize-url.ts`).
   if (/[\p{Cc}\s]/u.test(text)) {
-    return refuse('callback_url_malformed', 'a URL has no blanks and no control characters: remove them');
+    return refuse('callback_url_malformed', 'a URL must not contain whitespace or control characters: remove them');
   }
   const url = URL.parse(text);
   if (url === null) return refuse('callback_url_malformed', describeMalformed(text));
@@ -66,7 +66,7 @@ export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlE
 function describeMalformed(text: string): string {
   if (!/^[a-z][a-z0-9+.-]*:/i.test(text)) return NO_SCHEME;
   const [, port] = /^[^?#]*?:[/\\]*[^/\\?#]*:([0-9]+)(?=[/\\?#]|$)/.exec(text) ?? [];
-  return Number(port) > PORT_MAX ? `there is no port ${Number(port)}; 1 to ${PORT_MAX} are allowed` : NOT_ABSOLUTE;
+  return Number(port) > PORT_MAX ? `port ${Number(port)} is out of range; 1 to ${PORT_MAX} are allowed` : NOT_ABSOLUTE;
 }
 
 const PORT_MAX = 65_535;
@@ -84,7 +84,7 @@ function parseReceiverUrl(text: string, { href, host, username, password, pathna
   if (!text.startsWith('xcron://') || username !== '' || password !== '' || !RECEIVER_NAME.test(host))
     return refuse(
       'callback_url_malformed',
-      'xcron:// is followed by the name of a program, of small letters, digits and hyphens, and a path: xcron://billing/close',
+      'xcron:// must be followed by a worker name (lowercase letters, digits and hyphens) and a path: xcron://billing/close',
     );
   const path = `${pathname === '' ? '/' : pathname}${search}`;
   return ok({ origin: `xcron://${host}`, protocol: 'xcron:', hostname: host, port: 0, path } as const);
@@ -103,14 +103,17 @@ export function checkCallbackUrl(text: string, rules: AddressRules): Result<Call
   if (!parsed.ok) return parsed;
   if (parsed.value.protocol === 'xcron:') {
     if (!parsed.value.hostname.includes('.')) return parsed;
-    return refuse('callback_url_malformed', 'the name of a program has no dot: its namespace is that of the task');
+    return refuse(
+      'callback_url_malformed',
+      'a worker name must not contain a dot: the worker is in the same namespace as the task',
+    );
   }
   const reason = hostDenyReason(parsed.value.hostname, parsed.value.port, rules);
   if (reason !== null) {
     const { hostname, port } = parsed.value;
     const remedy = /own HTTP|callback_deny/.test(reason)
       ? ''
-      : '. The setting callback_allow of the nodes can allow it';
+      : '. To allow it, add it to the callback_allow setting of the nodes';
     return refuse('callback_url_address', `${hostname} port ${port} may not be called: ${reason}${remedy}`);
   }
   return parsed;

@@ -92,7 +92,7 @@ function parseKeepAliveMs({ connection, 'keep-alive': keepAlive }: ResponseHeade
  * Only attempts that have already finished receive this error. It is a shared object, because a stack trace for each
  * closed connection took 6 % of the time when many hosts were called once.
  */
-const CONNECTION_ABANDONED_ERROR = new ConnectFailure('connect_failed', 'given up');
+const CONNECTION_ABANDONED_ERROR = new ConnectFailure('connect_failed', 'the connection was abandoned');
 
 /** Returns the proxy routing for plain HTTP requests. Null if the origin uses a tunnel or no proxy. */
 function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: string): ProxyRouting | null {

@@ -157,10 +157,10 @@ const NOT_TRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/;
 /** Rewords TLS errors, because Node's messages refer to its command line and OpenSSL's to its source code. */
 function describeTlsError(error: Error & { readonly code?: string }): string {
   const { code = '', message } = error;
-  if (NO_TLS.test(code)) return 'the target does not speak TLS on this port: write http:// in the URL';
+  if (NO_TLS.test(code)) return 'the target does not speak TLS on this port: use http:// in the URL';
   if (!NOT_TRUSTED.test(code)) return message;
   const [summary] = message.split(';', 1);
-  return `${summary}: put the file of the authority that signed it into NODE_EXTRA_CA_CERTS of the nodes, and restart them`;
+  return `${summary}: set NODE_EXTRA_CA_CERTS on the nodes to the certificate file of the CA that signed it, and restart them`;
 }
 
 const ANY_ADDRESS: AddressRules = {
@@ -230,7 +230,7 @@ function interleaveFamilies(addresses: readonly LookupAddress[]): readonly strin
 function noAddressFailure(hostname: string, reasons: readonly string[]): ConnectFailure {
   return reasons.length === 0
     ? new ConnectFailure('dns_failed', `${hostname} has no address`)
-    : new ConnectFailure('blocked_address', `${hostname} resolves to a guarded address: ${reasons.join(', ')}`);
+    : new ConnectFailure('blocked_address', `${hostname} resolves to a blocked address: ${reasons.join(', ')}`);
 }
 
 /** How long to wait for one address before trying the next one as well (RFC 8305 §5). */

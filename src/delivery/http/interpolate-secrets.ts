@@ -50,7 +50,8 @@ export function interpolateAndSign(
   const checked = checkCallbackHeaders(headers.value);
   const errors = checked.ok ? [] : checked.error.map(({ path: at, message }) => `${at} ${message}`.trim());
   if (interpolated.value.length > CALLBACK_URL_CHARS_MAX) errors.push('the URL is too long');
-  if (errors.length > 0) return refused(`with ${[...exposed.keys()].join(' and ')} in its place: ${errors.join('; ')}`);
+  if (errors.length > 0)
+    return refused(`invalid after inserting ${[...exposed.keys()].join(' and ')}: ${errors.join('; ')}`);
   const wire = buildRequestHeaders({ ...request, headers: headers.value }, startedAtMs, userAgent);
   if (request.report !== undefined) exposed.set(REPORT_TOKEN_HEADER, [request.report.token]);
   if (request.signature === undefined) return ok({ path: interpolated.value, wire, exposed });
@@ -73,7 +74,7 @@ const secretNamesIn = (value: string): readonly string[] =>
 export function validateSecretReferences(value: string, secrets: Secrets): string | null {
   const names = secretNamesIn(value);
   if (names.length < value.split(SECRET_REFERENCE_PREFIX).length - 1 || names.some((name) => !SECRET_NAME.test(name)))
-    return `write a secret like this: ${formatSecretReference('billing-key')}`;
+    return `reference a secret like this: ${formatSecretReference('billing-key')}`;
   for (const name of names) {
     const found = secrets.read(name);
     if (!found.ok) return found.error;

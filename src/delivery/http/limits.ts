@@ -107,16 +107,8 @@ export function validateSenderLimits(limits: SenderLimits): SenderLimits {
   for (const [name, value] of Object.entries(limits)) {
     invariant(Number.isSafeInteger(value) && value > 0, 'I10', `the sender's limit ${name} is ${value}`);
   }
-  invariant(limits.inFlightMax <= limits.acceptedMax, 'I10', 'more may be in flight than is accepted');
-  invariant(
-    limits.perTargetMax <= limits.perTargetAcceptedMax,
-    'I10',
-    'a target may have more in flight than is accepted',
-  );
-  invariant(
-    limits.perTargetAcceptedMax <= limits.acceptedMax,
-    'I10',
-    'one target may have more accepted than the node',
-  );
+  invariant(limits.inFlightMax <= limits.acceptedMax, 'I10', 'inFlightMax exceeds acceptedMax');
+  invariant(limits.perTargetMax <= limits.perTargetAcceptedMax, 'I10', 'perTargetMax exceeds perTargetAcceptedMax');
+  invariant(limits.perTargetAcceptedMax <= limits.acceptedMax, 'I10', 'perTargetAcceptedMax exceeds acceptedMax');
   return limits;
 }

@@ -215,7 +215,7 @@ class WorkerConnection implements Connection {
         const isGone = isUsed || socket.destroyed;
         isUsed = true;
         queueMicrotask(() =>
-          isGone ? callback(new Error('the program has closed its connection'), null) : callback(null, socket as never),
+          isGone ? callback(new Error('the worker has closed its connection'), null) : callback(null, socket as never),
         );
       },
     });

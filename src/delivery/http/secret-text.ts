@@ -33,10 +33,11 @@ export function describeInvalidCharacter(line: string): string | null {
   const [found] = /[^\t -~]/u.exec(line) ?? [];
   if (found === undefined) return null;
   if (found === '\uFFFD' || found === UNDECODABLE_MARKER.charAt(0))
-    return 'characters that cannot be read: save it as UTF-8';
+    return 'characters that cannot be decoded: save it as UTF-8';
   const code = `U+${(found.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`;
   if (/[\s\p{Cc}\p{Cf}]/u.test(found)) return `an invisible character inside (${code}): remove it`;
-  if (/\p{Quotation_Mark}/u.test(found)) return `a typographic quotation mark inside (${code}): write a plain one`;
-  if (/\p{Dash}/u.test(found)) return `a typographic dash inside (${code}): write a plain one`;
-  return 'a character that is not ASCII, which neither a header nor a key can have';
+  if (/\p{Quotation_Mark}/u.test(found))
+    return `a typographic quotation mark inside (${code}): replace it with an ASCII quotation mark`;
+  if (/\p{Dash}/u.test(found)) return `a typographic dash inside (${code}): replace it with an ASCII hyphen`;
+  return 'a non-ASCII character, which is not allowed in a header or a key';
 }

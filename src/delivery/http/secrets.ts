@@ -18,7 +18,7 @@ export interface Secrets {
   read(name: string): Result<readonly string[], string>;
 }
 
-export const NO_SECRETS: Secrets = { read: (name) => refused(`there is no secret "${name}"`) };
+export const NO_SECRETS: Secrets = { read: (name) => refused(`secret "${name}" does not exist`) };
 
 interface SecretsOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -31,7 +31,8 @@ interface SecretsOptions {
 
 /** No separators and no leading dot, which prevents path traversal. */
 export const SECRET_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/;
-const SECRET_NAME_DESCRIPTION = 'up to 100 letters, digits, dots, dashes and underscores, without a dot or dash first';
+const SECRET_NAME_DESCRIPTION =
+  'up to 100 letters, digits, dots, dashes and underscores, and must not start with a dot or dash';
 const SECRET_BYTES_MAX = 16_384;
 const SECRET_LINES_MAX = 8;
 /** How long a secret is cached, so that a burst of callbacks reads it from disk only once. */
@@ -45,13 +46,13 @@ export const secretEnvVarOf = (name: string): string => `${VARIABLE_PREFIX}${nam
 export function createSecrets({ clock, directory, environment, onWarning }: SecretsOptions): Secrets {
   const cache = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
   const loadSecret = (name: string): Result<readonly string[], string> => {
-    if (!SECRET_NAME.test(name)) return refused(`a secret's name has ${SECRET_NAME_DESCRIPTION}`);
+    if (!SECRET_NAME.test(name)) return refused(`a secret’s name may have ${SECRET_NAME_DESCRIPTION}`);
     const inFile = directory === null ? null : readSecretFile(directory, name);
     if (inFile !== null) return inFile.ok ? parseSecret(name, inFile.value) : inFile;
     const inVariable = environment[secretEnvVarOf(name)] ?? '';
     if (inVariable !== '') return parseSecret(name, inVariable);
     const where = directory === null ? 'secrets_dir is not set' : 'secrets_dir has no such file';
-    return refused(`there is no secret "${name}": ${where}, and ${secretEnvVarOf(name)} is not set`);
+    return refused(`secret "${name}" does not exist: ${where}, and ${secretEnvVarOf(name)} is not set`);
   };
   return {
     read(name) {
@@ -97,6 +98,6 @@ function warningFor(name: string, lines: readonly string[]): string | null {
   if (isQuoted(lines[0] ?? ''))
     return `the quotation marks around the secret "${name}" count as part of it; remove them if they are not`;
   if (groupWrappedLines(lines).length < lines.length)
-    return `the lines of the secret "${name}" may be one text that was wrapped; if so, write it on one line, because headers have only the first`;
+    return `the lines of the secret "${name}" may be one wrapped value; if so, write it on one line, because headers use only the first line`;
   return null;
 }

@@ -291,11 +291,11 @@ export function createSender(options: SenderOptions): Sender {
 
   return {
     send(request, mayStillSend, settled) {
-      invariant(!accepted.has(request.key), 'I6', `attempt ${request.key} is in hand already`);
+      invariant(!accepted.has(request.key), 'I6', `attempt ${request.key} is already in flight`);
       invariant(
         accepted.size < limits.acceptedMax,
         'I10',
-        `more than ${limits.acceptedMax} attempts given to the sender`,
+        `more than ${limits.acceptedMax} attempts were passed to the sender`,
       );
       const url = parseUrl(request.url);
       if (!url.ok) {

@@ -27,7 +27,8 @@ export function parseSigningKeys(name: string, lines: readonly string[]): Result
   const keys: Buffer[] = [];
   for (const wrapped of groupWrappedLines(lines)) {
     const found = candidateKeysOf(wrapped);
-    if (found.length === 0) return refused(`the secret "${name}" cannot sign: ${describeInvalidKey(wrapped)}`);
+    if (found.length === 0)
+      return refused(`the secret "${name}" is not a valid signing key: ${describeInvalidKey(wrapped)}`);
     keys.push(...found);
   }
   return ok(keys);

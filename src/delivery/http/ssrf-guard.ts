@@ -100,7 +100,7 @@ export function parseCidrs(
     if (normalizedPrefix < 0) {
       return refused({
         index,
-        message: `${JSON.stringify(text)} holds an IPv4 address: write it as one, such as ${normalized}/8`,
+        message: `${JSON.stringify(text)} is an IPv4-mapped address: write it in IPv4 notation, such as ${normalized}/8`,
       });
     }
     lists[family(normalized)].addSubnet(normalized, normalizedPrefix, family(normalized));

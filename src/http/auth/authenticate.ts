@@ -82,7 +82,7 @@ export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorO
     if (name === null || !(isLoopbackName(name) || names.has(name))) {
       return apiError(
         'host_refused',
-        'the Host header is neither a loopback name nor the address that the node listens on: name it in the setting http_host_names, ' +
+        'the Host header is neither a loopback name nor the address that the node listens on: add it to the setting http_host_names, ' +
           'or start the node with an API token',
       );
     }
@@ -108,14 +108,14 @@ export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorO
       // node:http keeps the first of several Host headers, but a proxy may have used a different one.
       const hosts = rawHeaders.filter((name, at) => at % 2 === 0 && name.length === 4 && /^host$/i.test(name)).length;
       if (hosts > 1 || (hosts === 0 && httpVersion === '1.1')) {
-        return apiError('http_malformed', `there must be one Host header, and not ${hosts}`);
+        return apiError('http_malformed', `the request must have exactly one Host header, but has ${hosts}`);
       }
       const { expect, 'transfer-encoding': coding } = headers;
       if (expect !== undefined && !/^100-continue$/i.test(expect)) {
-        return apiError('http_malformed', 'the only known expectation is 100-continue');
+        return apiError('http_malformed', 'the only supported Expect header is 100-continue');
       }
       if (coding !== undefined && !/^chunked$/i.test(coding)) {
-        return apiError('content_encoding_refused', 'the only known transfer-encoding is chunked');
+        return apiError('content_encoding_refused', 'the only supported transfer-encoding is chunked');
       }
       return null;
     },
@@ -148,9 +148,9 @@ const unauthorized = (detail: string): ApiError => ({
 const describeMissingToken = ({ authorization }: IncomingHttpHeaders): string =>
   authorization === undefined
     ? 'the request has no bearer token'
-    : 'the authorization header has another form than "Bearer TOKEN"';
+    : 'the authorization header does not have the format "Bearer TOKEN"';
 
-const CROSS_SITE_HINT = 'call the API from a server, and not from a page';
+const CROSS_SITE_HINT = 'call the API from a server, not from a web page';
 
 function validateOrigin(origin: string | undefined, host: string | undefined): ApiError | null {
   if (origin === undefined) return null;
@@ -171,7 +171,7 @@ export const isCrossSiteRequest = (headers: IncomingHttpHeaders): boolean =>
  */
 const validateFetchMetadata = (headers: IncomingHttpHeaders): ApiError | null =>
   isCrossSiteRequest(headers) && headers['sec-fetch-mode'] !== 'navigate'
-    ? apiError('origin_refused', `this request was made by a page of another site: ${CROSS_SITE_HINT}`)
+    ? apiError('origin_refused', `this request was made by a page on another site: ${CROSS_SITE_HINT}`)
     : null;
 
 /** Returns the host name without port and brackets, or null if the Host header is invalid. */

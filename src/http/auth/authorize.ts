@@ -46,7 +46,8 @@ export function authorize(
 ): ApiError | null {
   const pathNamespace = params.namespace;
   const needed = requiredRole(route);
-  if (!hasRole(role, needed)) return apiError('forbidden', `this needs the role ${needed}, and your token has ${role}`);
+  if (!hasRole(role, needed))
+    return apiError('forbidden', `this request requires the role ${needed}, but your token has ${role}`);
   if (pathNamespace !== undefined && !isNamespace(pathNamespace))
     return fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE);
   // The query is not validated yet, so a parameter may be an array instead of a string.
@@ -58,6 +59,6 @@ export function authorize(
     ...(namespace === null ? [] : [`in the namespace ${namespace}`]),
     ...(tags === null ? [] : [`with ${tags.join(', ')}`]),
   ].join(' ');
-  const subject = isOtherNamespace ? `about the namespace ${pathNamespace}` : 'about all tasks';
-  return apiError('forbidden', `this is ${subject}, and your token only reaches tasks ${scopeText}`);
+  const subject = isOtherNamespace ? `the namespace ${pathNamespace}` : 'all tasks';
+  return apiError('forbidden', `this request covers ${subject}, but your token is scoped to tasks ${scopeText}`);
 }

@@ -30,5 +30,5 @@ export function toEpochDay(year: string, month: string, day: string): number | n
 }
 
 export const tooManyEntriesError = (what: string) =>
-  calendarError(`the calendar has more than ${CALENDAR_ENTRIES_MAX} ${what}: leave out the days that are over`);
+  calendarError(`the calendar has more than ${CALENDAR_ENTRIES_MAX} ${what}: remove the days that are in the past`);
 export const truncateForMessage = (text: string): string => text.slice(0, ERROR_EXCERPT_CHARS_MAX).toWellFormed();

@@ -98,8 +98,8 @@ const describeUnclosedComponent = (
   location: string,
 ): string =>
   open === undefined
-    ? `the file has no beginning for what ends in ${location}: download or save it again`
-    : `the file is cut off: ${open.name} of line ${open.line} is not ended at ${location}, so download or save it again`;
+    ? `the END in ${location} has no matching BEGIN: download or save the file again`
+    : `the file is truncated: ${open.name} in line ${open.line} is still open at ${location}, so download or save it again`;
 
 /** Describes an event for an error message, such as `"New Year" in line 12`. */
 function describeEvent(event: CalendarEvent, { line }: Property): string {
@@ -115,7 +115,7 @@ const invalidPropertyError = (event: CalendarEvent, property: Property) =>
 
 const timeOfDayError = (event: CalendarEvent, property: Property) =>
   calendarError(
-    `${describeEvent(event, property)} has a time of day: a calendar has whole days, so take this event out of the file`,
+    `${describeEvent(event, property)} has a time of day: only all-day events are supported, so remove this event from the file`,
   );
 
 /** Returns the value of a property. The parameters before the value may contain quoted colons. */
@@ -204,7 +204,7 @@ function expandEvent(
     if (rule === 'within-days') return timeOfDayError(event, property);
     const fromDay = window.fromDay - length.value;
     for (const day of expandRule(rule, from.day, { ...window, fromDay }, budget)) days.add(day);
-    if (budget.days < 0) return calendarError('the calendar has too many repeated events: save them as single days');
+    if (budget.days < 0) return calendarError('the calendar has too many recurring events: save them as single days');
   }
   for (const day of excepted.value) days.delete(day);
   const remaining = [...days].filter((day) => replaced?.has(day) !== true);

@@ -27,7 +27,8 @@ const YEARS_AHEAD = 10;
  * Days before 1 January of last year are dropped.
  */
 export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<readonly DaySpan[]> {
-  if (bytes.length > BYTES_MAX) return calendarError('the calendar is larger than 1 MiB: leave out what is over');
+  if (bytes.length > BYTES_MAX)
+    return calendarError('the calendar is larger than 1 MiB: remove the days that are in the past');
   const text = normalizeLineEndings(decodeText(bytes));
   if (JOINED_LINES.test(text))
     return calendarError('the line breaks are missing: curl keeps them with --data-binary @FILE');
@@ -43,7 +44,7 @@ export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<
   // UTC-12 is the last time zone in which a day ends.
   if ((lastDay + 1.5) * DAY_MS <= nowMs)
     return calendarError(
-      `all its days are over: the last one was ${formatEpochDay(lastDay)}, so send a newer calendar`,
+      `all days of the calendar are in the past: the last one was ${formatEpochDay(lastDay)}, so send a newer calendar`,
     );
   const days = mergeDaySpans(
     spans.value
@@ -52,16 +53,18 @@ export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<
   );
   if (days.length <= SPANS_MAX) return ok(days);
   return calendarError(
-    `the calendar has ${days.length} separate days or ranges, and at most ${SPANS_MAX} are allowed: leave out what repeats every week, and choose the weekdays in the schedule`,
+    `the calendar has ${days.length} separate days or ranges, and at most ${SPANS_MAX} are allowed: remove the days that repeat every week, and choose the weekdays in the schedule`,
   );
 }
 
 function parseSpans(text: string, window: DaySpan): CalendarResult<readonly DaySpan[]> {
   if (text.trim() === '') return calendarError('the calendar is empty: send at least one day, such as 2027-12-24');
   if (text.includes('\0'))
-    return calendarError('this is no text file: unpack an archive, save a spreadsheet as CSV, or save a text as UTF-8');
+    return calendarError(
+      'this is not a text file: unpack an archive, save a spreadsheet as CSV, or save text as UTF-8',
+    );
   if (/^\s*</.test(text))
-    return calendarError('this is a web page and not the calendar: download the file that it links to');
+    return calendarError('this is a web page, not a calendar: download the file that it links to');
   if (/^BEGIN:V/im.test(text)) return parseICalendar(text, window);
   // Detect JSON even after a comment or a Markdown code fence. The JSON error message then advises removing them.
   const first = text.split('\n').find((line) => !/^\s*(?:#|\/\/|```|$)/.test(line)) ?? '';
@@ -87,7 +90,7 @@ function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
     const span = typeof day === 'string' ? parseLine(day, `line ${line}`) : ok(null);
     if (!span.ok) return span;
     if (span.value === null)
-      return calendarError(`${truncateForMessage(item)} in line ${line} is no day: write it as "2027-12-24"`);
+      return calendarError(`${truncateForMessage(item)} in line ${line} is not a date: write it as "2027-12-24"`);
     spans.push(span.value);
   }
   return ok(spans);
@@ -106,7 +109,7 @@ function parseDayList(text: string): CalendarResult<readonly DaySpan[]> {
     if (span.value !== null) spans.push(span.value);
     else if (spans.length > 0 || !isHeading(line)) {
       if (line.includes(UNDECODABLE_MARKER)) return calendarError(`${location} is not UTF-8: save the file as UTF-8`);
-      return calendarError(`${location} has no day: write it as 2027-12-24, and begin a comment with #`);
+      return calendarError(`${location} has no date: write it as 2027-12-24, and begin a comment with #`);
     }
   }
   return ok(spans);
@@ -142,7 +145,7 @@ function parseLine(rawLine: string, location: string): CalendarResult<DaySpan | 
     .replace(/[\u2010-\u2015\u2212]/g, '-')
     .replace(/[\u200b-\u200f\u202a-\u202e\u2060-\u2069]/g, '')
     .split(/\s#/, 1);
-  const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31, and other days in lines of their own`;
+  const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31, and other days on separate lines`;
   const days: number[] = [];
   let end = 0;
   for (const match of line.matchAll(DATE)) {
@@ -158,7 +161,7 @@ function parseLine(rawLine: string, location: string): CalendarResult<DaySpan | 
     days.push(at);
     end = match.index + date.length;
     if (TIME.test(line.slice(end)))
-      return calendarError(`${date} in ${location} has a time of day: a calendar has whole days`);
+      return calendarError(`${date} in ${location} has a time of day: only full days are supported`);
   }
   const [fromDay, throughDay = fromDay] = days;
   if (fromDay === undefined || throughDay === undefined) return ok(null);
@@ -174,5 +177,5 @@ function describeYearLastDate(date: string, location: string, candidates: readon
   const days = [...new Set(candidates.flatMap((day) => (day === null ? [] : [formatEpochDay(day)])))];
   if (days.length === 0) return `${date} in ${location} does not exist: write the day as 2027-12-24`;
   if (days.length === 1) return `${date} in ${location} has the year last: write ${days[0]}`;
-  return `${date} in ${location} can be two days: write ${days.join(' or ')}`;
+  return `${date} in ${location} is ambiguous: write ${days.join(' or ')}`;
 }

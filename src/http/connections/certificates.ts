@@ -57,8 +57,8 @@ const parseCertificates = (file: Buffer): X509Certificate[] =>
  */
 function describeMissingPem(what: 'certificate' | 'private key', file: Buffer): string {
   const [, found] = /-----BEGIN ([A-Z0-9 ]+)-----/.exec(file.toString('latin1')) ?? [];
-  const instead = found === undefined ? 'the file is not in PEM' : `it begins with "${found}"`;
-  return `there is no ${what} in PEM in this file: ${instead}`;
+  const instead = found === undefined ? 'the file is not in PEM format' : `it begins with "${found}"`;
+  return `no PEM-encoded ${what} was found: ${instead}`;
 }
 
 /** Describes a key mismatch. The usual cause is a CA certificate that comes first in the file. */
@@ -69,15 +69,15 @@ function describeKeyMismatch(
 ): string {
   const at = chain.findIndex((one) => one.checkPrivateKey(privateKey));
   return at === -1
-    ? `${key}: this is the key of another certificate`
-    : `${cert}: the node's own certificate must come first, and it is number ${at + 2}: move it to the beginning`;
+    ? `${key}: the key does not match the certificate`
+    : `${cert}: the node's own certificate must come first, but it is number ${at + 2}: move it to the beginning`;
 }
 
 function describeReadError(error: unknown, file: string): string {
   const { code = '', message = String(error) } = error as { readonly code?: string; readonly message?: string };
-  if (code === 'ENOENT') return 'there is no such file';
-  if (code === 'EACCES') return 'this user may not read the file';
-  if (code === 'EISDIR') return 'this is a directory, and not a file';
+  if (code === 'ENOENT') return 'the file does not exist';
+  if (code === 'EACCES') return 'this user has no permission to read the file';
+  if (code === 'EISDIR') return 'this is a directory, not a file';
   if (/MISSING_PASSPHRASE|INTERRUPTED_OR_CANCELLED|BAD_DECRYPT|BAD_PASSWORD/.test(code))
     return `the key is protected by a passphrase; 'openssl pkey -in ${file} -out NEW' writes it without one`;
   return message;
@@ -131,7 +131,7 @@ export function watchCertificate({
 
   function applyReload(read: Result<Certificate, string>): void {
     if (!read.ok) onRejected(read.error);
-    else if (read.value.expiresAtMs <= clock.nowMs()) onRejected(`${files.cert}: it has already expired`);
+    else if (read.value.expiresAtMs <= clock.nowMs()) onRejected(`${files.cert}: the certificate has already expired`);
     else {
       current = read.value;
       onRenewed(current);
@@ -203,7 +203,7 @@ function rejectUnencryptedHttp(server: Server, firstBytesMs: number): void {
       // The client disconnected without sending any data.
       if (first === null) return drop();
       if (HTTP_METHOD_PREFIX.test(first.toString('latin1', 0, METHOD_CHARS_MAX)))
-        return closeWithError(socket, apiError('http_malformed', 'this port speaks HTTPS: write https:// in the URL'));
+        return closeWithError(socket, apiError('http_malformed', 'this port requires HTTPS: use https:// in the URL'));
       socket.setTimeout(0).off('timeout', drop).off('error', drop);
       socket.unshift(first);
       toTls.call(server, socket);

@@ -20,6 +20,9 @@ export function handleExpectAndConnect(server: Server): void {
   // Other expectations are rejected during validation of the request head.
   server.on('checkExpectation', (request, response) => void server.emit('request', request, response));
   server.on('connect', (_request, socket) =>
-    closeWithError(socket, apiError('method_not_allowed', 'CONNECT is for proxies, and this is none')),
+    closeWithError(
+      socket,
+      apiError('method_not_allowed', 'CONNECT is not supported, because this server is not a proxy'),
+    ),
   );
 }

@@ -157,7 +157,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
   }
 
   function respond(response: ApiResponse | StreamingResponse): void {
-    invariant(!isStreamingResponse(response), 'I10', 'a direct request is never answered with a stream');
+    invariant(!isStreamingResponse(response), 'I10', 'a fast-path request never gets a streaming response');
     connection.idleSinceMs = clock.monotonicMs();
     if (!socket.writable) return;
     const closing = isClosing();
@@ -283,7 +283,7 @@ export function createResponseSerializer(clock: Clock, keepAliveMs: number): Res
     let extraHeaders = '';
     for (const name in headers) {
       const value = headers[name] ?? '';
-      invariant(PRINTABLE_ASCII.test(value), 'I10', `the header ${name} contains a character that would end it`);
+      invariant(PRINTABLE_ASCII.test(value), 'I10', `the header ${name} contains an invalid character`);
       extraHeaders += `${name}: ${value}\r\n`;
     }
     return (

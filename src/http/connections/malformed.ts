@@ -85,13 +85,13 @@ function parserErrorToApiError(code: string | undefined): ApiError {
         `the request line and headers have more than ${HEAD_BYTES_MAX} bytes in total, or there are more than ${HEADERS_MAX} headers`,
       );
     case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return apiError('request_timeout', 'the request was not complete in time');
+      return apiError('request_timeout', 'the request was not fully received before the timeout');
     // The parser reports an invalid HTTP version when an unescaped space ends the URL early.
     case 'HPE_INVALID_URL':
     case 'HPE_INVALID_CONSTANT':
       return apiError(
         'http_malformed',
-        'the URL has a character that must be percent-encoded, such as %20 for a blank and %C3%BC for ü',
+        'the URL has a character that must be percent-encoded, such as %20 for a space and %C3%BC for ü',
       );
     default:
       return apiError('http_malformed', 'the data could not be read as an HTTP/1.1 request');

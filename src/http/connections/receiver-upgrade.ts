@@ -97,7 +97,10 @@ export function handleReceiverUpgrades({
 }
 
 const KEEP_ALIVE_MS = 60_000;
-const AT_CAPACITY_ERROR = apiError('too_many_connections', 'this node takes no more programs: connect to another one');
+const AT_CAPACITY_ERROR = apiError(
+  'too_many_connections',
+  'this node has reached its limit of worker connections: connect to another node',
+);
 
 /** Callbacks carry secrets, so only admins and receiver tokens for this exact name may connect. */
 function authorizeReceiver(
@@ -105,15 +108,15 @@ function authorizeReceiver(
   name: string,
   pathNamespace?: string,
 ): ApiError | null {
-  if (name === '') return apiError('route_not_found', `programs connect to ${RECEIVERS_PATH}NAME`);
+  if (name === '') return apiError('route_not_found', `workers connect to ${RECEIVERS_PATH}NAME`);
   if (!RECEIVER_NAME.test(name))
-    return apiError('validation_failed', 'the name of a program has small letters, digits and hyphens');
+    return apiError('validation_failed', 'a worker name may contain only lowercase letters, digits and hyphens');
   if (role === 'admin') return null;
   if (role !== 'receiver' || receivers?.includes(name) !== true)
-    return apiError('forbidden', `this needs a token of the role receiver for the name ${name}`);
+    return apiError('forbidden', `this request requires a token with the role receiver for the name ${name}`);
   if ((tokenNamespace ?? undefined) === pathNamespace) return null;
   const path = tokenNamespace === null ? RECEIVERS_PATH : `/v1/namespaces/${tokenNamespace}/receivers/`;
-  return apiError('forbidden', `your token receives ${name} at ${path}${name}`);
+  return apiError('forbidden', `with your token, the worker ${name} must connect to ${path}${name}`);
 }
 
 /**

@@ -14,7 +14,7 @@ export interface JsonBody {
 const BYTE_ORDER_MARK = 0xfeff;
 /** The gzip magic number (RFC 1952 §2.3.1). */
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
-const GZIP_MESSAGE = 'the body is packed with gzip: send it unpacked';
+const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
 
 /**
  * Parses a JSON request body. Input that cannot be decoded losslessly is rejected, because the callback body must be
@@ -105,7 +105,7 @@ const COMMON_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/\/[/*]|#/y, 'a comment, which JSON does not have: remove it'],
   [/[\u201c-\u201f\u2018-\u201b\xab\xbb]/y, 'a typographic quotation mark: write "'],
   [/'/y, 'a single quotation mark: write "'],
-  [/`/y, 'a backtick, which chats add around code: remove it'],
+  [/`/y, 'a backtick, which chat apps add around code: remove it'],
   [
     /[\xa0\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff\v\f]/y,
     'a special space character: write an ordinary space',

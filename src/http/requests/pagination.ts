@@ -47,7 +47,7 @@ export function countParameterSchema(max: number, meaning: string) {
 export const pageQuerySchema = ({ defaultSize, max }: PageLimits, filters: Record<string, TSchema> = {}): TSchema =>
   Type.Object(
     {
-      limit: countParameterSchema(max, `the most items on a page; the default is ${defaultSize}`),
+      limit: countParameterSchema(max, `the maximum number of items per page; the default is ${defaultSize}`),
       cursor: Type.Optional(
         Type.String({ maxLength: CURSOR_CHARS_MAX, description: '`next_cursor` of the previous page.' }),
       ),
@@ -68,7 +68,7 @@ export function parsePageQuery<Position>(
   const after = decode(query.cursor);
   if (after !== null) return ok({ limit, after });
   return refused(
-    apiError('cursor_refused', 'the cursor does not come from this list', [
+    apiError('cursor_refused', 'the cursor does not belong to this list', [
       { path: '/cursor', message: 'must be next_cursor of the previous page' },
     ]),
   );

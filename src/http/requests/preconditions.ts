@@ -19,12 +19,13 @@ export const IF_MATCH_HEADER: HeaderParameter = {
 
 export const IF_NONE_MATCH_HEADER: HeaderParameter = {
   name: 'If-None-Match',
-  description: 'Optional. The ETag of the answer that you have. If nothing has changed, the status is 304.',
+  description: 'Optional. The ETag of your cached response. If nothing has changed, the status is 304.',
 };
 
 export const CREATE_ONLY_HEADER: HeaderParameter = {
   name: 'If-None-Match',
-  description: 'Optional. With `*`, a task is only created. If one has this key already, the request is refused.',
+  description:
+    'Optional. With `*`, the request only creates a task. It is rejected if a task with this key already exists.',
   form: ETAG_LIST_FORMAT,
 };
 

@@ -24,7 +24,7 @@ export const idempotencyKeyFormat = (longestSuffix = '') => ({
 export const IDEMPOTENCY_HEADER: HeaderParameter = {
   name: 'Idempotency-Key',
   description:
-    'Makes it safe to repeat the request within 24 hours: the same request with the same key returns the same task, a different one is refused.',
+    'Makes the request safe to retry for 24 hours: the same request with the same key returns the same task, and a different request with that key is rejected.',
   form: idempotencyKeyFormat(),
 };
 
@@ -42,7 +42,7 @@ export function parseIdempotencyKey(
   if (header === undefined) return ok(null);
   const charsMax = IDEMPOTENCY_KEY_CHARS_MAX - suffix.length;
   if (typeof header !== 'string' || !KEY_PATTERN.test(header) || header.length > charsMax) {
-    const detail = `an Idempotency-Key has 1 to ${charsMax} visible ASCII characters and no spaces`;
+    const detail = `an Idempotency-Key must have 1 to ${charsMax} visible ASCII characters and no spaces`;
     return refused(apiError('idempotency_key_refused', detail));
   }
   return ok({ key: `${header}${suffix}`, fingerprint: hash('sha256', `${methodAndPath}\n${bodyText}`, 'base64url') });
@@ -51,7 +51,7 @@ export function parseIdempotencyKey(
 export const TRACE_HEADER: HeaderParameter = {
   name: 'traceparent',
   description:
-    'The trace of the caller (W3C Trace Context). The callback continues it, if the task is for one instant or is run by hand.',
+    'The trace context of the caller (W3C Trace Context). The callback of a one-off task or a manual run continues this trace.',
 };
 
 const TRACEPARENT_PATTERN = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
@@ -75,7 +75,7 @@ export const CONSISTENCY_PARAMETER: Readonly<Record<'consistency', TSchema>> = {
   consistency: Type.Optional(
     enumSchema<Consistency>(
       ['linearizable', 'stale'],
-      '`linearizable` (the default), or `stale`: what this node knows now.',
+      '`linearizable` (the default), or `stale`: read the local state of this node, which may be out of date.',
     ),
   ),
 };

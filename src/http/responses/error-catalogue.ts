@@ -56,7 +56,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The body is not JSON',
-    meaning: 'The request body could not be parsed. The detail names the place and the problem.',
+    meaning: 'The request body could not be parsed. The detail gives the position and the problem.',
     remedy: 'Send one JSON value as in RFC 8259: double quotes, no comments, no trailing commas.',
   },
   json_not_utf8: {
@@ -92,7 +92,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     status: 415,
     title: 'The content type is not supported',
     meaning:
-      'Bodies must be JSON in UTF-8. Other types are also refused because web pages of other sites could send them.',
+      'Bodies must be JSON in UTF-8. Other types are also refused because web pages on other sites could send them.',
     remedy: 'Send `content-type: application/json` (for PATCH also `application/merge-patch+json`).',
   },
   content_encoding_refused: {
@@ -106,13 +106,14 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1031,
     status: 426,
     title: 'The connection was not upgraded',
-    meaning: 'A program that receives callbacks has to ask for a connection of its own. A proxy may have removed that.',
-    remedy: 'Send `Connection: upgrade` and `Upgrade: xcron`. The detail has the lines for nginx.',
+    meaning:
+      'A worker must request a connection upgrade to receive callbacks. A proxy may have removed the upgrade headers.',
+    remedy: 'Send `Connection: upgrade` and `Upgrade: xcron`. The detail includes the nginx configuration.',
   },
   validation_failed: {
     number: LEGACY_CODE_INVALID_BODY,
     status: 400,
-    title: 'The request does not have the expected form',
+    title: 'The request failed validation',
     meaning:
       'A field is missing, unknown, of the wrong type or out of range. `errors` names each one with a JSON Pointer.',
     remedy: 'Correct the fields that `errors` names.',
@@ -121,22 +122,22 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1020,
     status: 400,
     title: 'The type is not valid',
-    meaning: 'In the original API, `type` is the number 1 (periodic) or 2 (once).',
+    meaning: 'In the legacy API, `type` is the number 1 (periodic) or 2 (once).',
     remedy: 'Send 1 or 2, as a number.',
   },
   schedule_refused: {
     number: 1001,
     status: 422,
     title: 'The schedule is not valid',
-    meaning: 'The schedule cannot be read, or would never fire. The detail names the position and the reason.',
+    meaning: 'The schedule cannot be parsed, or would never fire. The detail names the position and the reason.',
     remedy: 'Try it with `GET /v1/schedule/preview`.',
   },
   instant_past: {
     number: 1002,
     status: 422,
-    title: 'The instant has passed',
-    meaning: 'The schedule is a single instant, and it is more than 60 seconds in the past.',
-    remedy: 'Choose a later instant. Up to 60 seconds in the past, it fires immediately.',
+    title: 'The scheduled time is in the past',
+    meaning: 'The schedule is a single timestamp that is more than 60 seconds in the past.',
+    remedy: 'Choose a later time. A task that is up to 60 seconds in the past fires immediately.',
   },
   timezone_refused: {
     number: 1001,
@@ -156,7 +157,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1003,
     status: 422,
     title: 'A callback header is refused',
-    meaning: 'A header has a malformed name or value, is too large, or is one that xcron sets by itself.',
+    meaning: 'A header has a malformed name or value, is too large, or is one that xcron sets itself.',
     remedy: 'Correct the headers that `errors` names.',
   },
   callback_body_too_large: {
@@ -191,7 +192,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: LEGACY_CODE_INVALID_BODY,
     status: 400,
     title: 'The cursor is not valid',
-    meaning: 'The cursor does not come from this list.',
+    meaning: 'The cursor does not belong to this list.',
     remedy: 'Send `next_cursor` of the previous page unchanged, or no cursor for the first page.',
   },
   event_id_refused: {
@@ -205,16 +206,17 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
   too_many_subscribers: {
     number: 1038,
     status: 503,
-    title: 'Too many readers follow this node',
-    meaning: 'The node already has as many event readers as it supports.',
-    remedy: 'Follow another node, which has the same events, or disconnect readers that are no longer needed.',
+    title: 'This node has too many event subscribers',
+    meaning: 'The node has reached its limit of event subscribers.',
+    remedy:
+      'Subscribe to another node, which has the same events, or disconnect subscribers that are no longer needed.',
   },
   ...TASK_ERRORS,
   starting: {
     number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is starting',
-    meaning: 'The node is still reading its log, or getting from the others what it missed. Nothing was done.',
+    meaning: 'The node is still reading its log, or catching up with the other nodes. Nothing was done.',
     remedy: 'Try again after Retry-After.',
   },
   no_leader: {
@@ -222,15 +224,15 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     status: 503,
     title: 'There is no leader',
     meaning:
-      'This node reaches no leader that has a majority of the voters: `GET /v1/cluster` shows who answers. Nothing was done.',
-    remedy: 'Try again after Retry-After. If the error persists, bring back the nodes that do not answer.',
+      'This node cannot reach a leader that has a quorum: `GET /v1/cluster` shows which nodes are reachable. Nothing was done.',
+    remedy: 'Try again after Retry-After. If the error persists, bring the unreachable nodes back online.',
   },
   stopping: {
     number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is stopping',
     meaning: 'The node no longer accepts requests. Nothing was done.',
-    remedy: 'Ask another node, or this one after its restart.',
+    remedy: 'Send the request to another node, or retry after this node has restarted.',
   },
   storage_failed: {
     number: LEGACY_CODE_COMMIT_FAILED,
@@ -239,21 +241,21 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     meaning:
       'A write to the disk failed, so the node accepts no more changes: `/readyz` says why. Everything it acknowledged is safe. Nothing was done.',
     remedy:
-      'If the disk is full, free some space: the node then starts again by itself. Otherwise repair the disk and restart the node.',
+      'If the disk is full, free some space: the node then restarts automatically. Otherwise repair the disk and restart the node.',
   },
   overloaded: {
     number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is overloaded',
-    meaning: 'Too many writes are waiting, or too many answers that clients have not read. Nothing was done.',
-    remedy: 'Try again after Retry-After with fewer requests at once, and read the answers.',
+    meaning: 'Too many writes are queued, or clients have left too many responses unread. Nothing was done.',
+    remedy: 'Try again after Retry-After with fewer concurrent requests, and read the responses.',
   },
   outcome_unknown: {
     number: 1005,
     status: 504,
     title: 'The outcome is unknown',
     meaning:
-      'There was no answer in time, or the leader was lost with the request and there is no new one yet. The change may have been made, or may still be made.',
+      'The request timed out, or the leader was lost while the request was in flight and no new leader has been elected yet. The change may have been made, or may still be made.',
     remedy: 'Read the task that `task_id` names, or repeat the request with the same Idempotency-Key.',
   },
   ...ADMIN_OPERATION_ERRORS,
@@ -277,15 +279,16 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     title: 'A token is needed',
     meaning: 'The request has no bearer token, or one that is wrong, has expired or was revoked.',
     remedy:
-      'Send `authorization: Bearer TOKEN` with the token that the node was started with, or with one of `POST /v1/tokens`.',
+      'Send `authorization: Bearer TOKEN` with the token that the node was started with, or with a token from `POST /v1/tokens`.',
     wholeServer: true,
   },
   forbidden: {
     number: 1036,
     status: 403,
-    title: 'Your token may not do this',
+    title: 'Your token lacks the required permission',
     meaning: 'The token is valid, but its role is too low, or it is restricted to tasks with certain tags.',
-    remedy: 'Ask an admin of the cluster for a token that may do this. `GET /v1/whoami` shows what yours may do.',
+    remedy:
+      'Ask an admin of the cluster for a token with this permission. `GET /v1/whoami` shows the permissions of your token.',
     wholeServer: true,
   },
   host_refused: {
@@ -295,16 +298,16 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     meaning:
       'Without a token, the node only accepts requests to a loopback name or to its own address. This prevents DNS rebinding.',
     remedy:
-      'Use 127.0.0.1 or localhost in the URL, name the host in the setting `http_host_names`, or start the node with a token.',
+      'Use 127.0.0.1 or localhost in the URL, add the host to the setting `http_host_names`, or start the node with a token.',
     wholeServer: true,
   },
   origin_refused: {
     number: 1036,
     status: 403,
     title: 'The request comes from another site',
-    meaning: 'Without a token, web pages of other sites may not use this API.',
+    meaning: 'Without a token, web pages on other sites may not use this API.',
     remedy:
-      'Use the node’s own pages or a client outside of the browser. Behind a proxy that changes the Host header, start the node with a token.',
+      'Use the node’s dashboard or a client outside the browser. Behind a proxy that changes the Host header, start the node with a token.',
     wholeServer: true,
   },
   http_malformed: {
@@ -320,7 +323,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1037,
     status: 408,
     title: 'The request took too long',
-    meaning: 'The request was not complete in time, so the connection is closed.',
+    meaning: 'The request was not fully received before the timeout, so the connection is closed.',
     remedy: 'Send the whole request without pauses.',
     wholeServer: true,
   },
@@ -344,7 +347,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1037,
     status: 503,
     title: 'Too many connections are open',
-    meaning: 'The node already has as many open connections as it supports.',
+    meaning: 'The node has reached its limit of open connections.',
     remedy: 'Reuse connections (keep-alive), and close those that are no longer needed.',
     wholeServer: true,
   },

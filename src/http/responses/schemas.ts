@@ -29,13 +29,15 @@ const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TS
 
 const runSummary = {
   properties: {
-    id: Type.String({ description: 'The target gets it as webhook-id.' }),
+    id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
     state: enumSchema(EXECUTION_STATES),
-    scheduled_at: timestampSchema('When it was due.'),
-    ended_at: toSchema(orNull(timestampSchema('Null while the execution runs or waits for its next attempt.'))),
-    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the last answer.' }),
-    error: toSchema({ ...orNull(Type.String()), description: 'Why there was no answer.' }),
-    attempts: count('How many attempts there were.'),
+    scheduled_at: timestampSchema('When the run was due.'),
+    ended_at: toSchema(
+      orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
+    ),
+    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the last response.' }),
+    error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
+    attempts: count('The number of attempts.'),
   },
   required: ['id', 'state', 'scheduled_at', 'ended_at', 'status', 'error', 'attempts'],
   additionalProperties: false,
@@ -43,7 +45,7 @@ const runSummary = {
 
 export const lastRunSchema = toSchema({
   type: ['object', 'null'],
-  description: 'The newest execution; null before the first one, and after it was deleted.',
+  description: 'The most recent run; null before the first one, and after it was deleted.',
   ...runSummary,
 });
 
@@ -79,24 +81,27 @@ export const taskSchema = Type.Object(
     namespace,
     key: toSchema({
       ...orNull(Type.String()),
-      description: 'A key that its owner chose; no other scheduled or paused task of its namespace has it.',
+      description: 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.',
     }),
     name: toSchema(orNull(Type.String())),
     tags: Type.Array(Type.String()),
     schedule: Type.String(),
-    timezone: toSchema({ ...orNull(Type.String()), description: 'Null if the schedule needs none.' }),
+    timezone: toSchema({ ...orNull(Type.String()), description: 'Null if the schedule needs no time zone.' }),
     dst: toSchema(enumOrNull(DST_POLICIES)),
     callback: Type.Object(callbackFields, noAdditionalProperties),
     retry: Type.Object(
-      { attempts: count('How many attempts are made at most.'), backoff: Type.String(), backoff_max: Type.String() },
+      { attempts: count('The maximum number of attempts.'), backoff: Type.String(), backoff_max: Type.String() },
       noAdditionalProperties,
     ),
     ...tableFields,
     state: enumSchema(['scheduled', 'paused', 'completed', 'cancelled']),
-    version: Type.Integer({ minimum: 1, description: 'Increases with each change by its owner. The ETag names it.' }),
+    version: Type.Integer({
+      minimum: 1,
+      description: 'Increases each time a client changes the task. It is part of the ETag.',
+    }),
     next_at: toSchema(
       orNull(
-        timestampSchema('When it is called next. Null while the task is paused, and after its schedule has ended.'),
+        timestampSchema('The time of the next run. Null while the task is paused, and after its schedule has ended.'),
       ),
     ),
     last_scheduled_at: toSchema(orNull(timestampSchema('The due time of the newest run.'))),
@@ -107,16 +112,16 @@ export const taskSchema = Type.Object(
         { next: timestampSchema('The due time that runs next.'), through: timestampSchema('The last due time.') },
         noAdditionalProperties,
       ),
-      { description: 'What is left of backfills.' },
+      { description: 'The remaining ranges of unfinished backfills.' },
     ),
     last_run: lastRunSchema,
-    created_at: timestampSchema('When it was created.'),
-    updated_at: timestampSchema('When its owner last changed it.'),
-    finished_at: toSchema(orNull(timestampSchema('When it was completed or cancelled.'))),
+    created_at: timestampSchema('When the task was created.'),
+    updated_at: timestampSchema('When a client last changed the task.'),
+    finished_at: toSchema(orNull(timestampSchema('When the task was completed or cancelled.'))),
     over: Type.Optional(
       Type.Literal(true, {
         description:
-          'True in the answer to a `PUT` if the task was over so long ago that it is not kept any more. Nothing was created.',
+          'True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created.',
       }),
     ),
   },
@@ -131,7 +136,7 @@ export const listedTaskSchema = Type.Object(
       Type.Array(
         toSchema({
           type: 'object',
-          properties: { run: count('Its number among the runs of the task.'), ...runSummary.properties },
+          properties: { run: count('The run number within the task.'), ...runSummary.properties },
           required: ['run', ...runSummary.required],
           additionalProperties: false,
         }),
@@ -150,11 +155,14 @@ export const taskPageSchema = Type.Object(
     items: Type.Array(listedTaskSchema),
     total: Type.Optional(
       count(
-        `How many tasks are failing, of ${FAILING_TASKS_SCAN_MAX} that were looked at. Present on the first page of the list of failing tasks.`,
+        `The number of failing tasks, out of at most ${FAILING_TASKS_SCAN_MAX} scanned. Present on the first page of the list of failing tasks.`,
       ),
     ),
     more: Type.Optional(
-      Type.Boolean({ description: 'Whether others were not looked at for `total`. Present together with it.' }),
+      Type.Boolean({
+        description:
+          'Whether the scan for `total` stopped at its limit, so more tasks may be failing. Present together with `total`.',
+      }),
     ),
     next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
   },
@@ -163,28 +171,28 @@ export const taskPageSchema = Type.Object(
 
 const attemptSchema = Type.Object(
   {
-    number: count('Counted from 1.'),
-    node_id: Type.String({ description: 'The node that had to send the attempt.' }),
-    incarnation: count('How often that node had been started by then.'),
+    number: count('The attempt number, starting at 1.'),
+    node_id: Type.String({ description: 'The node that the attempt was assigned to.' }),
+    incarnation: count('How many times that node had been started at the time of the attempt.'),
     task_version: count('The version of the task that was sent.'),
     result: enumSchema(['open', 'succeeded', 'failed', 'lost', 'withheld']),
     claimed_at: timestampSchema('When the attempt was assigned to the node.'),
     started_at: toSchema(orNull(timestampSchema('When the request was sent.'))),
-    ended_at: toSchema(orNull(timestampSchema('When the answer was complete, or the attempt was given up.'))),
-    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the answer.' }),
-    error: toSchema({ ...orNull(Type.String()), description: 'Why there was no answer.' }),
+    ended_at: toSchema(orNull(timestampSchema('When the response was fully received, or the attempt was abandoned.'))),
+    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the response.' }),
+    error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
     excerpt: toSchema({
       ...orNull(Type.String()),
       description:
-        'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message with which the target reported the end.',
+        'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
     }),
     report: toSchema({
       type: ['object', 'null'],
-      description: 'The last report of a target that still worked on the run.',
+      description: 'The last progress report from the target.',
       properties: {
-        at: timestampSchema('When the report came.'),
+        at: timestampSchema('When the report was received.'),
         progress: { ...orNull(Type.Number()), description: 'In percent.' },
-        message: { ...orNull(Type.String()), description: 'What the target says about it.' },
+        message: { ...orNull(Type.String()), description: 'The progress message from the target.' },
       },
       required: ['at', 'progress', 'message'],
       additionalProperties: false,
@@ -197,29 +205,31 @@ export const executionSchema = Type.Object(
   {
     id: Type.String({ description: 'Sent to the target as webhook-id; the same for all attempts.' }),
     task_id: id,
-    run: count('Its number among the runs of the task.'),
+    run: count('The run number within the task.'),
     trigger: enumSchema(
       ['schedule', 'manual', 'backfill'],
-      'What started it: `schedule`, `manual` by hand, or `backfill` by hand for a due time in the past.',
+      'What triggered the run: `schedule`, `manual` for a manual run, or `backfill` for a requested run with a due time in the past.',
     ),
-    scheduled_at: timestampSchema('When it was due.'),
-    late: Type.Boolean({ description: 'Whether it started more than a second after its due time.' }),
+    scheduled_at: timestampSchema('When the run was due.'),
+    late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
     state: enumSchema(EXECUTION_STATES),
     failures: count('How many attempts have failed.'),
     next_attempt_at: toSchema(orNull(timestampSchema('When the next attempt is due.'))),
     deadline_at: toSchema(
       orNull(
         timestampSchema(
-          'While the target works on the run: when it has to report at the latest. Otherwise the attempt has failed.',
+          'While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is missed.',
         ),
       ),
     ),
-    created_at: timestampSchema('When it was created.'),
-    ended_at: toSchema(orNull(timestampSchema('Null while it runs or waits for its next attempt.'))),
+    created_at: timestampSchema('When the run was created.'),
+    ended_at: toSchema(
+      orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
+    ),
     attempts: Type.Array(attemptSchema),
     body: Type.Optional(
       Type.Unknown({
-        description: 'The body of this run, if it was started with one of its own. Lists do not have this field.',
+        description: 'The body of this run, if it overrides the body of the task. Omitted in lists.',
       }),
     ),
     sent: Type.Optional(
@@ -228,7 +238,7 @@ export const executionSchema = Type.Object(
           Type.Object({ task_version: count('The version of the task.'), ...callbackFields }, noAdditionalProperties),
         ),
         description:
-          'What the newest attempt has sent, with secrets by name. Null if the task was changed since and this was not kept. Absent before the first attempt, and in lists.',
+          'The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that callback was not retained. Absent before the first attempt, and in lists.',
       }),
     ),
   },
@@ -240,7 +250,7 @@ export const reportResponseSchema = Type.Object(
     id: Type.String({ description: 'The id of the run.' }),
     state: enumSchema(EXECUTION_STATES),
     deadline_at: toSchema(
-      orNull(timestampSchema('When the target has to report next at the latest. Null after the end of the run.')),
+      orNull(timestampSchema('The deadline for the next report from the target. Null once the run has ended.')),
     ),
   },
   noAdditionalProperties,
@@ -280,7 +290,7 @@ export const failureGroupSchema = Type.Object(
 
 const runsAndTasks = (description: string) =>
   Type.Object(
-    { runs: count('How many runs.'), tasks: count('Of how many tasks.') },
+    { runs: count('The number of runs.'), tasks: count('The number of tasks that these runs belong to.') },
     { ...noAdditionalProperties, description },
   );
 
@@ -289,10 +299,12 @@ export const failureCausesSchema = Type.Object(
     items: Type.Array(
       Type.Object(
         {
-          target: Type.String({ description: 'Scheme, host and port of the callbacks. The filter `origin` takes it.' }),
+          target: Type.String({
+            description: 'Scheme, host and port of the callbacks. Can be passed to the `origin` filter.',
+          }),
           reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
           runs: count('How many runs failed for this reason, among those that this page covers.'),
-          tasks: count('Of how many tasks.'),
+          tasks: count('The number of tasks that these runs belong to.'),
           first_at: timestampSchema('When the first of them failed.'),
           last_at: timestampSchema('When the last of them failed.'),
         },
@@ -301,13 +313,13 @@ export const failureCausesSchema = Type.Object(
     ),
     retriable: Type.Object(
       {
-        at_least_once: runsAndTasks('Of tasks whose runs may be sent again.'),
-        at_most_once: runsAndTasks('Of tasks whose runs must not be sent twice.'),
+        at_least_once: runsAndTasks('Runs of tasks with at-least-once delivery, which may be sent again.'),
+        at_most_once: runsAndTasks('Runs of tasks with at-most-once delivery, which must not be sent twice.'),
       },
       {
         ...noAdditionalProperties,
         description:
-          'What can be retried of all these runs, by the `delivery` of their tasks. Those of paused and cancelled tasks are left out.',
+          'The runs that can be retried, grouped by the `delivery` of their tasks. Runs of paused and cancelled tasks are excluded.',
       },
     ),
     next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
@@ -317,8 +329,8 @@ export const failureCausesSchema = Type.Object(
 
 const skippedReason = Type.String({
   description:
-    'Why they were left out. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the run before was still going. ' +
-    '`no_room`: its target or limit had no room. `target_down`: its target did not answer. `node_lost`: a node had the run already when all ' +
+    'Why the runs were skipped. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the previous run was still in progress. ' +
+    '`no_room`: the target or limit had no free capacity. `target_down`: the target was down. `node_lost`: a node had already claimed the run when all ' +
     'nodes were lost, so it may have been sent. `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.',
 });
 
@@ -335,9 +347,9 @@ export const missedRunsSchema = Type.Object(
 
 export const taskRecordSchema = Type.Object(
   {
-    at: timestampSchema('When it happened.'),
+    at: timestampSchema('When the event occurred.'),
     type: Type.String({ description: 'What happened, such as `TaskUpdated`.' }),
-    by: Type.String({ description: 'Who did it, such as `token:ci` or `schedule`.' }),
+    by: Type.String({ description: 'Who caused the event, such as `token:ci` or `schedule`.' }),
     from: Type.Optional(timestampSchema('The first due time that was skipped.')),
     through: Type.Optional(timestampSchema('The end of the skipped range.')),
     reason: Type.Optional(skippedReason),
@@ -345,8 +357,8 @@ export const taskRecordSchema = Type.Object(
     before: Type.Optional(
       Type.Object(
         {
-          schedule: Type.Optional(Type.String({ description: 'The schedule until then.' })),
-          timezone: Type.Optional(Type.String({ description: 'The time zone until then.' })),
+          schedule: Type.Optional(Type.String({ description: 'The previous schedule.' })),
+          timezone: Type.Optional(Type.String({ description: 'The previous time zone.' })),
         },
         { ...noAdditionalProperties, description: 'The schedule and time zone that a change has replaced.' },
       ),
@@ -370,25 +382,27 @@ export const previewSchema = Type.Object(
       Type.Object(
         {
           at: timestampSchema('The due time.'),
-          local: Type.String({ description: 'The same in the time zone of the schedule, with its offset.' }),
+          local: Type.String({ description: 'The due time in the time zone of the schedule, with its offset.' }),
           note: Type.Optional(
-            Type.String({ description: 'How a clock change or a policy of the task has moved this time.' }),
+            Type.String({ description: 'How a DST transition or a policy of the task moved this time.' }),
           ),
         },
         noAdditionalProperties,
       ),
     ),
-    text: Type.String({ description: 'The schedule in words.' }),
-    note: Type.Optional(Type.String({ description: 'A remark on all of these times, or why there are none.' })),
+    text: Type.String({ description: 'A human-readable description of the schedule.' }),
+    note: Type.Optional(
+      Type.String({ description: 'A note that applies to all of these times, or the reason why there are none.' }),
+    ),
   },
   noAdditionalProperties,
 );
 
 export const healthSchema = Type.Object(
   {
-    ready: Type.Boolean({ description: 'Whether the node takes requests.' }),
+    ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
     state: Type.String({ description: 'The state of the node, such as `recovering` or `serving`.' }),
-    reason: toSchema({ ...orNull(Type.String()), description: 'Why it does not take requests.' }),
+    reason: toSchema({ ...orNull(Type.String()), description: 'Why the node does not accept requests.' }),
     warnings: Type.Optional(
       Type.Array(Type.String(), {
         description: 'Problems that an operator should know about, although the node works.',
@@ -401,15 +415,15 @@ export const healthSchema = Type.Object(
 export const problemSchema = Type.Object(
   {
     type: Type.String({ description: 'The code as a URN, such as `urn:xcron:error:task_not_found`.' }),
-    title: Type.String({ description: 'The code in words.' }),
+    title: Type.String({ description: 'A human-readable summary of the error code.' }),
     status: Type.Integer({ description: 'The HTTP status.' }),
-    code: enumSchema(ERROR_CODES, 'For programs. It does not change.'),
-    detail: Type.String({ description: 'What is wrong, for people.' }),
+    code: enumSchema(ERROR_CODES, 'A stable, machine-readable error code.'),
+    detail: Type.String({ description: 'A human-readable explanation of the error.' }),
     errors: Type.Array(
       Type.Object(
         {
           path: Type.String({ description: 'Which field is wrong, as a JSON Pointer such as `/callback/url`.' }),
-          message: Type.String({ description: 'What is wrong there.' }),
+          message: Type.String({ description: 'What is wrong with the field.' }),
         },
         noAdditionalProperties,
       ),

@@ -23,7 +23,7 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
   task_not_found: {
     number: 1006,
     status: 404,
-    title: 'There is no such task',
+    title: 'The task does not exist',
     meaning:
       'No task has this id: it never existed, or it finished and was deleted after its retention time. queryTask no longer finds a deleted task at all.',
     remedy: 'Search for it with `GET /v1/tasks`.',
@@ -31,15 +31,15 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
   execution_not_found: {
     number: 1006,
     status: 404,
-    title: 'There is no such execution',
-    meaning: 'The task has no execution with this run number, or the execution was already deleted.',
-    remedy: 'List the executions with `GET /v1/tasks/{task_id}/executions`.',
+    title: 'The run does not exist',
+    meaning: 'The task has no run with this number, or the run was already deleted.',
+    remedy: 'List the runs with `GET /v1/tasks/{task_id}/executions`.',
   },
   run_not_failed: {
     number: 1007,
     status: 409,
-    title: 'The run did not fail for good',
-    meaning: 'Only a run that has used all of its attempts can be retried, and only while it is kept.',
+    title: 'The run has not permanently failed',
+    meaning: 'Only a run that has used all of its attempts can be retried, and only while it is retained.',
     remedy:
       'Check it with `GET /v1/tasks/{task_id}/executions/{run}`. `POST /v1/tasks/{task_id}/run` starts a new run.',
   },
@@ -47,51 +47,53 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     number: 1036,
     status: 403,
     title: 'The task needs one of the tags of your token',
-    meaning: 'Your token only reaches tasks with certain tags. The change would take the last of them off this task.',
+    meaning:
+      'Your token is scoped to tasks with certain tags. The change would remove the last of these tags from the task.',
     remedy: 'Keep one of the tags that the detail names.',
   },
   namespace_refused: {
     number: 1036,
     status: 403,
     title: 'Your token belongs to a namespace',
-    meaning: 'Your token only reaches the tasks of one namespace, and the request does not name it in its path.',
+    meaning: 'Your token is scoped to one namespace, and the request path does not include that namespace.',
     remedy: 'Send the request to the path that the detail names.',
   },
   run_not_next: {
     number: 1007,
     status: 409,
     title: 'This is not the next run',
-    meaning: 'Only the next run of a task can be skipped. The named one has begun, or another one comes before it.',
-    remedy: 'Read `next_at` of the task. To leave out whole days, use `except`.',
+    meaning:
+      'Only the next run of a task can be skipped. The requested run has already started, or another run is due before it.',
+    remedy: 'Read `next_at` of the task. To exclude entire days, use `except`.',
   },
   report_token_refused: {
     number: 1035,
     status: 401,
     title: 'The token does not belong to this run',
-    meaning: 'A report needs the token that came with the callback. It is good for one attempt of one run.',
+    meaning: 'A report needs the token that came with the callback. It is valid for one attempt of one run.',
     remedy: 'Send `authorization: Bearer TOKEN` with the value of the header `xcron-report-token` of the callback.',
   },
   report_late: {
     number: 1007,
     status: 409,
-    title: 'The report comes too late',
+    title: 'The report arrived too late',
     meaning:
-      'The attempt is over: the run has ended or was cancelled, or another attempt has begun because there was no report in time. Nothing was changed.',
+      'The attempt has ended: the run finished or was cancelled, or another attempt started because the report deadline was missed. Nothing was changed.',
     remedy: 'Stop the work. If deadlines are missed, report progress more often or give the task a longer `deadline`.',
   },
   limit_unknown: {
     number: 1007,
     status: 422,
-    title: 'There is no such limit',
-    meaning: 'The task names a limit that the cluster does not have. Nothing was changed.',
+    title: 'The limit does not exist',
+    meaning: 'The task references a limit that is not defined in the cluster. Nothing was changed.',
     remedy: 'Set the limit with `POST /v1/cluster/set-limit`, or correct its name in the task.',
   },
   version_mismatch: {
     number: 1007,
     status: 412,
-    title: 'The task is not as expected',
+    title: 'The task does not match the precondition',
     meaning:
-      'The task has changed since you received the ETag in If-Match, or it is another one. With `If-None-Match: *`, a task has this key already. Nothing was changed.',
+      'The task has changed since you received the ETag in If-Match, or the ETag belongs to another task. With `If-None-Match: *`, a task with this key already exists. Nothing was changed.',
     remedy: 'Read the task again, and decide whether the change still makes sense.',
   },
   update_contended: {
@@ -125,8 +127,8 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
   task_busy: {
     number: 1007,
     status: 409,
-    title: 'Too many executions of the task are open',
-    meaning: 'The task already has the maximum number of unfinished executions.',
+    title: 'The task has too many unfinished runs',
+    meaning: 'The task already has the maximum number of unfinished runs.',
     remedy: 'Wait until some of them have finished.',
   },
   task_too_large: {

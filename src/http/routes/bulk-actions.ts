@@ -39,7 +39,7 @@ const bulkActionBody = Type.Object(
             minLength: 1,
             maxLength: NAME_CHARS_MAX,
             description:
-              'Tasks whose name contains this text, in upper or lower case. The key stands in for a missing name.',
+              'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
           }),
         ),
         state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
@@ -47,7 +47,8 @@ const bulkActionBody = Type.Object(
           Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
             minItems: 1,
             maxItems: BULK_TASKS_MAX,
-            description: 'These tasks, as far as they exist. It cannot be combined with another filter.',
+            description:
+              'Tasks with these ids. Unknown ids are ignored. This filter cannot be combined with another filter.',
           }),
         ),
         all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
@@ -64,14 +65,14 @@ const bulkActionBody = Type.Object(
       Type.Integer({
         minimum: 1,
         maximum: BULK_TASKS_MAX,
-        description: `The most tasks to check in this request; the default is ${BULK_TASKS_MAX}.`,
+        description: `The maximum number of tasks to scan in this request; the default is ${BULK_TASKS_MAX}.`,
       }),
     ),
     cursor: Type.Optional(
       Type.Unsafe<string | null>({
         type: ['string', 'null'],
         maxLength: CURSOR_CHARS_MAX,
-        description: '`next_cursor` of the previous answer.',
+        description: '`next_cursor` of the previous response.',
       }),
     ),
     dry_run: Type.Optional(Type.Boolean({ description: 'Only count the tasks, without changing them.' })),
@@ -82,7 +83,7 @@ const bulkActionBody = Type.Object(
 const bulkActionResponse = Type.Object(
   {
     matched: Type.Integer({ minimum: 0, description: 'Number of tasks that match.' }),
-    done: Type.Integer({ minimum: 0, description: 'Number of tasks for which it was done.' }),
+    done: Type.Integer({ minimum: 0, description: 'Number of tasks that the action was applied to.' }),
     failed: Type.Array(
       Type.Object(
         { task_id: Type.String({ description: 'The id of the task.' }), error: problemSchema },
@@ -90,7 +91,7 @@ const bulkActionResponse = Type.Object(
       ),
       {
         description:
-          'Tasks that the node could not act on, or where it does not know whether it did. The request ends there; `next_cursor` continues after them.',
+          'Tasks for which the action failed or its outcome is unknown. The request stops there; `next_cursor` continues after them.',
       },
     ),
     next_cursor: Type.Unsafe<string | null>({
@@ -107,7 +108,7 @@ const LARGEST_TASK_ID = '9223372036854775807';
 const RUN_KEY_HEADER = {
   ...IDEMPOTENCY_HEADER,
   description:
-    'Makes it safe to repeat the request within 24 hours: under the same key, no task runs twice, whatever the filter.',
+    'Makes the request safe to retry for 24 hours: with the same key, no task runs twice, regardless of the filter.',
   form: idempotencyKeyFormat(`/${LARGEST_TASK_ID}`),
 };
 
@@ -127,15 +128,16 @@ const mayHaveWaitingRun = ({ openRuns, nextAtMs }: Task, nowMs: number): boolean
   openRuns.length > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
 
 const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
-  pause: { type: 'PauseTask', states: ['scheduled'], summary: 'Pause all tasks that fit a filter' },
-  resume: { type: 'ResumeTask', states: ['paused'], summary: 'Resume all paused tasks that fit a filter' },
-  cancel: { type: 'CancelTask', states: ['scheduled', 'paused'], summary: 'Cancel all tasks that fit a filter' },
-  run: { type: 'RunTask', states: ['scheduled'], summary: 'Run all tasks that fit a filter once now' },
+  pause: { type: 'PauseTask', states: ['scheduled'], summary: 'Pause all tasks that match a filter' },
+  resume: { type: 'ResumeTask', states: ['paused'], summary: 'Resume all paused tasks that match a filter' },
+  cancel: { type: 'CancelTask', states: ['scheduled', 'paused'], summary: 'Cancel all tasks that match a filter' },
+  run: { type: 'RunTask', states: ['scheduled'], summary: 'Run all tasks that match a filter once, immediately' },
   retry: {
     type: 'RetryWaiting',
     states: ['scheduled'],
     appliesTo: mayHaveWaitingRun,
-    summary: 'Try the runs of all tasks that fit a filter now, if they wait for their next attempt or for their target',
+    summary:
+      'Immediately retry the runs that are waiting for their next attempt or their target, for all tasks that match a filter',
   },
 };
 
@@ -176,7 +178,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       return fieldError('validation_failed', '/filter', 'must select tasks, or be {"all": true}');
     let after = cursor === null ? null : decodeTaskCursor(cursor);
     if (cursor !== null && after === null)
-      return apiError('cursor_refused', 'the cursor does not come from this action');
+      return apiError('cursor_refused', 'the cursor does not belong to this action');
     // If the action applies to a single state, filter by that state so that other tasks are not read.
     const [onlyState, otherState] = bulkAction.states;
     const stateFilter = onlyState === undefined || otherState !== undefined ? {} : { state: onlyState };

@@ -46,7 +46,7 @@ const bulkBody = Type.Object(
         maxItems: BULK_TASKS_MAX,
         uniqueItems: true,
         description:
-          'One for each task. A task without a key is then created as `POST /v1/tasks` does with this `Idempotency-Key`, and either request can repeat the other. The answer has the whole tasks, as far as it does not become too long.',
+          'One idempotency key per task. A task without a `key` is then created as if by `POST /v1/tasks` with this `Idempotency-Key`, so either request can be used to retry the other. The response includes the full tasks, up to a size limit.',
       }),
     ),
     dry_run: Type.Optional(Type.Boolean({ description: 'Only report what would be done.' })),
@@ -59,12 +59,14 @@ const resultSchema = Type.Object(
     result: Type.Unsafe<string>({
       type: 'string',
       enum: ['created', 'changed', 'unchanged', 'refused'],
-      description: 'What became of this task.',
+      description: 'The result for this task.',
     }),
     task_id: Type.Unsafe<string | null>({ type: ['string', 'null'], description: 'Null if there is no task.' }),
     changed: Type.Array(Type.String(), { description: 'Names of the fields that had a different value.' }),
     over: Type.Optional(
-      Type.Boolean({ description: 'True if the task was over so long ago that it is not kept. Nothing was created.' }),
+      Type.Boolean({
+        description: 'True if the task finished so long ago that it has been purged. Nothing was created.',
+      }),
     ),
     error: Type.Optional(problemSchema),
     task: Type.Optional(taskSchema),

@@ -29,10 +29,10 @@ const calendar = {
   name,
   namespace: Type.Unsafe<string | null>({
     type: ['string', 'null'],
-    description: 'The namespace whose tasks see it. Null if all tasks do.',
+    description: 'The namespace whose tasks can use the calendar. Null if all tasks can use it.',
   }),
   days,
-  last_day: Type.String({ description: 'After this day, the calendar says nothing any more.' }),
+  last_day: Type.String({ description: 'The last excluded day in the calendar.' }),
 };
 const params = {
   name: Type.String({
@@ -58,7 +58,8 @@ const isError = (read: Calendars | ApiError): read is ApiError => 'failed' in re
 
 /** A calendar affects every task that references it, so a tag-scoped token may not change it. */
 function authorizeChange({ caller: { tags, namespace } }: ApiContext, named: string | undefined): ApiError | null {
-  if (tags !== null) return apiError('forbidden', 'a calendar is for all tasks, and your token only reaches some');
+  if (tags !== null)
+    return apiError('forbidden', 'a calendar applies to all tasks, but your token is scoped to certain tags');
   return namespace !== null && named === undefined ? refusalError(namespaceRefusal(namespace)) : null;
 }
 
@@ -80,22 +81,22 @@ const setCalendar: ApiRoute = {
   method: 'PUT',
   path: '/v1/calendars/{name}',
   params,
-  summary: 'Create or replace a calendar of days off; the next runs of its tasks move at once',
+  summary: 'Create or replace a holiday calendar; the tasks that use it are rescheduled immediately',
   body: Type.Array(Type.String({ pattern: DAYS_PATTERN }), {
     minItems: 1,
     maxItems: 1_000,
     description:
-      'Days that exist, such as `2027-01-01`, and ranges with the earlier day first, such as `2027-12-24/2027-12-26`. At least one is in the future.',
+      'Valid dates, such as `2027-01-01`, and ranges with the earlier day first, such as `2027-12-24/2027-12-26`. At least one must be in the future.',
   }),
   file: {
-    'text/calendar': 'An .ics file with all-day events. Repeated ones count for ten years.',
-    'text/plain': 'One day or range in each line.',
+    'text/calendar': 'An .ics file with all-day events. Recurring events are expanded for ten years.',
+    'text/plain': 'One day or range per line.',
   },
   success: {
     status: 200,
-    description: 'The calendar as it is kept. Days before last year are left out.',
+    description: 'The stored calendar. Days before last year are dropped.',
     schema: Type.Object(
-      { ...calendar, changed: Type.Boolean({ description: 'False if it had these days already.' }) },
+      { ...calendar, changed: Type.Boolean({ description: 'False if the calendar already had these days.' }) },
       noAdditionalProperties,
     ),
   },
@@ -127,16 +128,16 @@ const validateName = (localName: string): ApiError | null =>
       );
 
 const notFound = (localName: string): ApiError =>
-  apiError('calendar_not_found', `there is no calendar ${JSON.stringify(localName)}`);
+  apiError('calendar_not_found', `calendar ${JSON.stringify(localName)} does not exist`);
 
 const listCalendars: ApiRoute = {
   id: 'listCalendars',
   method: 'GET',
   path: '/v1/calendars',
-  summary: 'List the calendars of days off that tasks can name',
+  summary: 'List the holiday calendars that tasks can reference',
   success: {
     status: 200,
-    description: 'All calendars that tasks here can name, sorted by name.',
+    description: 'All calendars that tasks in this namespace can reference, sorted by name.',
     schema: Type.Object({ items: Type.Array(Type.Object(calendar, noAdditionalProperties)) }, noAdditionalProperties),
   },
   errors: ['validation_failed'],
@@ -178,10 +179,10 @@ const removeCalendar: ApiRoute = {
   method: 'DELETE',
   path: '/v1/calendars/{name}',
   params,
-  summary: 'Remove a calendar that no task names any more',
+  summary: 'Remove a calendar that no task references',
   success: {
     status: 200,
-    description: 'It is removed.',
+    description: 'The calendar was removed.',
     schema: Type.Object({ name, removed: Type.Boolean({ description: 'Always true.' }) }, noAdditionalProperties),
   },
   errors: ['calendar_not_found', 'validation_failed', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
@@ -231,7 +232,10 @@ async function checkNotInUse(
       const named = describeTaskName(
         referencingTask.definition.key === undefined ? referencingTask.taskId : { key: referencingTask.definition.key },
       );
-      return apiError('operation_refused', `the task with ${named} names this calendar in "except": change it first`);
+      return apiError(
+        'operation_refused',
+        `the task with ${named} references this calendar in "except": change that task first`,
+      );
     }
     if (read.value.length < SCAN_BATCH_SIZE) return null;
     after = read.value.at(-1)?.taskId ?? null;

@@ -28,7 +28,7 @@ const readCluster: ApiRoute = {
  */
 const ADMIN_IDEMPOTENCY_HEADER: HeaderParameter = {
   name: 'Idempotency-Key',
-  description: `Makes the operation safe to repeat for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes: the same request with the same key is carried out only once. After that time, or with a different body, it counts as a new operation.`,
+  description: `Makes the operation safe to retry for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes: the same request with the same key is executed only once. After that time, or with a different body, it counts as a new operation.`,
   form: idempotencyKeyFormat(),
 };
 

@@ -26,7 +26,7 @@ const readEvents: ApiRoute = {
   id: 'readEvents',
   method: 'GET',
   path: '/v1/events',
-  summary: 'Follow the events of the cluster as Server-Sent Events',
+  summary: 'Stream the events of the cluster as Server-Sent Events',
   query: Type.Object(
     {
       after: Type.Optional(
@@ -38,7 +38,7 @@ const readEvents: ApiRoute = {
       kind: Type.Optional(
         Type.String({
           pattern: `^\\s*${EVENT_KIND_PATTERN}(\\s*,\\s*${EVENT_KIND_PATTERN})*\\s*$`,
-          description: `the kinds of events to send, separated by commas. There are ${EVENT_KINDS.join(', ')}`,
+          description: `the kinds of events to send, separated by commas. The kinds are ${EVENT_KINDS.join(', ')}`,
         }),
       ),
       task_id: Type.Optional(
@@ -59,7 +59,7 @@ const readEvents: ApiRoute = {
   success: {
     status: 200,
     description:
-      'An endless stream. `event` is the kind of an event, and `data` is a JSON object on one line with `id`, `kind`, `at` (log time; null for events of consensus), `by` and the fields of its kind, see docs/events.md. `gap` means that events are missing, `end` that the node closes the stream, for example because your token was revoked.',
+      'An endless stream. `event` is the kind of an event, and `data` is a JSON object on one line with `id`, `kind`, `at` (log time; null for Raft events), `by` and the fields of its kind, see docs/events.md. `gap` means that events are missing, `end` that the node closes the stream, for example because your token was revoked.',
     schema: Type.String(),
     contentType: 'text/event-stream',
   },
@@ -103,12 +103,12 @@ async function parseEventFilter(
 function toSubscribeError(reason: SubscribeRefusal): ApiError {
   switch (reason) {
     case 'malformed':
-      return eventIdRefused('the id does not come from this API');
+      return eventIdRefused('the id was not issued by this API');
     case 'foreign':
       return eventIdRefused('the id comes from another cluster');
     case 'too_many_subscribers':
       return {
-        ...apiError(reason, `${SUBSCRIBERS_MAX} readers already follow this node, which is the limit`),
+        ...apiError(reason, `this node has reached its limit of ${SUBSCRIBERS_MAX} event subscribers`),
         headers: { 'retry-after': String(EVENTS_RETRY_AFTER_MS / 1_000) },
       };
     case 'starting':

@@ -20,7 +20,7 @@ const listExecutions: ApiRoute = {
   id: 'listExecutions',
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions',
-  summary: 'List the executions of a task with their attempts, newest first',
+  summary: 'List the runs of a task with their attempts, newest first',
   query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
   success: { status: 200, description: 'One page.', schema: pageSchema(executionSchema) },
   errors: ['task_not_found', 'cursor_refused'],
@@ -42,14 +42,14 @@ const readExecution: ApiRoute = {
   id: 'readExecution',
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions/{run}',
-  summary: 'Read one execution with its attempts',
+  summary: 'Read one run with its attempts',
   query: consistencyQuery,
-  success: { status: 200, description: 'The execution.', schema: executionSchema },
+  success: { status: 200, description: 'The run.', schema: executionSchema },
   errors: ['execution_not_found'],
   async handle(request, { node }) {
     const taskId = await findTaskId(request, node, parseConsistency(request.query));
     const run = /^[1-9][0-9]{0,14}$/.test(request.params.run ?? '') ? Number(request.params.run) : null;
-    const missing = apiError('execution_not_found', 'this task has no execution with the run number in the path');
+    const missing = apiError('execution_not_found', 'this task has no run with the number in the path');
     if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? missing : taskId;
     if (run === null) return missing;
     const read = await node.readExecution(taskId, run, parseConsistency(request.query));
@@ -66,7 +66,7 @@ const listEvents: ApiRoute = {
   path: '/v1/tasks/{task_id}/events',
   summary: 'List the events of the task itself, oldest first (only the newest 50 are kept)',
   query: consistencyQuery,
-  success: { status: 200, description: 'All events that are kept.', schema: pageSchema(taskRecordSchema) },
+  success: { status: 200, description: 'All retained events.', schema: pageSchema(taskRecordSchema) },
   errors: ['task_not_found'],
   async handle(request, { node }) {
     const task = await findTask(request, node, parseConsistency(request.query));

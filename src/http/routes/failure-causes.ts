@@ -52,7 +52,7 @@ export const listFailureCauses: ApiRoute = {
   id: 'listFailureCauses',
   method: 'GET',
   path: '/v1/dead-letters/causes',
-  summary: `List why runs of all tasks failed for good, grouped by target and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
+  summary: `List the causes of dead letters across all tasks, grouped by target and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
   query: pageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER),
   success: { status: 200, description: 'One page.', schema: failureCausesSchema },
   errors: ['cursor_refused'],

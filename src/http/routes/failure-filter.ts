@@ -23,7 +23,7 @@ export const FAILURE_FILTER = {
       minLength: 1,
       maxLength: NAME_CHARS_MAX,
       description:
-        'Runs of tasks whose name contains this text, in upper or lower case. The key stands in for a missing name.',
+        'Runs of tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
     }),
   ),
   target: Type.Optional(
@@ -40,17 +40,17 @@ export const FAILURE_FILTER = {
     Type.String({
       minLength: 1,
       maxLength: 300,
-      description: 'Runs of exactly this target, as `target` in the lists names it: scheme, host and port.',
+      description: 'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
     }),
   ),
   delivery: Type.Optional(
     enumSchema(
       DELIVERIES,
-      'Runs of tasks with this `delivery`. `at_least_once` leaves out those that must not be sent twice.',
+      'Runs of tasks with this `delivery`. `at_least_once` excludes the runs that must not be sent twice.',
     ),
   ),
-  from: Type.Optional(instantSchema('Runs that failed at this instant or later.')),
-  to: Type.Optional(instantSchema('Runs that failed before this instant.')),
+  from: Type.Optional(instantSchema('Runs that failed at or after this time.')),
+  to: Type.Optional(instantSchema('Runs that failed before this time.')),
 };
 
 export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER]?: string };

@@ -46,7 +46,7 @@ const listDeadLetters: ApiRoute = {
   id: 'listDeadLetters',
   method: 'GET',
   path: '/v1/dead-letters',
-  summary: 'List the executions of all tasks that failed for good, most recent first',
+  summary: 'List the dead letters (permanently failed runs) of all tasks, most recent first',
   query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
   success: { status: 200, description: 'One page.', schema: pageSchema(deadLetterSchema) },
   errors: ['cursor_refused'],
@@ -77,7 +77,7 @@ const listFailureGroups: ApiRoute = {
   id: 'listFailureGroups',
   method: 'GET',
   path: '/v1/dead-letters/groups',
-  summary: `List why runs failed for good, grouped by task and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
+  summary: `List dead letters, grouped by task and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
   query: pageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER),
   success: { status: 200, description: 'One page.', schema: pageSchema(failureGroupSchema) },
   errors: ['cursor_refused'],
@@ -131,12 +131,12 @@ const retryRun: ApiRoute = {
   id: 'retryExecution',
   method: 'POST',
   path: '/v1/tasks/{task_id}/executions/{run}/retry',
-  summary: 'Retry a run that failed for good, or that waits for its next attempt or for its target',
+  summary: 'Retry a run that has permanently failed, or that is waiting for its next attempt or for its target',
   body: emptyBodySchema,
   bodyOptional: true,
   success: {
     status: 202,
-    description: 'The next attempt starts immediately. The answer is the current task.',
+    description: 'The next attempt starts immediately. The response is the current task.',
     schema: taskSchema,
   },
   errors: ['task_not_found', 'run_not_failed', 'task_finished', 'task_paused', 'task_busy', 'outcome_unknown'],
@@ -163,14 +163,14 @@ const retryAllBody = Type.Object(
       Type.Integer({
         minimum: 1,
         maximum: BULK_TASKS_MAX,
-        description: `The most runs to check in this request; the default is ${BULK_TASKS_MAX}.`,
+        description: `The maximum number of runs to scan in this request; the default is ${BULK_TASKS_MAX}.`,
       }),
     ),
     cursor: Type.Optional(
       Type.Unsafe<string | null>({
         type: ['string', 'null'],
         maxLength: CURSOR_CHARS_MAX,
-        description: '`next_cursor` of the previous answer.',
+        description: '`next_cursor` of the previous response.',
       }),
     ),
     dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without retrying them.' })),
@@ -181,7 +181,7 @@ const retryAllBody = Type.Object(
 const retryAllResponse = Type.Object(
   {
     matched: Type.Integer({ minimum: 0, description: 'Number of runs that match.' }),
-    done: Type.Integer({ minimum: 0, description: 'How many of them are tried again.' }),
+    done: Type.Integer({ minimum: 0, description: 'Number of runs that were retried.' }),
     next_cursor: Type.Unsafe<string | null>({
       type: ['string', 'null'],
       description: 'Send it with the same filter to continue; null after the last run.',
@@ -198,8 +198,7 @@ const retryDeadLetters: ApiRoute = {
   id: 'retryDeadLetters',
   method: 'POST',
   path: '/v1/dead-letters/retry',
-  summary:
-    'Retry the runs that failed for good and match a filter, newest first; each request handles a limited number',
+  summary: 'Retry the dead letters that match a filter, newest first; each request handles a limited number',
   body: retryAllBody,
   success: { status: 200, description: 'The number of runs, and where to continue.', schema: retryAllResponse },
   errors: ['cursor_refused', 'outcome_unknown'],
@@ -215,7 +214,7 @@ const retryDeadLetters: ApiRoute = {
     const { fromMs } = range.value;
     let below = cursor === null ? range.value.below : decodeDeadLetterCursor(cursor);
     if (cursor !== null && below === null)
-      return apiError('cursor_refused', 'the cursor does not come from this action');
+      return apiError('cursor_refused', 'the cursor does not belong to this action');
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
       const batchSize = Math.min(ACTION_BATCH_TASKS, limit - scanned);

@@ -8,7 +8,7 @@ const livez: ApiRoute = {
   id: 'readLiveness',
   method: 'GET',
   path: '/livez',
-  summary: 'Check whether the process is alive; no answer means that it is not',
+  summary: 'Check whether the process is alive; no response means that it is not',
   isPublic: true,
   success: {
     status: 200,

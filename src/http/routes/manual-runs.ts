@@ -43,18 +43,19 @@ const runTask: ApiRoute = {
   id: 'runTask',
   method: 'POST',
   path: '/v1/tasks/{task_id}/run',
-  summary: 'Run a task once now, in addition to its schedule; also a completed one that still exists',
+  summary:
+    'Run a task once now, in addition to its schedule; this also works for a completed task that has not been purged',
   body: runBody,
   bodyOptional: true,
   headers: [IF_MATCH_HEADER, IDEMPOTENCY_HEADER],
   success: {
     status: 202,
     description:
-      'The execution is committed and starts immediately. The answer is the current task. With the same Idempotency-Key, it is started only once.',
+      'The run is committed and starts immediately. The response is the current task. With the same Idempotency-Key, the run is started only once.',
     schema: taskSchema,
     headers: {
       ETag: 'The version of the task, for If-Match.',
-      Location: 'Path of the list of executions, newest first.',
+      Location: 'Path of the list of runs, newest first.',
     },
   },
   errors: [
@@ -104,7 +105,7 @@ const skipBody = Type.Object(
   {
     at: Type.Optional(
       instantSchema(
-        'The due time to skip, as `next_at` of the task shows it. So a repeated request does not skip another run.',
+        'The due time to skip, as `next_at` of the task shows it. It prevents a retried request from skipping another run.',
       ),
     ),
   },
@@ -163,7 +164,10 @@ const skipRun: ApiRoute = {
       const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
       if (!isNoLongerNext || (atMs !== null && attempt > 0)) return submitError(outcome);
     }
-    return apiError('update_contended', `the next run began ${UPDATE_ATTEMPTS_MAX} times before it was skipped`);
+    return apiError(
+      'update_contended',
+      `the next run started before it could be skipped, ${UPDATE_ATTEMPTS_MAX} times in a row`,
+    );
   },
 };
 
@@ -204,7 +208,7 @@ const backfillBody = Type.Object(
   {
     from: instantSchema('The beginning of the range (RFC 3339).'),
     to: Type.Optional(
-      instantSchema('Its end, which does not belong to it. By default now; what is still to come is left out.'),
+      instantSchema('The end of the range (exclusive). Defaults to now. Future due times are ignored.'),
     ),
     again: Type.Optional(
       Type.Boolean({
@@ -215,7 +219,7 @@ const backfillBody = Type.Object(
       Type.Integer({
         minimum: 1,
         maximum: BACKFILL_TIMES_MAX,
-        description: `The most due times to look at in this request; the default is ${BACKFILL_TIMES_MAX}.`,
+        description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_TIMES_MAX}.`,
       }),
     ),
     dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
@@ -230,10 +234,13 @@ const backfillResponseSchema = Type.Object(
   {
     matched: Type.Integer({ minimum: 0, description: 'Number of due times that have not run yet.' }),
     done: Type.Integer({ minimum: 0, description: 'Number of runs that were requested; 0 with `dry_run`.' }),
-    ran_already: Type.Integer({ minimum: 0, description: 'Number of due times that are left out.' }),
+    ran_already: Type.Integer({
+      minimum: 0,
+      description: 'Number of due times that are skipped because they have already run.',
+    }),
     first: instantOrNull('The first due time to run.'),
-    last: instantOrNull('The last one.'),
-    next_from: instantOrNull('Where to go on: send it as `from`. Null if this was the whole range.'),
+    last: instantOrNull('The last due time to run.'),
+    next_from: instantOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
   },
   { additionalProperties: false },
 );
@@ -242,9 +249,9 @@ const backfillTask: ApiRoute = {
   id: 'backfillTask',
   method: 'POST',
   path: '/v1/tasks/{task_id}/backfill',
-  summary: 'Run the due times of a range in the past, except for those that have run already',
+  summary: 'Backfill a time range in the past, skipping due times that have already run',
   body: backfillBody,
-  success: { status: 200, description: 'What runs, and where to go on.', schema: backfillResponseSchema },
+  success: { status: 200, description: 'The number of runs, and where to continue.', schema: backfillResponseSchema },
   errors: [
     'task_not_found',
     'task_finished',
@@ -276,7 +283,10 @@ const backfillTask: ApiRoute = {
       // A version mismatch means that a concurrent request has backfilled part of the range, so try again.
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
     }
-    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
+    return apiError(
+      'update_contended',
+      `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
+    );
   },
 };
 
@@ -331,7 +341,7 @@ const stopBackfill: ApiRoute = {
   id: 'stopBackfill',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}/backfill',
-  summary: 'Stop the backfills of a task; runs that have begun go on',
+  summary: 'Stop the backfills of a task; runs that have already started continue',
   body: emptyBodySchema,
   bodyOptional: true,
   success: { status: 200, description: 'The task as it is now.', schema: taskSchema },
@@ -345,7 +355,10 @@ const stopBackfill: ApiRoute = {
       if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
     }
-    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
+    return apiError(
+      'update_contended',
+      `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
+    );
   },
 };
 

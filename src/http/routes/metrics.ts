@@ -45,7 +45,7 @@ const TARGETS_DOWN_MAX = 100;
 const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   ['xcron_proposals_total', 'counter', 'Writes proposed to the log.', (m) => singleSample(m.proposals)],
   ['xcron_entries_total', 'counter', 'Entries appended to the log.', (m) => singleSample(m.entries)],
-  ['xcron_turns_total', 'counter', 'Turns of the event loop that did some work.', (m) => singleSample(m.turns)],
+  ['xcron_turns_total', 'counter', 'Event loop iterations that did some work.', (m) => singleSample(m.turns)],
   ['xcron_fsyncs_total', 'counter', 'Flushes of the log to disk.', (m) => singleSample(m.fsyncs)],
   ['xcron_elections_total', 'counter', 'Elections started by this node.', (m) => singleSample(m.elections)],
   ['xcron_fires_total', 'counter', 'Due times claimed.', (m) => singleSample(m.fires)],
@@ -53,7 +53,7 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   [
     'xcron_target_requests_total',
     'counter',
-    'Requests to each of the hundred targets that this node called most lately, by result.',
+    'Requests by target and result, for the 100 targets that this node called most recently.',
     ({ targets }) =>
       targets.flatMap(({ target, results }) =>
         labelled('result', results).map(({ value, labels }) => ({ value, labels: { target, ...labels } })),
@@ -62,20 +62,20 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   [
     'xcron_target_request_seconds_total',
     'counter',
-    'How long these requests took together.',
+    'Total duration of requests by target, for the 100 targets that this node called most recently.',
     ({ targets }) => targets.map(({ target, seconds }) => ({ value: seconds, labels: { target } })),
   ],
   [
     'xcron_target_waiting_runs',
     'gauge',
-    'Runs that wait for each target that does not answer. Only the leader knows that.',
+    'Runs held by the circuit breaker of each target that is down. Only the leader exports it.',
     ({ targetsDown }) =>
       targetsDown.slice(0, TARGETS_DOWN_MAX).map(({ target, waiting }) => ({ value: waiting, labels: { target } })),
   ],
   [
     'xcron_dead_letters_total',
     'counter',
-    'Executions that failed for good, on all nodes, as far as this node has applied the log.',
+    'Permanently failed runs on all nodes, up to the last log entry that this node has applied.',
     (m) => singleSample(m.deadLetters),
   ],
   ['xcron_claims_in_hand', 'gauge', 'Claims that this node holds.', (m) => singleSample(m.activeClaims)],
@@ -86,7 +86,7 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
     (m) => singleSample(m.preclaims),
   ],
   ['xcron_requests_in_flight', 'gauge', 'Callbacks that are being sent.', (m) => singleSample(m.requestsInFlight)],
-  ['xcron_parked', 'gauge', 'Due work that waits for its target.', (m) => singleSample(m.parked)],
+  ['xcron_parked', 'gauge', 'Due runs that are waiting for their target.', (m) => singleSample(m.parked)],
   ['xcron_due_in_memory', 'gauge', 'Due times held in memory.', (m) => singleSample(m.dueInMemory)],
   ['xcron_log_bytes', 'gauge', 'Size of the log on disk.', (m) => singleSample(m.logBytes)],
   ['xcron_term', 'gauge', 'Current term.', (m) => singleSample(m.term)],
@@ -97,10 +97,10 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   [
     'xcron_lost_task',
     'gauge',
-    'A task that is lost because every copy of it was damaged; /readyz says what to do.',
+    'A task that is lost because every copy of it was corrupt; /readyz says what to do.',
     (m) => m.lostTasks.slice(0, LOST_TASKS_MAX).map((task) => ({ value: 1, labels: { task } })),
   ],
-  ['xcron_executions', 'gauge', 'Executions in the state file.', (m) => singleSample(m.counts.executions)],
+  ['xcron_executions', 'gauge', 'Runs in the state file.', (m) => singleSample(m.counts.executions)],
   [
     'xcron_transport_messages_total',
     'counter',
@@ -140,20 +140,20 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   [
     'xcron_event_subscribers',
     'gauge',
-    'Readers that follow the events of this node.',
+    'Subscribers to the event stream of this node.',
     (m) => singleSample(m.feed.subscribers),
   ],
   [
     'xcron_events_told_total',
     'counter',
-    'Events sent, counted once for each reader.',
+    'Events sent, counted once for each subscriber.',
     (m) => singleSample(m.feed.published),
   ],
-  ['xcron_event_gaps_total', 'counter', 'Times that a reader missed events.', (m) => singleSample(m.feed.gaps)],
+  ['xcron_event_gaps_total', 'counter', 'Times that a subscriber missed events.', (m) => singleSample(m.feed.gaps)],
   [
     'xcron_event_readers_cut_off_total',
     'counter',
-    'Readers that were disconnected because they read too slowly.',
+    'Subscribers that were disconnected because they read too slowly.',
     (m) => singleSample(m.feed.slow),
   ],
   [
@@ -238,7 +238,7 @@ export function createMetricsRegistry(
     registry,
     'xcron_queue_oldest_age_seconds',
     'gauge',
-    'How overdue the oldest run of each of these queues is, and what blocks the queue.',
+    'How overdue the oldest run of each of the largest and oldest queues is, and what blocks the queue.',
     () =>
       readQueues().map((queue) => ({
         value: queue.oldestAgeMs / 1_000,
@@ -309,10 +309,10 @@ export function createMetricsRoute(registry: Registry): ApiRoute {
     method: 'GET',
     path: '/metrics',
     coversAllTasks: true,
-    summary: 'Metrics of this node, as Prometheus reads them',
+    summary: 'Read the Prometheus metrics of this node',
     success: {
       status: 200,
-      description: 'Text, version 0.0.4.',
+      description: 'Prometheus text format, version 0.0.4.',
       schema: Type.String(),
       contentType: 'text/plain',
     },

@@ -48,9 +48,9 @@ export function originalApiErrorCode(error: ApiError): ErrorCode {
 const TASK_ID = Type.String({ description: 'The id of the task.' });
 const envelopeSchema = (data: Parameters<typeof Type.Object>[0]) =>
   Type.Object({
-    uuid: Type.String({ description: 'Random, for each answer.' }),
+    uuid: Type.String({ description: 'A random id for each response.' }),
     code: Type.Integer({ description: '0, or the number of an error.' }),
-    message: Type.Optional(Type.String({ description: 'What is wrong, after an error.' })),
+    message: Type.Optional(Type.String({ description: 'The error message. Present only for errors.' })),
     data: Type.Optional(Type.Object(data)),
   });
 
@@ -58,7 +58,7 @@ const createTask: ApiRoute = {
   id: 'originalCreateTask',
   method: 'POST',
   path: '/xcron/createTask',
-  summary: 'Create a task (original API)',
+  summary: 'Create a task (legacy API)',
   body: originalCreateBody,
   headers: [IDEMPOTENCY_HEADER],
   success: { status: 200, description: 'Created.', schema: envelopeSchema({ task_id: TASK_ID }) },
@@ -106,7 +106,7 @@ const deleteTask: ApiRoute = {
   id: 'originalDeleteTask',
   method: 'POST',
   path: '/xcron/deleteTask',
-  summary: 'Delete a task (original API)',
+  summary: 'Delete a task (legacy API)',
   body: originalDeleteBody,
   success: { status: 200, description: 'Deleted.', schema: envelopeSchema({ task_id: TASK_ID }) },
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
@@ -142,7 +142,7 @@ const queryTask: ApiRoute = {
   id: 'originalQueryTask',
   method: 'GET',
   path: '/xcron/queryTask',
-  summary: 'Read a task (original API)',
+  summary: 'Read a task (legacy API)',
   query: Type.Object(
     { task_id: Type.String({ description: 'The id that createTask returned.' }) },
     { additionalProperties: false },

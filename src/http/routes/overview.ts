@@ -16,12 +16,12 @@ const listRunning: ApiRoute = {
   id: 'listRunning',
   method: 'GET',
   path: '/v1/running',
-  summary: 'List the runs of all tasks that are under way, those that have run for longest first',
+  summary: 'List the in-progress runs of all tasks, longest-running first',
   query: Type.Object(
     {
       limit: countParameterSchema(
         EXECUTION_PAGE_LIMITS.max,
-        `the most runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
+        `the maximum number of runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
       ),
       ...CONSISTENCY_PARAMETER,
     },
@@ -29,11 +29,11 @@ const listRunning: ApiRoute = {
   ),
   success: {
     status: 200,
-    description: 'Runs that are in progress. Those that began first come first.',
+    description: 'Runs that are in progress, oldest first.',
     schema: Type.Object(
       {
         items: Type.Array(deadLetterSchema),
-        more: Type.Boolean({ description: 'Whether more runs than these are under way.' }),
+        more: Type.Boolean({ description: 'Whether more runs than these are in progress.' }),
       },
       noAdditionalProperties,
     ),
@@ -61,16 +61,16 @@ const readForecast: ApiRoute = {
   query: consistencyQuery,
   success: {
     status: 200,
-    description: 'Numbers of runs. They are computed anew every 2 seconds at most.',
+    description: 'Numbers of runs. They are recomputed at most every 2 seconds.',
     schema: Type.Object(
       {
         from: Type.String({ format: 'date-time', description: 'The first minute.' }),
         minutes: Type.Array(count('Runs in this minute.'), {
-          description: 'One number for each minute of the next 24 hours; the first one contains what is overdue.',
+          description: 'One number for each minute of the next 24 hours; the first one includes overdue runs.',
         }),
         complete: Type.Boolean({
           description:
-            'False if there are too many tasks: then only the next run is counted of those that are due later.',
+            'False if there are too many tasks: for the tasks that are due later, only the next run is then counted.',
         }),
       },
       noAdditionalProperties,

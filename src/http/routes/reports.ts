@@ -15,7 +15,7 @@ const reportBody = Type.Object(
       type: 'string',
       enum: [...STATUSES],
       description:
-        '`running` starts the deadline anew. `succeeded` ends the run. After `failed`, it is tried again as `retry` of the task says.',
+        '`running` resets the deadline. `succeeded` ends the run. After `failed`, the run is retried according to the `retry` policy of the task.',
     }),
     progress: Type.Optional(
       Type.Unsafe<number | null>({
@@ -29,7 +29,7 @@ const reportBody = Type.Object(
       Type.Unsafe<string | null>({
         type: ['string', 'null'],
         maxLength: JOB_MESSAGE_CHARS_MAX,
-        description: 'What people should see: the present step, or why the run failed.',
+        description: 'A human-readable message: the current step, or why the run failed.',
       }),
     ),
   },
@@ -44,13 +44,13 @@ export const reportRun: ApiRoute = {
   id: 'reportExecution',
   method: 'POST',
   path: '/v1/executions/{execution_id}/report',
-  summary: 'Report the progress or the end of a run that the target has accepted',
+  summary: 'Report the progress or the result of a run that the target has accepted',
   isPublic: true,
   usesReportToken: true,
   body: reportBody,
   success: {
     status: 200,
-    description: 'The report was taken, now or before.',
+    description: 'The report was accepted, by this request or an earlier one.',
     schema: reportResponseSchema,
   },
   errors: ['report_token_refused', 'report_late', 'outcome_unknown'],

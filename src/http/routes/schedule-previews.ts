@@ -48,12 +48,12 @@ const COUNT_PARAMETER = countParameterSchema(
 );
 const parseCount = ({ count }: ApiRequest['query']): number => Number(count ?? PREVIEW_COUNT_DEFAULT);
 const FROM_PARAMETER = Type.Optional(
-  instantSchema('As if the task were created at this instant (RFC 3339); by default now.'),
+  instantSchema('Preview as if the task were created at this time (RFC 3339). Defaults to now.'),
 );
 const NEW_SCHEDULE_PARAMETER = Type.Optional(
   Type.String({
     description:
-      'Another schedule, as in a task. The answer says what the task would do with it and with the fields below, each of which has its default if it is left out.',
+      'A new schedule, in the same format as in a task. The response shows when the task would fire with this schedule and the parameters below. Omitted parameters use their defaults.',
   }),
 );
 const PREVIEW_SUCCESS = { status: 200, description: 'The next times.', schema: previewSchema } as const;
@@ -62,7 +62,7 @@ const previewSchedule: ApiRoute = {
   id: 'previewSchedule',
   method: 'GET',
   path: '/v1/schedule/preview',
-  summary: 'Show when a schedule would fire, and describe it in words',
+  summary: 'Show when a schedule would fire, with a human-readable description',
   query: Type.Object(
     { ...previewQuery, from: FROM_PARAMETER, count: COUNT_PARAMETER },
     { additionalProperties: false },
@@ -84,7 +84,7 @@ const previewNewTask: ApiRoute = {
   method: 'POST',
   role: 'viewer',
   path: '/v1/schedule/preview',
-  summary: 'Show when a new task would fire; takes the same body as its creation',
+  summary: 'Show when a new task would fire; takes the same body as a create request',
   query: Type.Object({ from: FROM_PARAMETER, count: COUNT_PARAMETER }, { additionalProperties: false }),
   body: previewBody,
   success: PREVIEW_SUCCESS,
@@ -129,7 +129,7 @@ function simulateCreate(draft: TaskDraft, context: DecisionContext): Result<Task
   const decided = decideCreate({ type: 'CreateTask', draft, idempotency: null }, PLACEHOLDER_TASK_ID, context);
   if (!decided.ok) return decided;
   const [event] = decided.value.events;
-  invariant(event?.type === 'TaskCreated', 'I7', 'a creation begins with another event');
+  invariant(event?.type === 'TaskCreated', 'I7', 'the first event of a new task must be TaskCreated');
   return ok(createTask(event, 'preview', context.nowMs));
 }
 
@@ -155,7 +155,7 @@ const previewTask: ApiRoute = {
   async handle(request, { node, clock, defaults }) {
     const { count: _, format, ...rest } = request.query;
     if (format === undefined && Object.keys(rest).length > 0)
-      return fieldError('validation_failed', '/format', 'is needed if other fields of the schedule are given');
+      return fieldError('validation_failed', '/format', 'is required if other fields of the schedule are given');
     const found = await findTask(request, node);
     if ('failed' in found) return found;
     const context = createPreviewContext(clock.nowMs(), node.planner);

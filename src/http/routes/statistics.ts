@@ -13,10 +13,10 @@ const WINDOWS = Object.keys(STATISTICS_WINDOWS) as readonly StatisticsWindow[];
 const counts = {
   created: count('Tasks created.'),
   fires: count('Claimed due times and manual runs.'),
-  succeeded: count('Executions that succeeded.'),
+  succeeded: count('Runs that succeeded.'),
   failed_attempts: count('Attempts that failed.'),
-  dead_letters: count('Executions that failed for good.'),
-  unknown: count('At-most-once executions with an unknown outcome.'),
+  dead_letters: count('Runs that failed permanently.'),
+  unknown: count('At-most-once runs with an unknown outcome.'),
   lost_attempts: count('Attempts that were lost because their node failed.'),
   skips: count('How often the misfire policy skipped due times.'),
   lateness: Type.Unsafe<unknown>({
@@ -24,10 +24,10 @@ const counts = {
     description:
       'How late first attempts were sent. The percentiles are rounded up to the limit of a histogram bucket; the maximum is exact. Null if there were no attempts.',
     properties: {
-      p50_ms: milliseconds('Half of them were at most this late.'),
-      p90_ms: milliseconds('90 of 100 were at most this late.'),
-      p99_ms: milliseconds('99 of 100 were at most this late.'),
-      max_ms: milliseconds('None was later than this.'),
+      p50_ms: milliseconds('The 50th percentile (median) of lateness.'),
+      p90_ms: milliseconds('The 90th percentile of lateness.'),
+      p99_ms: milliseconds('The 99th percentile of lateness.'),
+      max_ms: milliseconds('The maximum lateness.'),
     },
     required: ['p50_ms', 'p90_ms', 'p99_ms', 'max_ms'],
     additionalProperties: false,
@@ -52,15 +52,15 @@ const statisticsSchema = Type.Object(
       Type.Object(
         {
           target: Type.String({ description: 'The origin of the callback URLs.' }),
-          answers: count('How many attempts it answered after a second or more, or let run into their time limit.'),
-          mean_ms: milliseconds('How long these took on average.'),
-          max_ms: milliseconds('How long the slowest took.'),
+          answers: count('The number of attempts that took a second or more, or timed out.'),
+          mean_ms: milliseconds('The mean duration of these slow attempts.'),
+          max_ms: milliseconds('The duration of the slowest attempt.'),
         },
         noAdditionalProperties,
       ),
       {
         description:
-          'The targets with slow answers. Those that took the most time together come first. Tasks that report their end do not count.',
+          'The targets with slow responses, sorted by total duration, longest first. Tasks with completion `report` are not counted.',
       },
     ),
   },
@@ -72,7 +72,7 @@ export const statisticsRoute: ApiRoute = {
   method: 'GET',
   path: '/v1/stats',
   coversAllTasks: true,
-  summary: 'Read recent statistics of the whole cluster, as far as this node has applied its log',
+  summary: 'Read recent statistics of the whole cluster, up to the last log entry that this node has applied',
   query: Type.Object(
     { window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')) },
     noAdditionalProperties,

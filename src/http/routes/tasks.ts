@@ -196,7 +196,7 @@ export const putTask: ApiRoute = {
     if (!draft.ok) return draft.error;
     const { key } = named;
     if (draft.value.key != null && draft.value.key !== key)
-      return fieldError('validation_failed', '/key', 'must be the same as the key in the path, or be left out');
+      return fieldError('validation_failed', '/key', 'must be the same as the key in the path, or be omitted');
     const outcome = await node.submit(
       { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceparent(headers) }, version: version.value },
       requestContext,
@@ -256,7 +256,10 @@ export const updateTask: ApiRoute = {
       if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
     }
-    return apiError('update_contended', `other changes interfered ${UPDATE_ATTEMPTS_MAX} times; try again`);
+    return apiError(
+      'update_contended',
+      `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
+    );
   },
 };
 
@@ -298,7 +301,7 @@ const listTasks: ApiRoute = {
         minLength: 1,
         maxLength: NAME_CHARS_MAX,
         description:
-          'Tasks whose name contains this text, in upper or lower case. The key stands in for a missing name.',
+          'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
       }),
     ),
     search: Type.Optional(
@@ -306,24 +309,24 @@ const listTasks: ApiRoute = {
         minLength: 1,
         maxLength: SEARCH_CHARS_MAX,
         description:
-          'Tasks whose name, key or callback URL contains this text. Upper and lower case only matter outside of ASCII. It takes longer than `name`: some seconds with a million tasks.',
+          'Tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters only. It is slower than `name`: a few seconds with a million tasks.',
       }),
     ),
     order: Type.Optional(
       enumSchema(
         TASK_ORDERS,
-        '`oldest` (the default) or `newest` first, or `next`: scheduled tasks by their next run. With `next` and another filter, a page can be shorter than `limit` although more follow.',
+        '`oldest` (the default) or `newest` first, or `next`: scheduled tasks by their next run. With `next` and another filter, a page can be shorter than `limit` even if more tasks follow.',
       ),
     ),
     failing: Type.Optional(
       enumSchema(
         ['true'],
-        '`true` lists tasks whose newest run has failed or is failing, the latest to begin first. It may be a second behind.',
+        '`true` lists tasks whose newest run has failed or is failing, starting with the task that began to fail most recently. The list may lag by a second.',
       ),
     ),
     runs: countParameterSchema(
       RECENT_RUNS_MAX,
-      'how many `recent_runs` each task has at most; without it, there are none',
+      'the maximum number of `recent_runs` per task; by default, none are included',
     ),
   }),
   success: { status: 200, description: 'One page.', schema: taskPageSchema },

@@ -26,11 +26,11 @@ const role = enumSchema<Role>(
 );
 const grantFields = {
   role,
-  tags: nullable('array', 'The token only reaches tasks with one of these tags. Null if it reaches all.', {
+  tags: nullable('array', 'The token is scoped to tasks with one of these tags. Null if it is not scoped by tag.', {
     items: { type: 'string' },
   }),
-  namespace: nullable('string', 'The token only reaches tasks in this namespace. Null if it belongs to none.'),
-  receivers: nullable('array', 'The names under which a program gets callbacks. Null for other roles.', {
+  namespace: nullable('string', 'The token is scoped to tasks in this namespace. Null if it has no namespace.'),
+  receivers: nullable('array', 'The worker names that the token may connect as. Null for other roles.', {
     items: { type: 'string' },
   }),
   expires_at: nullable('string', 'Null if the token does not expire.', { format: 'date-time' }),
@@ -40,9 +40,9 @@ const tokenSchema = Type.Object(
   {
     name,
     ...grantFields,
-    expired: Type.Boolean({ description: 'Whether nodes refuse it because of its age.' }),
-    created_at: Type.String({ format: 'date-time', description: 'When it was created.' }),
-    created_by: Type.String({ description: 'Who created it, as in the audit.' }),
+    expired: Type.Boolean({ description: 'Whether the token has expired.' }),
+    created_at: Type.String({ format: 'date-time', description: 'When the token was created.' }),
+    created_by: Type.String({ description: 'Who created the token, as shown in the audit log.' }),
   },
   noAdditionalProperties,
 );
@@ -53,7 +53,7 @@ const createBody = Type.Object(
   {
     name: Type.String({
       pattern: NAME_PATTERN,
-      description: 'a name of 1 to 64 letters, digits, dots, hyphens and underscores; the audit shows it',
+      description: 'a name of 1 to 64 letters, digits, dots, hyphens and underscores; it appears in the audit log',
     }),
     role,
     tags: Type.Optional(
@@ -61,14 +61,14 @@ const createBody = Type.Object(
         minItems: 1,
         maxItems: TOKEN_TAGS_MAX,
         description:
-          'The token only reaches tasks with one of these tags, and tasks that it creates get them. For viewers and editors only.',
+          'The token is scoped to tasks with one of these tags, and the tags are added to tasks that it creates. For viewers and editors only.',
       }),
     ),
     namespace: Type.Optional(
       Type.String({
         pattern: NAMESPACE_PATTERN,
         description:
-          'a name of 1 to 64 letters, digits, dots, hyphens and underscores: the token only reaches tasks in this namespace. Not for operators and admins',
+          'a name of 1 to 64 letters, digits, dots, hyphens and underscores: the token is scoped to tasks in this namespace. Not for operators and admins',
       }),
     ),
     receivers: Type.Optional(
@@ -76,10 +76,12 @@ const createBody = Type.Object(
         minItems: 1,
         maxItems: TOKEN_RECEIVERS_MAX,
         description:
-          'The names under which a program may get callbacks, as in `xcron://NAME/…`. The role `receiver` needs at least one, and no other role has them.',
+          'The worker names that the token may connect as, as in `xcron://NAME/…`. The role `receiver` requires at least one, and other roles cannot have any.',
       }),
     ),
-    expires_at: Type.Optional(instantSchema('An instant as in RFC 3339, in the future; by default it never expires.')),
+    expires_at: Type.Optional(
+      instantSchema('An RFC 3339 timestamp in the future. By default, the token never expires.'),
+    ),
   },
   {
     ...noAdditionalProperties,
@@ -121,14 +123,18 @@ const createToken: ApiRoute = {
   id: 'createToken',
   method: 'POST',
   path: '/v1/tokens',
-  summary: 'Create a token for the API; its value is only in this answer',
+  summary: 'Create an API token; its value is returned only once, in this response',
   role: 'admin',
   body: createBody,
   success: {
     status: 201,
-    description: 'The token works on every node. Only its hash is kept, so nobody can show it again.',
+    description: 'The token works on every node. Only its hash is stored, so it cannot be shown again.',
     schema: Type.Object(
-      { token: Type.String({ description: 'The token itself. No later answer has it.' }), name, ...grantFields },
+      {
+        token: Type.String({ description: 'The token itself. It is returned only in this response.' }),
+        name,
+        ...grantFields,
+      },
       noAdditionalProperties,
     ),
     headers: { 'Cache-Control': 'Always `no-store`.' },
@@ -142,12 +148,16 @@ const createToken: ApiRoute = {
     if (expiresAtMs !== undefined && expiresAtMs <= clock.nowMs())
       return fieldError('validation_failed', '/expires_at', 'must be in the future');
     if ((role === 'receiver') !== (receivers !== undefined))
-      return fieldError('validation_failed', '/receivers', 'is for the role receiver, which needs at least one name');
+      return fieldError(
+        'validation_failed',
+        '/receivers',
+        'is only for the role receiver, which requires at least one name',
+      );
     if (tags !== undefined && role === 'receiver')
       return fieldError('validation_failed', '/tags', 'is only for viewers and editors');
     if ((tags ?? namespace) !== undefined && (role === 'operator' || role === 'admin')) {
       const field = tags === undefined ? '/namespace' : '/tags';
-      return fieldError('validation_failed', field, `is not for this role: an ${role} acts on all tasks`);
+      return fieldError('validation_failed', field, `is not allowed for this role: an ${role} acts on all tasks`);
     }
     const token = generateToken();
     const grant = {
@@ -189,18 +199,18 @@ const revokeToken: ApiRoute = {
   method: 'DELETE',
   path: '/v1/tokens/{name}',
   params: { name: Type.String({ pattern: NAME_PATTERN, description: 'The name of the token.' }) },
-  summary: 'Revoke a token; when the answer arrives, no node accepts the token any more',
+  summary: 'Revoke a token; once the response arrives, no node accepts the token',
   role: 'admin',
   success: {
     status: 200,
     description:
-      'The token is revoked, and event streams that were opened with it end. If a node cannot be reached, the answer takes a few seconds.',
+      'The token is revoked, and event streams that were opened with it end. If a node cannot be reached, the response takes a few seconds.',
     schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, noAdditionalProperties),
   },
   errors: ['token_not_found', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
   async handle({ params }, { node, requestContext }) {
     const { name = '' } = params;
-    const missing = apiError('token_not_found', `there is no token ${JSON.stringify(name)}`);
+    const missing = apiError('token_not_found', `token ${JSON.stringify(name)} does not exist`);
     if (!new RegExp(NAME_PATTERN).test(name)) return missing;
     const outcome = await node.operate({ type: 'revoke-token', name }, requestContext, null);
     if (outcome.outcome !== 'done') return adminOperationError(outcome);
@@ -212,11 +222,11 @@ const whoAmI: ApiRoute = {
   id: 'whoAmI',
   method: 'GET',
   path: '/v1/whoami',
-  summary: 'Show what the token of this request may do',
+  summary: 'Show the permissions of the token that authenticates this request',
   role: 'receiver',
   success: {
     status: 200,
-    description: 'The caller, as the audit names it.',
+    description: 'The caller, as shown in the audit log.',
     schema: Type.Object(
       { name: Type.String({ description: '`anonymous` if the node needs no token.' }), ...grantFields },
       noAdditionalProperties,

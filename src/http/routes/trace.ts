@@ -22,47 +22,49 @@ export const clusterTraceRoute: ApiRoute = {
   path: '/v1/debug/trace',
   coversAllTasks: true,
   summary:
-    'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read what is kept ' +
-    'anyway of that time: elections of the last day, and all else of the last minutes',
+    'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read the records ' +
+    'that are always retained for that time range: elections from the last day, and everything else from the last few minutes',
   query: Type.Object(
     {
       after: Type.Optional(
-        Type.String({ description: 'The cursor of the previous answer; by default, all recorded lines are returned.' }),
+        Type.String({
+          description: 'The cursor of the previous response; by default, all trace records are returned.',
+        }),
       ),
-      from: Type.Optional(instantSchema('The beginning of a time in the past.')),
-      to: Type.Optional(instantSchema('The end of that time; by default, now.')),
+      from: Type.Optional(instantSchema('The start of a time range in the past.')),
+      to: Type.Optional(instantSchema('The end of the time range; by default, now.')),
     },
     { additionalProperties: false },
   ),
   success: {
     status: 200,
-    description: 'The header and the new lines of the trace, and whether each member answered.',
+    description: 'The header and the new records of the trace, and whether each member responded.',
     schema: Type.Object({
       header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
-      cursor: Type.String({ description: 'Send it as `after` to get the lines that follow.' }),
+      cursor: Type.String({ description: 'Send it as `after` to get the records that follow.' }),
       nodes: Type.Array(
         Type.Object({
           node_id: Type.String({ description: 'The id of the member.' }),
-          answered: Type.Boolean({ description: 'Whether it answered in time.' }),
+          answered: Type.Boolean({ description: 'Whether the member responded in time.' }),
           skipped: Type.Integer({
             minimum: 0,
-            description: 'How many of its lines were left out, because they did not fit into one answer.',
+            description: 'The number of its records that were skipped because they did not fit into one response.',
           }),
-          restarted: Type.Boolean({ description: 'Whether it has restarted since the last request.' }),
+          restarted: Type.Boolean({ description: 'Whether the member has restarted since the last request.' }),
         }),
       ),
-      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The new lines of all members.' }),
+      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The new records of all members.' }),
     }),
   },
   errors: ['cursor_refused'],
   async handle({ query, headers }, { node }) {
     // This request enables tracing, so even a link on another site must not trigger it.
     if (isCrossSiteRequest(headers))
-      return apiError('origin_refused', 'this request was made by a page of another site');
+      return apiError('origin_refused', 'this request was made by a page on another site');
     const span = parseSpan(query);
     if (span !== undefined && !span.ok) return span.error;
     const positions = parseCursor(query.after);
-    if (positions === null) return apiError('cursor_refused', 'the cursor does not come from this operation');
+    if (positions === null) return apiError('cursor_refused', 'the cursor does not belong to this operation');
     const status = node.status();
     const nodeIds = [...new Set([status.nodeId, ...status.members.map(({ nodeId }) => nodeId)])].slice(0, NODES_MAX);
     const pages = await Promise.all(

@@ -133,9 +133,9 @@ function listFiles(directory: string): readonly string[] {
   }
 }
 
-const BUILD_INSTRUCTIONS = `xcron serves its API here, but the web pages are not built yet.
+const BUILD_INSTRUCTIONS = `xcron serves its API here, but the dashboard is not built yet.
 
-In a clone, "npm run ui" builds them, and "npm start" does so automatically. Then restart this node.
+In a clone, "npm run ui" builds it, and "npm start" does so automatically. Then restart this node.
 The API is described in openapi.json.
 `;
 

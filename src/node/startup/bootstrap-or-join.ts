@@ -93,10 +93,11 @@ function describeDiscoveryWait(
 ): string {
   const transportProblem = transport.connectionProblem();
   const payloadProblem = maxPayloadWarning(transport.counts());
-  if (wants === 'found' && payloadProblem !== null) return `cluster ${cluster} is not founded: ${payloadProblem}`;
+  if (wants === 'found' && payloadProblem !== null)
+    return `cluster ${cluster} cannot be bootstrapped: ${payloadProblem}`;
   const description =
     wants === 'found'
-      ? `waiting for ${awaited.join(', ')}, to found cluster ${cluster} together`
-      : `looking for a member of cluster ${cluster}, to be taken in as a ${wants}`;
+      ? `waiting for ${awaited.join(', ')}, to bootstrap cluster ${cluster}`
+      : `looking for a member of cluster ${cluster}, to join as a ${wants}`;
   return transportProblem === null ? description : `${description}; ${transportProblem}`;
 }

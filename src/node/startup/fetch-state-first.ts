@@ -109,7 +109,7 @@ export async function fetchStateFirst(
       isStopping = true;
     },
     describeWait: () =>
-      `${why.message}, and no copy on this disk is whole: waiting for the state of ${names}${formatTransportProblem(transport)}`,
+      `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatTransportProblem(transport)}`,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
     statistics: (window) => new Statistics(EMPTY_ENTITIES).read(window, clock.nowMs()),

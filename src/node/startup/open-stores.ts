@@ -175,8 +175,8 @@ function assertNotJoined({ path, joined, identity }: DataDirectory): void {
   if (!joined) return;
   throw new StorageRefused(
     'format',
-    `${resolve(path)} belongs to a cluster of several nodes, but has no data of it yet: ${identity.nodeId} cannot start alone there`,
-    'Start it with --nats-url and --join (or --peers) as before. To start a separate node, empty the directory, or give another --data-dir.',
+    `${resolve(path)} belongs to a multi-node cluster, but has no data from it yet: ${identity.nodeId} cannot start there as a single node`,
+    'Start it with --nats-url and --join (or --peers) as before. To start a separate node, empty the directory, or use another --data-dir.',
   );
 }
 

@@ -147,9 +147,9 @@ async function startWithStores(options: StartNodeOptions, opened: OpenedStores):
 const duplicateProcessError = ({ path, identity }: DataDirectory): StorageRefused =>
   new StorageRefused(
     'locked',
-    `another process runs as node ${identity.nodeId}, and ${path} is a copy of its data directory`,
-    'Each machine needs a --node-id and a data directory of its own: start this one with an empty directory and --join. If it is to take ' +
-      'the place of the other one, stop that process first.',
+    `another process is running as node ${identity.nodeId}, and ${path} is a copy of its data directory`,
+    'Each machine needs its own --node-id and data directory: start this one with an empty directory and --join. To replace ' +
+      'the other node, stop that process first.',
   );
 
 /** Loads the NATS client lazily: it is 5 % of the code, and a standalone node does not need it. */

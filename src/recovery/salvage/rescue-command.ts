@@ -42,13 +42,13 @@ export async function rescueStore(
   const folder = dirname(resolve(file));
   if (!existsSync(folder)) return refused(`the directory ${folder} does not exist`);
   if (isWithin(realpathSync(from), realpathSync(folder)))
-    return refused(`${file} is inside the directory that is rescued: choose a place outside of it`);
+    return refused(`${file} is inside the directory being rescued: choose a path outside it`);
   assertNotArchive(from);
   const lock = isFile(from) ? null : lockDirectoryReadOnly(from);
   try {
     return await withTempDir(`${resolve(file)}${UNFINISHED_BACKUP_SUFFIX}-`, async (workDir) => {
       const rescue = await rescueInto(workDir, from, nowMs, progress);
-      if (rescue === null) return refused(`no task is left in ${resolve(from)}`);
+      if (rescue === null) return refused(`no recoverable task was found in ${resolve(from)}`);
       renameSync(join(workDir, BACKUP_FILE), file);
       syncDirectory(folder);
       return ok(rescue);
@@ -220,7 +220,7 @@ async function readOrRefuse<T>(path: string, read: () => T | Promise<T>): Promis
     if (code !== 'EACCES' && code !== 'EPERM') throw error;
     throw new StorageRefused(
       'io',
-      `this user may not read ${path}`,
+      `this user has no read permission for ${path}`,
       'Run the command as the owner of the file, or as root.',
       error,
     );

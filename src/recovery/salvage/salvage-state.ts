@@ -31,8 +31,8 @@ export async function salvageState(
     if (copies.length === 0)
       throw new StorageRefused(
         'damaged',
-        `no copy of the state fits the log, which begins after entry ${log.base.index}`,
-        'Put back the whole data directory from a backup.',
+        `no copy of the state matches the log, which begins after entry ${log.base.index}`,
+        'Restore the whole data directory from a backup.',
       );
     const projection = await openProjection({ directory: into, clock });
     projection.attachLog(log);
@@ -80,6 +80,6 @@ function describeLosses({ missing, missingAtMost, doubtful }: SalvageResult): re
   return [
     ...missing.map(formatTask),
     ...doubtful.map((task) => `${formatTask(task)} (an older version is left, and paused)`),
-    ...(more === 0 ? [] : [more === null ? 'perhaps more that nobody knows' : `up to ${more} more that nobody knows`]),
+    ...(more === 0 ? [] : [more === null ? 'possibly more unidentified tasks' : `up to ${more} more unidentified tasks`]),
   ];
 }

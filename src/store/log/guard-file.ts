@@ -81,7 +81,7 @@ export function openGuardFile(path: string, record: GuardRecord): GuardFile {
     const text = toChecksummedJson({ sequence, ...next });
     const slot = Buffer.alloc(SLOT_BYTES, ' ');
     if (Buffer.byteLength(text) >= SLOT_BYTES)
-      throw new RangeError(`a guard record of over ${SLOT_BYTES} bytes: ${text}`);
+      throw new RangeError(`the guard record exceeds ${SLOT_BYTES} bytes: ${text}`);
     slot.write(text);
     slot.write('\n', SLOT_BYTES - 1);
     const start = (1 - syncedSlot) * SLOT_STRIDE_BYTES;

@@ -190,7 +190,7 @@ function foreignReason(text: string, instance: InstanceId | undefined): string |
   const description = parseChecksummedJson(text);
   if (description === undefined) return 'damaged';
   if (description.format !== LOG_FORMAT)
-    return `log.db has format ${String(description.format)}; this xcron knows ${LOG_FORMAT}`;
+    return `log.db has format ${String(description.format)}; this xcron supports ${LOG_FORMAT}`;
   if (instance !== undefined && description.instance !== instance)
     return `log.db belongs to instance ${String(description.instance)}, but this directory to instance ${instance}`;
   return undefined;
@@ -199,8 +199,8 @@ function foreignReason(text: string, instance: InstanceId | undefined): string |
 function compareHardState(log: HardState, guard: GuardRecord): LogCorruption[] {
   if (guard.term < log.term) return [];
   if (guard.term === log.term && (guard.votedFor === null || guard.votedFor === log.votedFor)) return [];
-  const describe = (state: HardState): string => `term ${state.term} and a vote for ${state.votedFor ?? 'nobody'}`;
-  return [{ kind: 'hard-state', reason: `the log says ${describe(log)}, the guard file ${describe(guard)}` }];
+  const describe = (state: HardState): string => `term ${state.term} and a vote for ${state.votedFor ?? 'no member'}`;
+  return [{ kind: 'hard-state', reason: `the log has ${describe(log)}, but the guard file has ${describe(guard)}` }];
 }
 
 /** Checks all rows from `verifyFrom` on, and always the last one. */
@@ -256,7 +256,7 @@ function compareWithState(
   const termAt = database.prepare<[number], number>('SELECT term FROM entries WHERE idx = ?').pluck();
   const term = index === base.index ? base.term : termAt.get(index);
   if (term === end.term) return [];
-  const reason = `entry ${index} is of term ${term}, but the state was folded from one of term ${end.term}`;
+  const reason = `entry ${index} has term ${term}, but the state applied an entry with term ${end.term}`;
   return [{ kind: 'other-than-state', appliedIndex: index, reason }];
 }
 
@@ -287,32 +287,32 @@ export function toLogStartupError(
     case 'damaged':
       return new StorageRefused(
         'damaged',
-        `the log in ${absolutePath} is damaged: ${inspection.corruptions.map(describeLogCorruption).join('; ')}`,
+        `the log in ${absolutePath} is corrupt: ${inspection.corruptions.map(describeLogCorruption).join('; ')}`,
         corruptLogRemedy(absolutePath),
       );
     case 'absent':
       return new StorageRefused(
         'damaged',
-        `the log in ${absolutePath} is gone: neither log.db nor its guard file is there, but this node had one`,
-        `Put the directory group-0 back from a backup. In a cluster, empty ${absolutePath}: the node then joins again.`,
+        `the log in ${absolutePath} is missing: neither log.db nor its guard file exists, but this node had a log`,
+        `Restore the directory group-0 from a backup. In a cluster, empty ${absolutePath}: the node then rejoins.`,
       );
     case 'foreign':
       return new StorageRefused(
         'format',
         `${absolutePath}: ${inspection.message}`,
-        'Run the xcron that wrote it, or put back the files that belong to this directory.',
+        'Run the xcron that wrote it, or restore the files that belong to this directory.',
       );
     case 'unfinished-truncation':
       return new StorageRefused(
         'damaged',
-        `\`xcron store truncate\` was cut short in ${absolutePath}`,
+        `\`xcron store truncate\` was interrupted in ${absolutePath}`,
         corruptLogRemedy(absolutePath),
       );
   }
 }
 
 const corruptLogRemedy = (directory: string): string =>
-  `See what is left with \`xcron store check --data-dir ${directory}\`. Then restore a backup, or keep the undamaged entries and ` +
+  `Check what remains with \`xcron store check --data-dir ${directory}\`. Then restore a backup, or keep the intact entries and ` +
   `lose the rest with \`xcron store truncate --accept-loss --data-dir ${directory}\`.`;
 
 export function describeLogCorruption(corruption: LogCorruption): string {
@@ -328,7 +328,7 @@ export function describeLogCorruption(corruption: LogCorruption): string {
     case 'hard-state':
       return corruption.reason;
     case 'base':
-      return 'the record of where the log begins fails its checksum';
+      return 'the log base record fails its checksum';
     case 'entry':
     case 'behind-guard':
     case 'other-than-state':
@@ -347,5 +347,5 @@ export function toLogReadError(error: unknown, path: string): unknown {
   return error;
 }
 const READ_CORRUPTION_REMEDY =
-  'Start the node again: it then no longer reads entries that its state already contains. If it does not start, run `xcron store check` on its data ' +
+  'Restart the node: it then no longer reads entries that its state already contains. If it does not start, run `xcron store check` on its data ' +
   'directory.';

@@ -81,14 +81,14 @@ function recoverLog(directory: DataDirectory, paths: GroupPaths, corrupt: Corrup
   const recoveryError = (reason: string): StorageRefused =>
     new StorageRefused(
       'damaged',
-      `the log in ${resolve(directory.path)} lost its end, and ${reason}`,
-      'If other nodes of this cluster have the same tasks, empty the directory: the node then joins them again. If there is no other node, keep the ' +
+      `the log in ${resolve(directory.path)} has lost its last entries, and ${reason}`,
+      'If other nodes of this cluster have the same tasks, empty the directory: the node then rejoins them. If there is no other node, keep the ' +
         'directory as it is, and restore a backup into another one (`xcron store restore`).',
     );
   const prefix = findIntactPrefix(paths.log, corrupt);
   const end = recoveredLogEnd(prefix, state);
   if (end === undefined)
-    throw recoveryError(`its state does not tell reliably at which entry it ends (${state.appliedIndex})`);
+    throw recoveryError(`its state has no reliable record of its last applied entry (${state.appliedIndex})`);
   if (!hasOtherVoters(end.configuration, instance)) return false;
   // Without the guard file, the node might have forgotten a vote and could vote twice in one term (invariant I8).
   if (corrupt.guard === undefined) throw recoveryError('the guard file, which has the last vote, cannot be read');
@@ -244,7 +244,8 @@ export function rewriteLog(paths: GroupPaths, retained: RetainedLog): LogTail {
     if (entries === undefined) readIntactRows(paths.log, base, throughIndex, retain);
     else for (const entry of entries) retain(buildNextRow(tail, entry));
     // The disk returned different data than in the previous read. Nothing has been replaced yet, so aborting is safe.
-    if (tail.index !== throughIndex) throw new Error(`entry ${tail.index + 1} could be read a moment ago, and not now`);
+    if (tail.index !== throughIndex)
+      throw new Error(`entry ${tail.index + 1} was readable a moment ago, but is no longer readable`);
     return tail;
   };
 
@@ -294,7 +295,7 @@ export function writeCorruptionMarker({ corruptionMarker }: GroupPaths): void {
   try {
     writeFileDurably(
       corruptionMarker,
-      'A row of the log was found damaged. The next start begins a new log after the state.\n',
+      'A corrupt row was found in the log. The next start begins a new log after the state.\n',
     );
   } catch {
     // The disk may no longer accept writes. The corruption is the more important error to report.

@@ -132,16 +132,16 @@ export function assertWritable(write: LogWrite, log: LogEnd): void {
   invariant(
     first.index > log.baseIndex && first.index <= log.lastIndex + 1,
     'I2',
-    `entry ${first.index} does not touch a log of ${log.baseIndex + 1}…${log.lastIndex}`,
+    `entry ${first.index} is not contiguous with a log of ${log.baseIndex + 1}…${log.lastIndex}`,
   );
   let index = first.index;
   let term = log.termAt(first.index - 1) ?? 0;
   for (const entry of write.entries) {
-    invariant(entry.index === index, 'I2', `entry ${entry.index} where ${index} comes next`);
+    invariant(entry.index === index, 'I2', `got entry ${entry.index}, but expected entry ${index}`);
     invariant(
       Number.isSafeInteger(entry.term) && entry.term >= term,
       'I2',
-      `entry ${entry.index} has term ${entry.term}, the one before it ${term}`,
+      `entry ${entry.index} has term ${entry.term}, but the previous entry has term ${term}`,
     );
     // SQLite stores text as UTF-8, which would replace a lone surrogate by another character.
     invariant(entry.data.isWellFormed(), 'I4', `entry ${entry.index} holds a lone surrogate`);
@@ -182,7 +182,7 @@ function assertVote(next: HardState, current: HardState): void {
   invariant(
     next.term > current.term || current.votedFor === null || next.votedFor === current.votedFor,
     'I8',
-    `a vote for ${next.votedFor ?? 'nobody'} in term ${next.term}, in which ${current.votedFor ?? ''} has it`,
+    `a vote for ${next.votedFor ?? 'no member'} in term ${next.term}, in which this node already voted for ${current.votedFor ?? ''}`,
   );
 }
 

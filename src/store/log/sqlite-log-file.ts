@@ -107,7 +107,7 @@ export function assertDurable(database: Database.Database): void {
     'not_durable',
     `${database.name} is in journal mode ${String(journal)} with synchronous ${String(synchronous)}; ` +
       `acknowledged tasks need wal and ${SYNCHRONOUS_FULL}`,
-    'Keep the data directory on a local file system that supports WAL, and use the better-sqlite3 of the lockfile.',
+    'Keep the data directory on a local file system that supports WAL, and use the better-sqlite3 version from the lockfile.',
   );
 }
 const SYNCHRONOUS_FULL = 2;

@@ -123,7 +123,7 @@ export function openLogStore(directory: DataDirectory, options: SqliteLogStoreOp
     throw new StorageRefused(
       'io',
       `cannot open ${paths.log}: ${error instanceof Error ? error.message : String(error)}`,
-      'Free space on the device, check that this user may write there and that the disk is well, and start again.',
+      'Free space on the device, check that this user has write permission and that the disk is healthy, and start again.',
       error,
     );
   }
@@ -347,7 +347,7 @@ class SqliteLog implements LogStore {
 
   markTailLost(): void {
     if (this.#lostTail) return;
-    this.#write('mark the lost end', () => {
+    this.#write('set the lost-tail marker', () => {
       this.#statements.addMeta.run(toChecksummedJson({ lostTail: true }), LOST_TAIL_META_KEY);
       this.#lostTail = true;
     });
@@ -355,7 +355,7 @@ class SqliteLog implements LogStore {
 
   markRecovered(): void {
     if (!this.#lostTail) return;
-    this.#write('unmark the lost end', () => {
+    this.#write('clear the lost-tail marker', () => {
       this.#statements.deleteMeta.run(LOST_TAIL_META_KEY);
       this.#lostTail = false;
     });

@@ -25,7 +25,7 @@ export interface BackupRecord extends LastIncluded {
   readonly madeAtMs: number;
 }
 
-const NOT_A_BACKUP_REMEDY = 'Give a file that `xcron store backup` wrote.';
+const NOT_A_BACKUP_REMEDY = 'Specify a file that `xcron store backup` wrote.';
 
 /** The file name suffix of a backup that is in progress or was interrupted by a kill. */
 export const UNFINISHED_BACKUP_SUFFIX = '.unfinished';
@@ -41,7 +41,7 @@ export function addBackupRecord(
 ): BackupRecord {
   const { appliedIndex, hash: stateHash } = readSnapshotMetadata(copy);
   if (appliedIndex !== end.index)
-    throw corruptBackupError(copy, `it holds entry ${appliedIndex}, and not ${end.index}`);
+    throw corruptBackupError(copy, `it ends at entry ${appliedIndex} instead of ${end.index}`);
   const record: BackupRecord = { ...metadata, ...end, stateHash };
   const database = new Database(copy, { fileMustExist: true });
   try {
@@ -61,7 +61,7 @@ export async function verifyBackup(file: string): Promise<BackupRecord> {
   } catch (error) {
     if (!(error instanceof StorageRefused) || error.code !== 'damaged') throw error;
     const rescue = `xcron store rescue FILE --backup ${shellQuote(resolve(file))}`;
-    const remedy = `Restore another backup. If there is none: \`${rescue}\` saves every undamaged task of this one.`;
+    const remedy = `Restore another backup. If there is none: \`${rescue}\` saves every intact task from this one.`;
     throw new StorageRefused('damaged', error.message, remedy, error);
   }
 }
@@ -86,7 +86,7 @@ function assertSqliteFile(file: string): void {
   if (readLeadingBytes(file, SQLITE_MAGIC.length).toString('latin1') !== SQLITE_MAGIC)
     throw new StorageRefused(
       'damaged',
-      `${file} is not a backup of xcron, or its beginning is damaged`,
+      `${file} is not an xcron backup, or its header is corrupt`,
       NOT_A_BACKUP_REMEDY,
     );
 }
@@ -126,7 +126,7 @@ function readRecord(file: string): BackupRecord {
     const { format } = record;
     if (!isNonNegativeInteger(format) || format > STORE_FORMAT) throw newerFormatError(file, format, STORE_FORMAT);
     if (!isNonNegativeInteger(record.index) || !isNonNegativeInteger(record.term))
-      throw corruptBackupError(file, 'its record has wrong values');
+      throw corruptBackupError(file, 'its record has invalid values');
     return record as unknown as BackupRecord;
   } finally {
     database.close();
@@ -136,11 +136,8 @@ function readRecord(file: string): BackupRecord {
 async function verifyStateHash(file: string, index: LogIndex): Promise<string> {
   const { appliedIndex, hash, isIntact, corruptRows, examples } = await recomputeStateHash(file);
   if (!isIntact)
-    throw corruptBackupError(
-      file,
-      `${corruptRows} rows of the state are not as they were written (${examples.join(', ')})`,
-    );
-  if (appliedIndex !== index) throw corruptBackupError(file, `it holds entry ${appliedIndex}, and not ${index}`);
+    throw corruptBackupError(file, `${corruptRows} rows of the state are corrupt (${examples.join(', ')})`);
+  if (appliedIndex !== index) throw corruptBackupError(file, `it ends at entry ${appliedIndex} instead of ${index}`);
   return hash;
 }
 
@@ -169,7 +166,7 @@ export function assertNotArchive(path: string): void {
   const [name, , program] = archive ?? [TAR.name, '', TAR.program];
   throw new StorageRefused(
     'format',
-    `${path}: this is packed with ${name}`,
+    `${path}: the file is an archive (${name})`,
     `Unpack it first: \`${program} ${shellQuote(resolve(path))}\``,
   );
 }

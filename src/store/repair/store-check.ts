@@ -139,7 +139,7 @@ function findStateCorruption(state: string, applied: AppliedIndexResult): StoreC
   try {
     const { isIntact, corruptRows, examples } = verifyStateFile(state);
     if (isIntact) return [];
-    return [{ kind: 'projection-unreadable', reason: `${corruptRows} damaged: ${examples.join(', ')}` }];
+    return [{ kind: 'projection-unreadable', reason: `${corruptRows} corrupt: ${examples.join(', ')}` }];
   } catch (error) {
     return [{ kind: 'projection-unreadable', reason: error instanceof Error ? error.message : String(error) }];
   } finally {

@@ -39,7 +39,7 @@ type TruncateRefusal =
 
 /** Implements `xcron store truncate`. Throws `StorageRefused` if the node is running or the disk fails. */
 export function truncateStore(directory: string, options: TruncateOptions): Result<TruncationResult, TruncateRefusal> {
-  if (!existsSync(directory)) return refused({ code: 'nothing_to_lose', message: `there is no ${directory}` });
+  if (!existsSync(directory)) return refused({ code: 'nothing_to_lose', message: `${directory} does not exist` });
   const lock = lockDirectory(directory);
   try {
     return truncateLocked(directory, options);
@@ -48,7 +48,7 @@ export function truncateStore(directory: string, options: TruncateOptions): Resu
     throw new StorageRefused(
       'io',
       `cannot truncate the log in ${directory}: ${error instanceof Error ? error.message : String(error)}`,
-      'Free space on the device (the damaged files are copied first), and run the same command again.',
+      'Free space on the device (the corrupt files are copied first), and run the same command again.',
       error,
     );
   } finally {
@@ -66,19 +66,19 @@ function truncateLocked(directory: string, options: TruncateOptions): Result<Tru
       if (before.kind === 'unfinished-truncation') return ok({ kind: 'resumed' });
       return refused({
         code: 'nothing_to_lose',
-        message: `the log is not damaged: entries ${report.firstIndex} to ${report.lastIndex} were read and checked`,
+        message: `the log is not corrupt: entries ${report.firstIndex} to ${report.lastIndex} were read and checked`,
       });
     case 'absent':
       return refused({ code: 'nothing_to_lose', message: `no log was ever written in ${directory}` });
     case 'unfinished-install':
       return refused({
         code: 'nothing_to_lose',
-        message: 'a snapshot is being installed: the next start finishes that',
+        message: 'a snapshot is being installed: the next start completes the installation',
       });
     case 'foreign':
       return refused({ code: 'impossible', message: report.message });
     case 'unfinished-truncation':
-      throw new Error('the replacement is still there after it was put in place');
+      throw new Error('the replacement log still exists after it was renamed');
     case 'damaged':
       break;
   }

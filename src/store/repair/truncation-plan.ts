@@ -79,7 +79,7 @@ export function planTruncation(
     return {
       kind: 'impossible',
       reason:
-        `the log begins after entry ${base.index}, and state.db, which holds what came before, ` +
+        `the log begins after entry ${base.index}, and state.db, which contains the earlier entries, ` +
         (applied.kind === 'absent' ? 'is missing' : `cannot be read (${applied.reason})`),
     };
   const stateFile = applied.kind === 'absent' ? 'absent' : 'set-aside';

@@ -53,7 +53,7 @@ export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnaps
   async function findCorruption(index: number): Promise<string | undefined> {
     try {
       const { appliedIndex, isIntact } = await verifyInBackground(paths.partial, undefined, true);
-      return appliedIndex === index && isIntact ? undefined : 'its pieces do not add up to the state that was copied';
+      return appliedIndex === index && isIntact ? undefined : 'its assembled chunks do not match the original state';
     } catch (error) {
       // Any error means that the file is unusable as a state.
       return error instanceof Error ? error.message : String(error);
@@ -67,7 +67,7 @@ export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnaps
     async install(header) {
       const receivedBytes = partial.receivedBytes(header.snapshotId);
       if (receivedBytes < header.bytes)
-        throw new SnapshotDamaged(header, `${receivedBytes} of its ${header.bytes} bytes are here`);
+        throw new SnapshotDamaged(header, `only ${receivedBytes} of its ${header.bytes} bytes were received`);
       const corruption = await findCorruption(header.index);
       if (corruption !== undefined) {
         partial.discard();
@@ -170,7 +170,7 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
       const term = log.termAt(index);
       if (term === undefined) {
         await handle.close();
-        throw new Error(`the log was compacted past the copy of entry ${index}`);
+        throw new Error(`the log was compacted past the snapshot at entry ${index}`);
       }
       const snapshotId = `${index}-${term}-${randomBytes(ID_BYTES).toString('hex')}`;
       const copy = { snapshotId, index, term, bytes };

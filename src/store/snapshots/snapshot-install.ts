@@ -89,7 +89,7 @@ export function assertInstallable(header: SnapshotMetadata, projection: Projecti
   invariant(
     header.index >= projection.appliedIndex,
     'I4',
-    `a snapshot of entry ${header.index} in the place of a state that has applied ${projection.appliedIndex}`,
+    `a snapshot at entry ${header.index} cannot replace a state that has applied ${projection.appliedIndex}`,
   );
   assertResettable(header, log);
 }

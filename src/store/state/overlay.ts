@@ -391,7 +391,7 @@ function createCollection<V, N>(
       pinned.clear();
     },
     freeze() {
-      if (flushing.size > 0) throw new Error('a flush begins while another runs');
+      if (flushing.size > 0) throw new Error('a flush started while another was in progress');
       flushing = overlay;
       overlay = new Map();
       overlayWeight = 0;

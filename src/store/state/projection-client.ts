@@ -124,7 +124,7 @@ export async function openProjectionClient(
       handleExit(failure);
     });
     channel.once('exit', (code) => {
-      const failure = new StorageFailed('the projection worker', new Error(`it ended with code ${code}`));
+      const failure = new StorageFailed('the projection worker', new Error(`the thread exited with code ${code}`));
       reject(failure);
       handleExit(failure);
     });

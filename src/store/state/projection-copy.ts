@@ -33,7 +33,7 @@ interface StateCopier {
  */
 const FORMAT_VERSIONS_OFFSET = 18;
 const WITHOUT_WAL = Buffer.from([1, 1]);
-const CLOSED_MESSAGE = 'the projection was closed while it was copied';
+const CLOSED_MESSAGE = 'the projection was closed while it was being copied';
 /** SQLite's default for `wal_autocheckpoint`. */
 const AUTOCHECKPOINT_PAGES = 1_000;
 

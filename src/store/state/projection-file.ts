@@ -76,7 +76,7 @@ export interface StateFileMetadata {
 }
 
 const REBUILD_REMEDY =
-  'Run `xcron store rebuild`: it builds the projection again from the log or, if the log no longer goes back to the beginning, from snapshot.db.';
+  'Run `xcron store rebuild`: it rebuilds the projection from the log or, if the log no longer goes back to the beginning, from snapshot.db.';
 
 /** Opens or creates the state file for exclusive writing. Throws `StorageRefused`. */
 export function openStateFile(path: string): Database.Database {
@@ -164,7 +164,7 @@ function checkFormat(database: Database.Database, path: string): void {
   const application = database.pragma('application_id', { simple: true }) as number;
   const tables = database.prepare('SELECT count(*) FROM sqlite_schema').pluck().get() as number;
   if (version === 0 && tables === 0 && !database.readonly) return;
-  if (application !== APPLICATION_ID) throw corruptProjectionError(path, 'it is not a projection of xcron');
+  if (application !== APPLICATION_ID) throw corruptProjectionError(path, 'it is not an xcron projection');
   if (version > PROJECTION_FORMAT && readStoredFormat(database) <= PROJECTION_FORMAT)
     throw corruptProjectionError(path, `its header has format ${version}, but its table \`meta\` has another one`);
   if (version > PROJECTION_FORMAT) throw newerFormatError(path, version, PROJECTION_FORMAT);
@@ -192,7 +192,7 @@ export function readStateFileMetadata(database: Database.Database, path: string)
   if (index === undefined || meta === undefined || hash === undefined || counts === undefined)
     throw corruptProjectionError(path, 'its table `meta` is incomplete');
   if (!/^\d+$/.test(index) || !/^[0-9a-f]{16}$/.test(hash))
-    throw corruptProjectionError(path, 'its table `meta` has wrong values');
+    throw corruptProjectionError(path, 'its table `meta` has invalid values');
   try {
     JSON.parse(meta);
     return {
@@ -229,7 +229,7 @@ export function writeLastIncluded(database: Database.Database, end: LastIncluded
 }
 
 export const corruptProjectionError = (path: string, reason: string, cause?: unknown): StorageRefused =>
-  new StorageRefused('damaged', `the projection ${path} is damaged: ${reason}`, REBUILD_REMEDY, cause);
+  new StorageRefused('damaged', `the projection ${path} is corrupt: ${reason}`, REBUILD_REMEDY, cause);
 
 /** Runs `open` and converts SQLite errors into errors with a remedy for the operator. */
 function withStorageErrors<T>(path: string, open: () => T): T {

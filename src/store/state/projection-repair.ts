@@ -25,7 +25,7 @@ export function assertNoLogGap(directory: string, appliedIndex: number, logBaseI
   const remedy =
     snapshot !== undefined && snapshot >= logBaseIndex
       ? `Run \`xcron store rebuild\`: ${snapshotPath(directory)} contains the state at entry ${snapshot}, and the log continues from there.`
-      : 'Put back the whole data directory from a backup. In a cluster, empty the directory: the node then joins again.';
+      : 'Restore the whole data directory from a backup. In a cluster, empty the directory: the node then rejoins.';
   const description = appliedIndex === 0 ? 'is empty or was missing' : `ends at index ${appliedIndex}`;
   throw new StorageRefused(
     'damaged',
@@ -74,7 +74,10 @@ export async function findRebuildSource(directory: string, logBaseIndex: number)
     const { isIntact, examples } = await verifyInBackground(snapshot, undefined, true);
     if (isIntact) return snapshot;
     if (logBaseIndex > 0)
-      throw corruptProjectionError(snapshot, `${examples.join(', ')}. The log does not reach back behind it`);
+      throw corruptProjectionError(
+        snapshot,
+        `${examples.join(', ')}. The log no longer contains the entries before this snapshot`,
+      );
   }
   assertNoLogGap(directory, 0, logBaseIndex);
   return null;

@@ -316,7 +316,7 @@ export async function verifyInBackground(
       stop = () => {
         // The thread may exit much later, when the current SQLite call returns.
         void worker.terminate();
-        reject(new Error(`the check of ${file} was given up`));
+        reject(new Error(`the check of ${file} was aborted`));
       };
       signal?.addEventListener('abort', stop);
       worker.once('message', ({ checked, error }: VerifyResponse) => {
@@ -324,7 +324,7 @@ export async function verifyInBackground(
         else resolve(checked);
       });
       worker.once('error', reject);
-      worker.once('exit', () => reject(new Error(`the check of ${file} was ended`)));
+      worker.once('exit', () => reject(new Error(`the check of ${file} exited without a result`)));
     });
   } finally {
     signal?.removeEventListener('abort', stop);

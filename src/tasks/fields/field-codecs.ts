@@ -76,7 +76,7 @@ export const enumField = <T extends string>(values: readonly T[], defaultValue: 
 export const textField = (schema: Schema<string>): FieldCodec<string, string, string | null> => ({
   requestSchema: { type: 'string', ...schema },
   responseSchema: { type: ['string', 'null'] },
-  read: (value) => (value.isWellFormed() ? ok(value) : invalid('must not contain half of a surrogate pair')),
+  read: (value) => (value.isWellFormed() ? ok(value) : invalid('must not contain an unpaired surrogate')),
   show: (stored) => stored ?? null,
   isValidStored: isText,
   parseInput: identity,
@@ -208,7 +208,7 @@ export const excludedDaysField = (
       description: 'a day such as 2027-12-24, a range such as 2027-12-24/2027-12-26, or the name of a calendar',
     },
   },
-  responseSchema: { type: 'array', items: { type: 'string', description: 'Days on which the task does not fire.' } },
+  responseSchema: { type: 'array', items: { type: 'string', description: 'Days on which the task does not run.' } },
   read: (value, checks) => {
     const spans: (DaySpan | string)[] = [];
     for (const [at, one] of value.entries()) {

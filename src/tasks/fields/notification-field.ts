@@ -43,17 +43,18 @@ const REQUEST_PROPERTIES = {
     type: ['object', 'null'],
     propertyNames: HEADER_NAMES,
     additionalProperties: { type: ['string', 'null'] },
-    description: 'Headers of the call, with the same rules as those of the callback.',
+    description: 'Request headers of the notification. The rules for callback headers apply.',
   },
   format: {
     enum: [...NOTIFICATION_FORMATS, null],
-    description: '`chat` sends `{"text": "…"}` with one sentence, which most chats take. The default is `json`.',
+    description:
+      '`chat` sends `{"text": "…"}` with one sentence, which most chat webhooks accept. The default is `json`.',
   },
 };
 const flag = (description: string) => ({ type: ['boolean', 'null'], description });
 const FAILURE_REQUEST_PROPERTIES = {
-  waiting: flag('Also call when runs have waited for an hour for a target that does not answer.'),
-  recovered: flag('Also call when a run succeeds after a failure was told.'),
+  waiting: flag('Also notify when runs have waited an hour for a target that is down.'),
+  recovered: flag('Also notify when a run succeeds after a failure notification.'),
 };
 
 const RESPONSE_PROPERTIES = {
@@ -130,9 +131,9 @@ function parseJsonOrKeep(json: string): unknown {
   }
 }
 
-export const URL_DESCRIPTION = 'an absolute http or https URL, or xcron://NAME/ and a path for a connected program';
-const URL_OPTIONAL_NOTE = 'A change may leave out one that is set';
-const EXAMPLES = ['https://example.com/told'];
+export const URL_DESCRIPTION = 'an absolute http or https URL, or xcron://NAME/ and a path for a worker';
+const URL_OPTIONAL_NOTE = 'An update may omit it if it is already set';
+const EXAMPLES = ['https://example.com/notify'];
 export const onSuccessField = notificationField<string>(
   { type: 'string', examples: EXAMPLES, description: `${URL_DESCRIPTION}. ${URL_OPTIONAL_NOTE}` },
   {},

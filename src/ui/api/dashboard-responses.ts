@@ -4,7 +4,7 @@ import type { BulkActionResult, FailureCause, RunOfTask } from '../../client/res
 
 export interface ActiveRunsResponse {
   readonly items: readonly RunOfTask[];
-  /** Whether more runs than these are under way. */
+  /** Whether more runs than these are in progress. */
   readonly more: boolean;
 }
 
@@ -13,13 +13,13 @@ export interface BackfillResponse {
   readonly matched: number;
   /** Number of runs that were requested; 0 with `dry_run`. */
   readonly done: number;
-  /** Number of due times that are left out. */
+  /** Number of due times that are skipped because they have already run. */
   readonly ran_already: number;
   /** The first due time to run. */
   readonly first: string | null;
-  /** The last one. */
+  /** The last due time to run. */
   readonly last: string | null;
-  /** Where to go on: send it as `from`. Null if this was the whole range. */
+  /** Send it as `from` to continue. Null if the entire range was covered. */
   readonly next_from: string | null;
 }
 
@@ -31,7 +31,7 @@ export interface BulkResponse extends BulkActionResult {
 export interface RetryResponse {
   /** Number of runs that match. */
   readonly matched: number;
-  /** How many of them are tried again. */
+  /** Number of runs that were retried. */
   readonly done: number;
   /** Send it with the same filter to continue; null after the last run. */
   readonly next_cursor: string | null;
@@ -40,22 +40,22 @@ export interface RetryResponse {
 export interface FailureCausesResponse {
   readonly items: readonly FailureCause[];
   /**
-   * What can be retried of all these runs, by the `delivery` of their tasks. Those of paused and cancelled tasks are
-   * left out.
+   * The runs that can be retried, grouped by the `delivery` of their tasks. Runs of paused and cancelled tasks are
+   * excluded.
    */
   readonly retriable: {
-    /** Of tasks whose runs may be sent again. */
+    /** Runs of tasks with at-least-once delivery, which may be sent again. */
     readonly at_least_once: {
-      /** How many runs. */
+      /** The number of runs. */
       readonly runs: number;
-      /** Of how many tasks. */
+      /** The number of tasks that these runs belong to. */
       readonly tasks: number;
     };
-    /** Of tasks whose runs must not be sent twice. */
+    /** Runs of tasks with at-most-once delivery, which must not be sent twice. */
     readonly at_most_once: {
-      /** How many runs. */
+      /** The number of runs. */
       readonly runs: number;
-      /** Of how many tasks. */
+      /** The number of tasks that these runs belong to. */
       readonly tasks: number;
     };
   };
@@ -66,9 +66,9 @@ export interface FailureCausesResponse {
 export interface ForecastResponse {
   /** The first minute. */
   readonly from: string;
-  /** One number for each minute of the next 24 hours; the first one contains what is overdue. */
+  /** One number for each minute of the next 24 hours; the first one includes overdue runs. */
   readonly minutes: readonly number[];
-  /** False if there are too many tasks: then only the next run is counted of those that are due later. */
+  /** False if there are too many tasks: for the tasks that are due later, only the next run is then counted. */
   readonly complete: boolean;
 }
 
@@ -78,38 +78,38 @@ export interface MemberResponse {
   /** The id of its data directory. */
   readonly instance: string;
   readonly kind: 'voter' | 'learner' | 'worker';
-  /** Its role in consensus, such as `leader`. Null if this node does not know it. */
+  /** Its Raft role, such as `leader`. Null if this node does not know it. */
   readonly role: string | null;
   /** Whether it is drained: it gets no new callbacks. */
   readonly drained: boolean;
-  /** The address at which others reach it. Null if it reports none. */
+  /** The address at which other nodes reach it. Null if it reports none. */
   readonly http_url: string | null;
-  /** The newest entry that it is known to have. */
+  /** The index of the newest log entry that the member is known to have. */
   readonly match_index: number | null;
-  /** How long ago it was last heard, in milliseconds. */
+  /** The time since the last contact with the member, in milliseconds. */
   readonly lag_ms: number | null;
-  /** Whether it was heard lately. */
+  /** Whether the member has responded recently. */
   readonly alive: boolean;
 }
 
 export interface ClusterResponse {
-  /** The id that the cluster got when it was formed. */
+  /** The id that was assigned to the cluster at bootstrap. */
   readonly cluster_id: string;
-  /** The node that answers. */
+  /** The node that sent this response. */
   readonly node_id: string;
   /** Its state, such as `recovering` or `serving`. */
   readonly state: string;
-  /** Whether it takes work. */
+  /** Whether the node accepts requests. */
   readonly ready: boolean;
-  /** Why it takes no work. */
+  /** Why the node does not accept requests. */
   readonly reason: string | null;
   /** Problems that an operator should know about, although the node works. */
   readonly warnings?: readonly string[];
-  /** Its role in consensus, such as `leader`. */
+  /** Its Raft role, such as `leader`. */
   readonly role: string;
-  /** The term of consensus. Each election begins a new one. */
+  /** The current Raft term. Each election begins a new one. */
   readonly term: number;
-  /** Null while nobody leads. */
+  /** The id of the leader. Null while there is no leader. */
   readonly leader_id: string | null;
   /** The newest entry that is committed. */
   readonly commit_index: number;
@@ -127,17 +127,19 @@ export interface ClusterResponse {
     >
   >;
   readonly members: readonly MemberResponse[];
-  /** Starts another node of this cluster; credentials are left out. Null if this node runs without NATS. */
+  /**
+   * The command that starts another node of this cluster; credentials are omitted. Null if this node runs without NATS.
+   */
   readonly join_command: string | null;
 }
 
 export interface ClusterHistoryResponse {
   readonly items: readonly {
-    /** When it happened, the last time. */
+    /** When the event last occurred. */
     readonly at: string;
-    /** How often this happened with nothing else in between. */
+    /** How many times in a row the event occurred. */
     readonly times: number;
-    /** When it happened for the first of these times. */
+    /** When the first of these consecutive events occurred. */
     readonly first_at: string;
     readonly kind:
       | 'leader_elected'
@@ -151,22 +153,22 @@ export interface ClusterHistoryResponse {
       | 'member_silent'
       | 'member_answers'
       | 'operation';
-    /** What happened, in words. */
+    /** A human-readable description of the event. */
     readonly what: string;
-    /** Why it happened, in words; for an operation, what came of it. */
+    /** A human-readable cause of the event; for an operation, its outcome. */
     readonly why: string | null;
-    /** The node that it is about, if it is about one. */
+    /** The node that the event concerns, if any. */
     readonly node_id: string | null;
-    /** Who asked for it, as in the audit. Null if nobody did. */
+    /** Who requested the change, as shown in the audit log. Null if it was not requested. */
     readonly by: string | null;
     /** The term that a new leader began. */
     readonly term: number | null;
-    /** The leader before, as far as the new one knew it. */
+    /** The previous leader, if the new leader knew it. */
     readonly before: string | null;
     /**
-     * Why there is a new leader. The one before handed over (`handed_over`), was `drained`, `stopped` or `removed`, its
-     * process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had heard of
-     * none since its start.
+     * Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped`
+     * or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new
+     * leader had not seen a leader since it started.
      */
     readonly cause:
       | 'handed_over'
@@ -177,7 +179,7 @@ export interface ClusterHistoryResponse {
       | 'silent'
       | 'none_known'
       | null;
-    /** The id under which the audit has this operation. */
+    /** The id of this operation in the audit log. */
     readonly request_id: string | null;
   }[];
 }
@@ -187,13 +189,13 @@ export interface CountsResponse {
   readonly created: number;
   /** Claimed due times and manual runs. */
   readonly fires: number;
-  /** Executions that succeeded. */
+  /** Runs that succeeded. */
   readonly succeeded: number;
   /** Attempts that failed. */
   readonly failed_attempts: number;
-  /** Executions that failed for good. */
+  /** Runs that failed permanently. */
   readonly dead_letters: number;
-  /** At-most-once executions with an unknown outcome. */
+  /** At-most-once runs with an unknown outcome. */
   readonly unknown: number;
   /** Attempts that were lost because their node failed. */
   readonly lost_attempts: number;
@@ -204,13 +206,13 @@ export interface CountsResponse {
    * is exact. Null if there were no attempts.
    */
   readonly lateness: {
-    /** Half of them were at most this late. */
+    /** The 50th percentile (median) of lateness. */
     readonly p50_ms: number;
-    /** 90 of 100 were at most this late. */
+    /** The 90th percentile of lateness. */
     readonly p90_ms: number;
-    /** 99 of 100 were at most this late. */
+    /** The 99th percentile of lateness. */
     readonly p99_ms: number;
-    /** None was later than this. */
+    /** The maximum lateness. */
     readonly max_ms: number;
   } | null;
 }
@@ -223,11 +225,11 @@ export interface StatisticsBucketResponse extends CountsResponse {
 export interface SlowTargetResponse {
   /** The origin of the callback URLs. */
   readonly target: string;
-  /** How many attempts it answered after a second or more, or let run into their time limit. */
+  /** The number of attempts that took a second or more, or timed out. */
   readonly answers: number;
-  /** How long these took on average. */
+  /** The mean duration of these slow attempts. */
   readonly mean_ms: number;
-  /** How long the slowest took. */
+  /** The duration of the slowest attempt. */
   readonly max_ms: number;
 }
 
@@ -241,8 +243,8 @@ export interface StatisticsResponse {
   /** Oldest first; the last bucket is not complete. */
   readonly buckets: readonly StatisticsBucketResponse[];
   /**
-   * The targets with slow answers. Those that took the most time together come first. Tasks that report their end do
-   * not count.
+   * The targets with slow responses, sorted by total duration, longest first. Tasks with completion `report` are not
+   * counted.
    */
   readonly slow_targets: readonly SlowTargetResponse[];
 }

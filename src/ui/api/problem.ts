@@ -26,9 +26,9 @@ interface ProblemDocument {
 export function unreachableProblem(): Problem {
   return {
     kind: 'unreachable',
-    title: 'The node does not answer',
+    title: 'The node is unreachable',
     detail:
-      'It may be stopped, or the network may be down. This page continues automatically when the node answers again.',
+      'It may be stopped, or the network may be down. This page reconnects automatically when the node is reachable again.',
     code: null,
     status: null,
     fields: {},
@@ -43,11 +43,11 @@ export function toWriteProblem(problem: Problem): Problem {
   // A 5xx error from a proxy does not reveal whether the node executed the request.
   const isFromNode = problem.kind === 'signed_out' || problem.code !== null || (problem.status ?? 0) < 500;
   if (isFromNode && problem.kind !== 'unreachable') return problem;
-  const cause = problem.kind === 'unreachable' ? 'The node did not answer' : problem.title;
+  const cause = problem.kind === 'unreachable' ? 'The node did not respond' : problem.title;
   return {
     ...problem,
-    title: 'This action may or may not have been carried out',
-    detail: `${cause}, so the request or its answer was lost. Check the page when the node answers again, and repeat the action if it was not carried out.`,
+    title: 'This action may or may not have been executed',
+    detail: `${cause}, so the request or its response was lost. Check the page when the node is reachable again, and retry the action if it was not executed.`,
   };
 }
 
@@ -89,10 +89,10 @@ export function problemFromResponse(status: number, body: unknown, hadToken: boo
   if (status === 401) {
     return {
       kind: 'signed_out',
-      title: hadToken ? 'The token was refused' : 'This node asks for a token',
+      title: hadToken ? 'The token was rejected' : 'This node requires a token',
       detail: hadToken
-        ? 'It is wrong, or it has expired or was revoked. Copy the whole token and paste it again, or use another one.'
-        : 'It is the value of XCRON_API_TOKEN that the node was started with, or a token that was created for you.',
+        ? 'The token is invalid, expired or revoked. Copy the whole token and paste it again, or use another one.'
+        : 'Enter the value of XCRON_API_TOKEN that the node was started with, or a token that was created for you.',
       code,
       status,
       fields: {},
@@ -100,7 +100,10 @@ export function problemFromResponse(status: number, body: unknown, hadToken: boo
   }
   return {
     kind: 'refused',
-    title: typeof details.title === 'string' && details.title !== '' ? details.title : `The node answered ${status}`,
+    title:
+      typeof details.title === 'string' && details.title !== ''
+        ? details.title
+        : `The node responded with status ${status}`,
     detail: typeof details.detail === 'string' ? details.detail : '',
     code,
     status,

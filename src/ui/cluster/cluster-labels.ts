@@ -22,35 +22,35 @@ export function describeEvent(event: LiveEvent): EventLabel {
     case 'TaskCreated':
       return { label: appendName('created', event), tone: 'accent' };
     case 'TaskUpdated':
-      return { label: appendName('changed', event), tone: 'accent' };
+      return { label: appendName('updated', event), tone: 'accent' };
     case 'TaskPaused':
-      return { label: event.reason === 'gone' ? 'paused: its target answered 410' : 'paused', tone: 'warn' };
+      return { label: event.reason === 'gone' ? 'paused: its target returned 410' : 'paused', tone: 'warn' };
     case 'TaskResumed':
       return { label: 'resumed', tone: 'accent' };
     case 'TaskCancelled':
       return { label: 'cancelled', tone: 'idle' };
     case 'TaskRemoved':
-      return { label: 'deleted after its retention time', tone: 'idle' };
+      return { label: 'deleted after its retention period', tone: 'idle' };
     case 'ExecutionRequested':
-      return { label: `${run} was started by hand`, tone: 'accent' };
+      return { label: `${run} was started manually`, tone: 'accent' };
     case 'ExecutionRevived':
-      return { label: `${run} is tried again`, tone: 'accent' };
+      return { label: `${run} is being retried`, tone: 'accent' };
     case 'RunsReplaced':
-      return { label: 'runs for the time before are not tried again', tone: 'idle' };
+      return { label: 'runs for the previous due time will not be retried', tone: 'idle' };
     case 'DueTimeHurried':
-      return { label: 'what was due and waited is sent now', tone: 'accent' };
+      return { label: 'the waiting run is being sent now', tone: 'accent' };
     case 'DueTimesSkipped':
       return { label: 'due times were skipped', tone: 'warn' };
     case 'ExecutionClaimed':
-      return { label: `${run} is due and sent by ${field('node_id')}`, tone: 'idle' };
+      return { label: `${run} is due and was claimed by ${field('node_id')}`, tone: 'idle' };
     case 'AttemptClaimed':
-      return { label: `attempt ${field('attempt')} of ${run} is sent by ${field('node_id')}`, tone: 'idle' };
+      return { label: `attempt ${field('attempt')} of ${run} was claimed by ${field('node_id')}`, tone: 'idle' };
     case 'ExecutionSucceeded':
       return { label: `${run} succeeded: ${field('status')}`, tone: 'good' };
     case 'AttemptFailed':
       return { label: `attempt ${field('attempt')} of ${run} failed: ${reason}`, tone: 'warn' };
     case 'ExecutionFailed':
-      return { label: `${run} failed for good: ${reason}`, tone: 'bad' };
+      return { label: `${run} failed permanently: ${reason}`, tone: 'bad' };
     case 'ExecutionDoubted':
       return { label: `${run}: it is unknown whether the callback arrived`, tone: 'bad' };
     case 'JobAwaited':
@@ -59,31 +59,31 @@ export function describeEvent(event: LiveEvent): EventLabel {
         tone: 'accent',
       };
     case 'AttemptLost':
-      return { label: `attempt ${field('attempt')} of ${run} was lost with its node`, tone: 'warn' };
+      return { label: `attempt ${field('attempt')} of ${run} was lost because its node failed`, tone: 'warn' };
     case 'AttemptWithheld':
       return { label: `attempt ${field('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
     case 'ExecutionsWithdrawn':
       return { label: 'early claims were withdrawn', tone: 'idle' };
     case 'RunPutOff':
-      return { label: `a missed run waits until ${field('until')}, when the days off are over`, tone: 'idle' };
+      return { label: `a missed run is postponed until ${field('until')}, after the excluded days`, tone: 'idle' };
     case 'SuccessMissed':
-      return { label: 'no run has succeeded in time', tone: 'bad' };
+      return { label: 'no run succeeded before the success deadline', tone: 'bad' };
     case 'HistoryPruned':
-      return { label: 'old executions were deleted', tone: 'idle' };
+      return { label: 'old runs were deleted', tone: 'idle' };
     case 'TaskReplanned':
-      return { label: 'the next run was computed again', tone: 'idle' };
+      return { label: 'the next run was recalculated', tone: 'idle' };
     case 'ClockJumped':
       return { label: `the clock jumped from ${field('from')} to ${field('to')}`, tone: 'warn' };
     case 'NodeStarted':
       return { label: `${field('node_id')} started`, tone: 'accent' };
     case 'LeaderElected':
-      return { label: `${field('node_id')} leads`, tone: 'accent' };
+      return { label: `${field('node_id')} became the leader`, tone: 'accent' };
     case 'MembersRecorded':
       return { label: describeMemberChanges(event), tone: 'accent' };
     case 'NodeDrained':
       return { label: `${field('node_id')} was drained`, tone: 'warn' };
     case 'NodeUndrained':
-      return { label: `${field('node_id')} sends callbacks again`, tone: 'accent' };
+      return { label: `${field('node_id')} was undrained`, tone: 'accent' };
     case 'LimitSet':
       return { label: `the limit ${field('name')} was set`, tone: 'accent' };
     case 'LimitRemoved':
@@ -94,7 +94,7 @@ export function describeEvent(event: LiveEvent): EventLabel {
       return { label: `the calendar ${field('name')} was removed`, tone: 'accent' };
     case 'TargetSet': {
       if ('health_check' in event) return { label: `a health check of ${field('target')} was changed`, tone: 'accent' };
-      return { label: `the concurrency of ${field('target')} was set`, tone: 'accent' };
+      return { label: `the concurrency limit of ${field('target')} was set`, tone: 'accent' };
     }
     case 'TargetsChanged':
       return describeTargetChanges(event);
@@ -125,7 +125,7 @@ function describeOperationEnd(operation: string, outcome: string, reason: string
   const what = operation.replaceAll('-', ' ');
   if (outcome === 'done') return { label: `${what}: done`, tone: 'idle' };
   return outcome === 'refused'
-    ? { label: `${what} was refused: ${reason}`, tone: 'warn' }
+    ? { label: `${what} was rejected: ${reason}`, tone: 'warn' }
     : { label: `${what}: the outcome is unknown`, tone: 'warn' };
 }
 
@@ -135,12 +135,12 @@ const appendName = (what: string, { name }: LiveEvent): string =>
 const MEMBER_CHANGE_LABELS: Readonly<Record<MemberChange['change'], string>> = {
   known: 'is a member',
   joined: 'joined',
-  returned: 'came back with new data',
+  returned: 'rejoined with a new data directory',
   promoted: 'became a voter',
   removed: 'was removed',
   stopped: 'was stopped',
-  silent: 'does not answer',
-  answers: 'answers again',
+  silent: 'is unreachable',
+  answers: 'is reachable again',
 };
 
 type MemberChangeResponse = Pick<MemberChange, 'change'> & { readonly node_id: string };
@@ -155,8 +155,8 @@ function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel 
     if (first === undefined) return [];
     return [`${targetName(first)} ${others.length === 0 ? one : `and ${others.length} more ${many}`}`];
   };
-  const downLabels = summarize(down, 'does not answer', 'do not answer');
-  const label = [...downLabels, ...summarize(back, 'answers again', 'answer again')].join('; ');
+  const downLabels = summarize(down, 'is down', 'are down');
+  const label = [...downLabels, ...summarize(back, 'has recovered', 'have recovered')].join('; ');
   return { label, tone: downLabels.length > 0 ? 'bad' : 'good' };
 }
 
@@ -209,7 +209,7 @@ export function describeFaultTolerance(members: readonly Pick<MemberResponse, 'k
   const aliveCount = voters.filter(({ alive }) => alive).length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const spare = aliveCount - quorum;
-  return `Other nodes send its callbacks. ${aliveCount} of ${voters.length} voters answer, and ${quorum} are needed: ${
+  return `Other nodes send its callbacks. ${aliveCount} of ${voters.length} voters are reachable, and the quorum is ${quorum}: ${
     spare <= 0 ? 'if one more fails, no task fires' : `${spare} more may fail`
   }.`;
 }

@@ -132,7 +132,7 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
         </Alert>
       ))}
       {cluster.leader_id !== null && unresponsive.length > 0 ? (
-        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'does' : 'do'} not answer`}>
+        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'is' : 'are'} unreachable`}>
           {describeFaultTolerance(cluster.members)}
         </Alert>
       ) : null}
@@ -161,7 +161,7 @@ function Summary({ cluster }: { readonly cluster: ClusterResponse }) {
       <StatTile name="Leader" value={cluster.leader_id ?? 'none'} />
       <StatTile name="Term" value={String(cluster.term)} />
       <StatTile name="Committed" value={`#${cluster.commit_index}`} />
-      <StatTile name={`Applied by ${cluster.node_id}`} value={behind <= 0 ? 'everything' : `${behind} behind`} />
+      <StatTile name={`Applied by ${cluster.node_id}`} value={behind <= 0 ? 'up to date' : `${behind} behind`} />
     </dl>
   );
 }
@@ -204,7 +204,7 @@ const columnsOf = (
       <span class="member">
         <strong>{member.node_id}</strong>
         {member.node_id === cluster.node_id ? (
-          <span class="quiet small">this page’s node</span>
+          <span class="quiet small">this node</span>
         ) : (
           <MemberLink member={member} />
         )}
@@ -217,18 +217,18 @@ const columnsOf = (
     cell: ({ alive, drained }) => (
       <span class="member">
         {!alive ? (
-          <Badge tone="bad">no answer</Badge>
+          <Badge tone="bad">unreachable</Badge>
         ) : isCurrent ? (
           <Badge tone="good">alive</Badge>
         ) : (
-          <Badge tone="idle">not known</Badge>
+          <Badge tone="idle">unknown</Badge>
         )}
         {drained ? <Badge tone="warn">drained</Badge> : null}
       </span>
     ),
   },
-  { title: 'Behind', cell: (member) => <span class="number">{formatReplicationLag(cluster, member)}</span> },
-  { title: 'Last answer', cell: (member) => <span class="number">{formatLastContact(member)}</span> },
+  { title: 'Replication lag', cell: (member) => <span class="number">{formatReplicationLag(cluster, member)}</span> },
+  { title: 'Last contact', cell: (member) => <span class="number">{formatLastContact(member)}</span> },
   {
     title: 'Operations',
     cell: (member) => <MemberOperations cluster={cluster} member={member} onOperation={onOperation} />,
@@ -319,7 +319,7 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
         <div class="card-body">
           {problem === null || problem.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />}
           {value !== null && items.length === 0 ? (
-            <p class="quiet">Leaders, members and operations appear here.</p>
+            <p class="quiet">Elections, membership changes and admin operations appear here.</p>
           ) : (
             <ol class="records" aria-labelledby="history">
               {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
@@ -333,7 +333,7 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
                     {item.times === 1 ? null : (
                       <>
                         {' '}
-                        · {item.times} times, the first <Timestamp at={item.first_at} />
+                        · {item.times} times, first <Timestamp at={item.first_at} />
                       </>
                     )}
                     {canReplay(item, Date.now()) ? (

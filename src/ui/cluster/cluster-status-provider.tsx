@@ -50,8 +50,8 @@ export function ClusterStatusProvider({
 
 /** Without a leader, a node serves the cluster status to all callers except those whose token may have been revoked. */
 const UnverifiedTokenAlert = () => (
-  <Alert kind="warn" title="Your token cannot be checked while there is no leader">
-    To see what this node knows, sign in with the token that it was started with (XCRON_API_TOKEN).
+  <Alert kind="warn" title="Your token cannot be verified while there is no leader">
+    To view this node’s local state, sign in with the token that it was started with (XCRON_API_TOKEN).
   </Alert>
 );
 
@@ -62,9 +62,10 @@ function NoLeaderAlert({ page, status }: { readonly page: PageContext; readonly 
   const { value } = useFetch<StatisticsResponse>(page.client, path, { window: 'hour' }, 0);
   const lastKnownAtMs = hadLeaderAtMs ?? (value === null ? null : lastActivityMsOf(value));
   const nowMs = useNow();
-  const when = lastKnownAtMs === null ? 'when it last had a leader' : `at ${formatStartTime(lastKnownAtMs, nowMs)}`;
+  const when =
+    lastKnownAtMs === null ? 'from when it last had a leader' : `as of ${formatStartTime(lastKnownAtMs, nowMs)}`;
   return (
-    <Alert kind="warn" title={`This is what ${nodeId} knew ${when}`}>
+    <Alert kind="warn" title={`Showing the state of ${nodeId} ${when}`}>
       There is no leader: nothing can be changed, and no task fires, until a majority of the voters can reach each
       other. {location.hash === CLUSTER_PAGE ? null : <a href={CLUSTER_PAGE}>Cluster page</a>}
     </Alert>

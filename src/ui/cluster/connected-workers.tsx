@@ -14,7 +14,7 @@ export function ConnectedWorkers({ page }: { readonly page: PageContext }) {
   return (
     <section class="card" aria-labelledby="programs">
       <div class="card-head">
-        <h2 id="programs">Connected programs</h2>
+        <h2 id="programs">Connected workers</h2>
       </div>
       <ul class="rows" aria-labelledby="programs">
         {workers.map(({ target, waiting, connected }) => (
@@ -24,7 +24,7 @@ export function ConnectedWorkers({ page }: { readonly page: PageContext }) {
               since <Timestamp at={connected?.since ?? ''} />
             </span>
             <span class="number">{pluralize(connected?.places ?? 0, 'callback', 'callbacks')} at a time</span>
-            <span class="small quiet">{waiting === 0 ? null : pluralize(waiting, 'run waits', 'runs wait')}</span>
+            <span class="small quiet">{waiting === 0 ? null : pluralize(waiting, 'run waiting', 'runs waiting')}</span>
           </li>
         ))}
       </ul>

@@ -71,7 +71,7 @@ export function DownTargetsCard({
           <li key={target.target} class="row-target">
             <span class="strong">{targetName(target)}</span>
             <span class="small quiet">{describeOutage(target, nowMs)}</span>
-            <span class="number">{pluralize(target.waiting, 'run waits', 'runs wait')}</span>
+            <span class="number">{pluralize(target.waiting, 'run waiting', 'runs waiting')}</span>
             <RetryTargetButton client={page.client} target={target} onDone={reload} />
           </li>
         ))}
@@ -99,8 +99,8 @@ export function TargetDownAlert({
   return (
     <Alert kind="warn" title={`${targetName(target)} ${describeOutage(target, nowMs)}`}>
       {target.state === 'down'
-        ? 'Runs that wait for it are sent when it responds again.'
-        : 'The runs that wait are sent now.'}{' '}
+        ? 'Waiting runs will be sent when the target recovers.'
+        : 'Waiting runs are being sent now.'}{' '}
       <RetryTargetButton client={page.client} target={target} onDone={onDone} />
     </Alert>
   );
@@ -133,12 +133,12 @@ function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
       <span class="small quiet" role="status">
         {triedAt === null ? null : (
           <>
-            tried <Timestamp at={triedAt} />
+            retried <Timestamp at={triedAt} />
           </>
         )}
       </span>
-      <Button onClick={() => void retry()} label={`Try now: ${targetName(target)}`}>
-        Try now
+      <Button onClick={() => void retry()} label={`Retry now: ${targetName(target)}`}>
+        Retry now
       </Button>
       {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
     </span>

@@ -24,8 +24,8 @@ export const transferLeadership = (nodeId: string): ClusterOperation => ({
   input: { node_id: nodeId },
   title: `Make ${nodeId} the leader?`,
   consequences: [
-    `The current leader brings ${nodeId} up to date and then hands over.`,
-    'Changes wait for a few tens of milliseconds, but none are lost. No callback is sent twice.',
+    `The current leader brings ${nodeId} up to date and then transfers leadership.`,
+    'Writes are delayed by a few tens of milliseconds, but none are lost. No callback is sent twice.',
   ],
   confirmLabel: `Make ${nodeId} the leader`,
   successMessage: `${nodeId} is the leader.`,
@@ -36,8 +36,8 @@ export const drainNode = (nodeId: string): ClusterOperation => ({
   input: { node_id: nodeId },
   title: `Drain ${nodeId}?`,
   consequences: [
-    `${nodeId} gets no new callbacks and cannot be the leader. If it leads now, another node takes over.`,
-    'It finishes the callbacks that it is sending. It stays a member and keeps its vote.',
+    `${nodeId} gets no new callbacks and cannot be the leader. If it is the leader now, another node takes over.`,
+    'It finishes its in-flight callbacks. It stays a member and keeps its vote.',
   ],
   confirmLabel: `Drain ${nodeId}`,
   force: {
@@ -52,16 +52,16 @@ export const undrainNode = (nodeId: string): ClusterOperation => ({
   verb: 'undrain',
   input: { node_id: nodeId },
   title: `Undrain ${nodeId}?`,
-  consequences: [`${nodeId} gets callbacks to send again, and may become the leader.`],
+  consequences: [`${nodeId} resumes sending callbacks and may become the leader.`],
   confirmLabel: `Undrain ${nodeId}`,
-  successMessage: `${nodeId} sends callbacks again.`,
+  successMessage: `${nodeId} is undrained.`,
 });
 
 export const promoteLearner = (nodeId: string): ClusterOperation => ({
   verb: 'promote',
   input: { node_id: nodeId },
   title: `Make ${nodeId} a voter?`,
-  consequences: [`From then on, ${nodeId} counts for the majority. This only works once it is up to date.`],
+  consequences: [`From then on, ${nodeId} counts toward the quorum. This only works once it is up to date.`],
   confirmLabel: `Make ${nodeId} a voter`,
   successMessage: `${nodeId} is a voter.`,
 });
@@ -72,8 +72,8 @@ export const removeMember = ({ node_id: nodeId, kind }: MemberResponse): Cluster
   title: `Remove ${nodeId}?`,
   consequences: [
     `${nodeId} leaves the cluster and gets no more updates. Other nodes send the callbacks that it had claimed.`,
-    ...(kind === 'voter' ? ['It is a voter, so the majority is then counted without it.'] : []),
-    'To come back, it has to be added again.',
+    ...(kind === 'voter' ? ['It is a voter, so it no longer counts toward the quorum.'] : []),
+    'To rejoin, it has to be added again.',
   ],
   confirmLabel: `Remove ${nodeId}`,
   danger: true,
@@ -104,7 +104,7 @@ export const pauseScheduling: ClusterOperation = {
   input: {},
   title: 'Pause all scheduling?',
   consequences: [
-    'No task in the whole cluster fires, and no attempt is repeated, until you resume scheduling.',
+    'No task in the whole cluster fires, and no run is retried, until you resume scheduling.',
     'You can still create and change tasks.',
   ],
   confirmLabel: 'Pause all scheduling',
@@ -129,10 +129,10 @@ export const createSnapshot = (nodeId: string): ClusterOperation => ({
   title: `Create a snapshot on ${nodeId}?`,
   consequences: [
     `${nodeId} writes a copy of its state to its disk. Then it drops the log entries that the copy covers and that no other member needs.`,
-    'Event readers can then no longer get these older events from this node.',
+    'Event consumers can then no longer read these older events from this node.',
   ],
   confirmLabel: 'Create the snapshot',
-  successMessage: 'The snapshot is complete, and the log is shorter.',
+  successMessage: 'The snapshot is complete, and the log is compacted.',
 });
 
 export const LOG_LEVELS = ['error', 'warn', 'info', 'debug'] as const;

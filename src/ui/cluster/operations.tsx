@@ -123,7 +123,7 @@ export function AddMember({ onOperation, command }: AddMemberProps) {
             </FormField>
             <FormField
               label="Instance"
-              hint="The instance id of its data directory. You find it in its file “identity” and in the log of the node."
+              hint="The instance id of its data directory. You can find it in the “identity” file and in the node’s log."
             >
               {(control) => (
                 <input
@@ -143,7 +143,7 @@ export function AddMember({ onOperation, command }: AddMemberProps) {
                   onChange={(event) => setKind(event.currentTarget.value === 'worker' ? 'worker' : 'learner')}
                 >
                   <option value="learner">a voter, once it is up to date</option>
-                  <option value="worker">a worker, which only sends callbacks</option>
+                  <option value="worker">a worker node, which only sends callbacks</option>
                 </select>
               )}
             </FormField>
@@ -168,8 +168,8 @@ function JoinCommand({ command }: { readonly command: string | null }) {
   if (command === null) {
     return (
       <p>
-        This node runs alone. To make it one of several, start it again with <code>--nats-url</code>. Then this page
-        gives the command for the others.
+        This node runs in single-node mode. To form a cluster, restart it with <code>--nats-url</code>. This page then
+        shows the join command for the other nodes.
       </p>
     );
   }
@@ -177,14 +177,14 @@ function JoinCommand({ command }: { readonly command: string | null }) {
   return (
     <>
       <p>
-        Run this on the new machine, with a name of its own. Then it is added by itself. If NATS needs credentials, give
-        them as for this node.
+        Run this command on the new machine, with a unique node name. The node then joins automatically. If NATS
+        requires credentials, pass them as you did for this node.
       </p>
       <div class="answer-text">
         <pre class="code">{lines}</pre>
         <CopyButton text={lines} subject="the command" />
       </div>
-      <p>Use this form only for a node that is still waiting.</p>
+      <p>Use this form only for a node that is still waiting to be added.</p>
     </>
   );
 }
@@ -201,11 +201,11 @@ export function NodeOperations({ nodeId, onOperation }: NodeOperationsProps) {
   return (
     <section class="card" aria-labelledby="this-node">
       <div class="card-head">
-        <h2 id="this-node">Only {nodeId}</h2>
+        <h2 id="this-node">Node {nodeId}</h2>
       </div>
       <div class="card-body">
         <p class="small quiet">
-          These actions only affect the node that you are connected to. For another node, use its own page.
+          These actions only affect the node that you are connected to. For another node, open that node’s dashboard.
         </p>
         <div class="buttons">
           <Button onClick={() => onOperation(createSnapshot(nodeId))}>Create a snapshot</Button>

@@ -5,15 +5,15 @@ import { describeFailureReason } from '../tasks/run-labels.ts';
 
 export function formatDownTargetsTitle(targets: readonly Target[], isTruncated: boolean): string {
   const down = targets.filter(({ state }) => state === 'down').length;
-  if (down === 0) return `${pluralize(targets.length, 'target answers', 'targets answer')} again`;
-  return `${isTruncated ? 'More than ' : ''}${pluralize(down, 'target does', 'targets do')} not answer`;
+  if (down === 0) return `${pluralize(targets.length, 'target', 'targets')} recovering`;
+  return `${isTruncated ? 'More than ' : ''}${pluralize(down, 'target', 'targets')} down`;
 }
 
 export const targetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
 
 /** Returns the text that follows a target's name, such as `has been down since 00:48 (502)`. */
 export function describeOutage({ state, since, reason }: Target, nowMs: number): string {
-  if (state !== 'down' || since === null) return 'answers again';
+  if (state !== 'down' || since === null) return 'is recovering';
   const suffix = reason === null ? '' : ` (${describeFailureReason(reason)})`;
-  return `has not answered since ${formatStartTime(Date.parse(since), nowMs)}${suffix}`;
+  return `has been down since ${formatStartTime(Date.parse(since), nowMs)}${suffix}`;
 }

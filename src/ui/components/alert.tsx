@@ -56,8 +56,8 @@ function OtherNodeLinks() {
   const { nodeId, respondedAtMs, others } = status;
   return (
     <>
-      It shows what {nodeId} said at {formatStartTime(respondedAtMs, Date.now())}.
-      {others.length === 0 ? null : ' The same page at another node: '}
+      Showing the last response from {nodeId} at {formatStartTime(respondedAtMs, Date.now())}.
+      {others.length === 0 ? null : ' Open this page on another node: '}
       {others.map((other, at) => (
         <>
           {at === 0 ? '' : ', '}

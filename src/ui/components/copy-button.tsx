@@ -24,7 +24,7 @@ export function CopyButton({ text, subject, showsSubject = false }: CopyButtonPr
       setFeedback('Copied');
     } catch {
       // Browsers allow clipboard access only on loopback and over HTTPS.
-      setFeedback('Not allowed by the browser: please copy by hand');
+      setFeedback('Clipboard access denied: copy the text manually');
     }
   };
   return (
@@ -38,6 +38,6 @@ export function CopyButton({ text, subject, showsSubject = false }: CopyButtonPr
 export const ResponseExcerpt = ({ text }: { readonly text: string }) => (
   <div class="answer-text">
     <pre class="code">{text}</pre>
-    <CopyButton text={text} subject="the answer" />
+    <CopyButton text={text} subject="the response" />
   </div>
 );

@@ -63,7 +63,7 @@ export function KeyboardHelp() {
             ))}
           </dl>
           <div class="buttons">
-            <Button onClick={() => setEnabled(!isOn)}>{isOn ? 'Switch shortcuts off' : 'Switch shortcuts on'}</Button>
+            <Button onClick={() => setEnabled(!isOn)}>{isOn ? 'Disable shortcuts' : 'Enable shortcuts'}</Button>
             <Button kind="main" onClick={() => setOpen(false)}>
               Close
             </Button>

@@ -146,7 +146,10 @@ function SignIn({ session, refusal }: { readonly session: Session; readonly refu
         <p role="alert">
           <strong>{refusal.title}.</strong> {refusal.detail}
         </p>
-        <FormField label="API token" hint="It is only kept in the open tabs of this browser, until you close them.">
+        <FormField
+          label="API token"
+          hint="The token is stored only in the open tabs of this browser, until you close them."
+        >
           {(control) => (
             <input
               {...control}

@@ -35,7 +35,7 @@ export interface PaginationProps {
 export function Pagination({ position, next, busy, sorted = false }: PaginationProps) {
   if (position.cursor === null && next === null) return null;
   return (
-    <nav class="buttons" aria-label="Pages of the list">
+    <nav class="buttons" aria-label="Pagination">
       <Button disabled={position.cursor === null} onClick={position.back}>
         {sorted ? '← Back' : '← Newer'}
       </Button>

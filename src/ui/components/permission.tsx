@@ -54,8 +54,8 @@ export function RequireEditor({ children }: { readonly children: ComponentChildr
   const user = useContext(UserContext);
   if (user === null || hasRole(user.role, 'editor')) return <>{children}</>;
   return (
-    <Alert kind="warn" title="Your token may not change tasks">
-      An admin of the cluster can give you one with the role editor.
+    <Alert kind="warn" title="Your token is not allowed to change tasks">
+      Ask a cluster admin for a token with the editor role.
     </Alert>
   );
 }

@@ -69,7 +69,7 @@ const createBlockedTimeFormatter =
     return atMs > nowMs && text !== 'now' ? text : `waiting: ${reason}`;
   };
 const relativeTimeWhilePaused = createBlockedTimeFormatter('all scheduling is paused');
-const relativeTimeWhileTargetDown = createBlockedTimeFormatter('its target does not answer');
+const relativeTimeWhileTargetDown = createBlockedTimeFormatter('its target is down');
 
 export const nextRunFormatter = (isSchedulingPaused: boolean, isTargetDown: boolean): typeof formatRelativeTime =>
   isSchedulingPaused ? relativeTimeWhilePaused : isTargetDown ? relativeTimeWhileTargetDown : formatRelativeTime;

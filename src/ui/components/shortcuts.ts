@@ -15,7 +15,7 @@ export const SHORTCUTS: readonly Shortcut[] = [
   { keys: 'g f', description: 'Failures', url: '#/failed' },
   { keys: 'g c', description: 'Cluster', url: '#/cluster' },
   { keys: 'n', description: 'New task', url: '#/new' },
-  { keys: '/', description: 'Search for tasks, runs and actions (Ctrl K or ⌘K, too)' },
+  { keys: '/', description: 'Search for tasks, runs and actions (also Ctrl K or ⌘K)' },
   { keys: 'u', description: 'Switch between local time and UTC' },
   { keys: '?', description: 'Show this list' },
 ];

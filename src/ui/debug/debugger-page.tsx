@@ -120,7 +120,7 @@ export function TraceView({
     };
     return (
       <Alert kind="bad" title="This part of the trace cannot be shown">
-        The file is damaged here. <Button onClick={goToStart}>Go to the beginning</Button>
+        The file is corrupt here. <Button onClick={goToStart}>Go to the beginning</Button>
       </Alert>
     );
   }
@@ -367,12 +367,11 @@ function TraceAlerts({ debug }: { readonly debug: Debugger }) {
         </Alert>
       )}
       {skippedLines === 0 ? null : (
-        <Alert kind="quiet" title={`Only a sample: ${pluralize(skippedLines, 'line was', 'lines were')} left out`}>
+        <Alert kind="quiet" title={`Sampled trace: ${pluralize(skippedLines, 'line was', 'lines were')} omitted`}>
           {debug.source === 'live'
-            ? 'The nodes did more than this page can show. '
+            ? 'The nodes produced more lines than this page can show. '
             : 'There were too many lines to record. '}
-          Roles, terms and indices come from the lines that are shown. The trace says “left out” where lines are
-          missing.
+          Roles, terms and indices come from the lines that are shown. The trace says “omitted” where lines are missing.
         </Alert>
       )}
       {trace === null || trace.dropped === 0 ? null : (
@@ -389,14 +388,14 @@ function EmptyDebugger({ debug }: { readonly debug: Debugger }) {
         <p>
           {isSingleFile
             ? 'Open a trace that was saved in the debugger of a node, '
-            : 'Watch this cluster live: its nodes record the inputs and outputs of consensus as long as somebody watches. Or open a trace that was saved here, '}
+            : 'Watch this cluster live: its nodes record the inputs and outputs of consensus while a client is watching. Or open a trace that was saved here, '}
           printed by <code>xcron cluster read-trace</code>, or written by the simulator:
         </p>
         <pre>npm run sim -- --seed 42 --trace seed-42.jsonl</pre>
         <p>You can drop a file anywhere on this page. It stays in this browser.</p>
         {isSingleFile ? null : (
           <p>
-            Have you never seen an election? Stop a node in the <a href="./sandbox">sandbox</a>.
+            To see an election, stop a node in the <a href="./sandbox">sandbox</a>.
           </p>
         )}
       </EmptyState>

@@ -33,7 +33,7 @@ export const PLAYBACK_SPEEDS = [1, 2, 5, 10, 50] as const;
  * most 32 MiB.
  */
 export const TRACE_FILE_BYTES_MAX = 256 * 1_024 * 1_024;
-const FILE_TOO_LARGE_MESSAGE = `It is larger than ${TRACE_FILE_BYTES_MAX / 1_024 / 1_024} MiB, which is too much for this page.`;
+const FILE_TOO_LARGE_MESSAGE = `The file is larger than ${TRACE_FILE_BYTES_MAX / 1_024 / 1_024} MiB, the limit for this page.`;
 
 interface TraceFile {
   readonly name: string;
@@ -87,7 +87,7 @@ export class Debugger {
       this.#open(new TraceIndex(header, LIVE_LIMITS), 'live');
       this.isFollowing = isFollowing;
       this.problem = {
-        title: 'Another cluster',
+        title: 'The cluster has changed',
         detail: 'The node now belongs to a different cluster. The trace starts again from there.',
       };
     } else this.trace.header = header;
@@ -173,7 +173,7 @@ export class Debugger {
       if (header !== null && header.clusterId !== read.header.clusterId) {
         problems.push(
           prefixFileName(
-            `it comes from cluster ${read.header.clusterId}, but the first file from ${header.clusterId}, so it was left out.`,
+            `it comes from cluster ${read.header.clusterId}, but the first file from ${header.clusterId}, so it was skipped.`,
           ),
         );
         continue;
@@ -184,7 +184,7 @@ export class Debugger {
     if (header !== null) {
       if (header.source === 'live' && this.cluster !== null && header.clusterId !== this.cluster) {
         problems.push(
-          `This trace comes from another cluster, ${header.clusterId}. The node of this page belongs to ${this.cluster}.`,
+          `This trace comes from another cluster, ${header.clusterId}. This node belongs to ${this.cluster}.`,
         );
       }
       const trace = new TraceIndex(header, FILE_LIMITS);
@@ -195,7 +195,9 @@ export class Debugger {
       this.name = formatFileNames(files);
     } else problems.push(this.#describeOpenTrace());
     const title =
-      header === null ? `Not opened: ${formatFileNames(files)}` : 'This trace is incomplete, or comes from elsewhere';
+      header === null
+        ? `Not opened: ${formatFileNames(files)}`
+        : 'This trace is incomplete, or comes from another cluster';
     this.problem = files.length === 0 || problems.length === 0 ? null : { title, detail: problems.join(' ').trim() };
     this.#onChange();
   }

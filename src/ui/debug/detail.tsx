@@ -11,7 +11,7 @@ export function LineDetail({ debug, trace }: { readonly debug: Debugger; readonl
   const line = trace.line(debug.lineIndex);
   if (line === undefined) return null;
   return (
-    <section class="card detail" aria-label="The line">
+    <section class="card detail" aria-label="Line details">
       <div class="trace-head">
         <h2>{line.node ?? 'Simulator'}</h2>
         <span class="quiet small number">{formatTraceTime(trace, line.atMs)}</span>
@@ -85,11 +85,11 @@ function Step({ line, before }: { readonly line: StepLine; readonly before: Step
       <Messages title="Received" arrow="from" messages={line.got} />
       <Messages title="Sent" arrow="to" messages={line.sent} />
       {line.refused === undefined ? null : (
-        <DetailSection title="Refused entries">
+        <DetailSection title="Rejected entries">
           <ul class="plain">
             {line.refused.map(({ index, pair, failed }) => (
               <li key={`${index}/${pair}`} class="move-why">
-                Entry {index}, pair {pair + 1}: {JSON.stringify(failed)}
+                Entry {index}, decision {pair + 1}: {JSON.stringify(failed)}
               </li>
             ))}
           </ul>

@@ -23,11 +23,11 @@ const ROWS_MAX = 600_000;
 
 const KINDS: readonly (readonly [value: string, title: string])[] = [
   ['role', 'role changes'],
-  ['refused', 'events refused by a guard'],
+  ['refused', 'events rejected by a guard'],
   ['entry', 'entries written'],
-  ['attempt', 'steps of an attempt'],
-  ['node', 'lifecycle of a node'],
-  ['note', 'outside events'],
+  ['attempt', 'attempt transitions'],
+  ['node', 'node lifecycle'],
+  ['note', 'external events'],
   ['append', 'append'],
   ['appended', 'appended'],
   ['append-refused', 'append-refused'],
@@ -178,7 +178,7 @@ function Rows({ debug, trace, lineIndexes }: RowsProps) {
       class="rows"
       ref={box}
       role="listbox"
-      aria-label="Lines of the trace"
+      aria-label="Trace lines"
       aria-activedescendant={isRendered && active === debug.lineIndex ? `line-${active}` : undefined}
       tabIndex={0}
       onClick={(event) => {

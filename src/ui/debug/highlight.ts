@@ -172,7 +172,7 @@ export function explainNoHighlight(
 
 function explainNoAttempt(isSimulated: boolean, task: string | null): string {
   if (isSimulated) {
-    return 'The simulator replaces the sender and the target, so there are no machines for attempts. Lines with "sent" show which callbacks left a node.';
+    return 'The simulator replaces the sender and the target, so there are no machines for attempts. Lines with "sent" show which callbacks a node sent.';
   }
   const whose = task === null ? 'No attempt' : 'No attempt of the selected task';
   return `${whose} changed its state in the last ${LOOK_BACK_LINES.toLocaleString('en')} lines.`;

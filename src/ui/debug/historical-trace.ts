@@ -44,7 +44,7 @@ export async function fetchHistoricalTrace(
   link: ReplayLink,
 ): Promise<HistoricalTrace | TraceLoadError> {
   if (link.about === 'nothing')
-    return { title: 'This link names no time', detail: 'A part of the address may be missing. Copy it again.' };
+    return { title: 'This link has no valid time range', detail: 'Part of the URL may be missing. Copy it again.' };
   const span = link.about === 'time' ? { ...link, run: null } : await fetchRunTimeRange(client, link);
   if ('title' in span) return span;
   const { fromMs, toMs, run } = span;

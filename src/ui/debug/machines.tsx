@@ -67,7 +67,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
             <strong>{highlight.state ?? 'unknown'}</strong>
             {highlight.move === null
               ? ''
-              : ` after ${highlight.move.event}${highlight.refused ? ', which was refused' : ''}`}
+              : ` after ${highlight.move.event}${highlight.refused ? ', which was rejected' : ''}`}
           </span>
           <Button kind="plain" pressed={isFitted} onClick={() => setFitted(!isFitted)}>
             Fit
@@ -79,7 +79,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
           class={isFitted ? 'chart-fit' : 'chart-free'}
           // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be keyboard accessible
           tabIndex={0}
-          aria-label="Drawing"
+          aria-label="Diagram"
           {...panHandlers}
         >
           <Chart chart={chart} highlight={highlight} />

@@ -34,7 +34,7 @@ export function ProjectionPanel({ debug }: { readonly debug: Debugger }) {
       <div class="trace-head">
         <h2>Projection at {entry.index}</h2>
         <span class="quiet small">
-          {pluralize(state.tasks.size, 'task', 'tasks')}, {pluralize(state.runs.size, 'execution', 'executions')}
+          {pluralize(state.tasks.size, 'task', 'tasks')}, {pluralize(state.runs.size, 'run', 'runs')}
         </span>
       </div>
       <Entry folded={folded} kind={entry.kind} debug={debug} />
@@ -111,7 +111,7 @@ function Entry({
                 </Button>
               ) : null}
               {refused === null ? null : (
-                <div class="move-why">No effect, because this condition was not met: {JSON.stringify(refused)}</div>
+                <div class="move-why">No effect, because this precondition failed: {JSON.stringify(refused)}</div>
               )}
               {older ? <div class="quiet small">The task is older than this trace.</div> : null}
             </li>
@@ -212,13 +212,13 @@ function TaskHistory({ debug, taskId, state }: TaskHistoryProps) {
       )}
       {runs.length === all.length ? null : (
         <Button kind="plain" onClick={() => setMore(true)}>
-          Show all {all.length} executions
+          Show all {all.length} runs
         </Button>
       )}
       {runs.map((run) => (
         <div key={run.run} class="run">
           <div>
-            <strong>Execution {run.run}</strong>{' '}
+            <strong>Run {run.run}</strong>{' '}
             <span class={`badge badge-${BADGE_TONE_BY_STATE[run.state]}`}>{run.state}</span>{' '}
             <span class="quiet small">due {formatOptionalTimestamp(run.scheduledAtMs)}</span>
           </div>

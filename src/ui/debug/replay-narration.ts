@@ -53,7 +53,7 @@ export function narrateReplay(nodes: readonly string[], lines: readonly TraceLin
 
 function describeInitialLeader(nodes: readonly NodeView[]): string {
   const leader = nodes.find(({ role }) => role === 'leader')?.node;
-  return leader === undefined ? 'At this time, no node is known to lead.' : `At this time, ${leader} leads.`;
+  return leader === undefined ? 'At this time, there is no known leader.' : `At this time, ${leader} is the leader.`;
 }
 
 function describeLifecycleEvent({ machine, node, event }: TransitionLine): string | null {
@@ -62,9 +62,9 @@ function describeLifecycleEvent({ machine, node, event }: TransitionLine): strin
 }
 
 const LIFECYCLE_LABELS: Readonly<Record<string, string>> = {
-  'xstate.init': 'is started. It knows what is on its disk, and nothing else',
-  READY: 'has caught up, and takes requests',
-  STOP: 'is being stopped',
+  'xstate.init': 'starts with only the state on its disk',
+  READY: 'has caught up and accepts requests',
+  STOP: 'is shutting down',
   STORAGE_FAILED: 'cannot write to its disk any more',
 };
 

@@ -69,7 +69,7 @@ interface ReplayProps {
 
 /** Replays a historical trace as a narration, with the state machines and trace lines below it. */
 export function Replay({ debug, past, children }: ReplayProps) {
-  if (past === 'reading') return <p class="quiet">Asking the nodes what they have kept …</p>;
+  if (past === 'reading') return <p class="quiet">Loading the trace from the nodes …</p>;
   if (!('lines' in past))
     return (
       <Alert kind="bad" title={past.title}>
@@ -83,19 +83,22 @@ export function Replay({ debug, past, children }: ReplayProps) {
       {unreachableNodes.length === 0 ? null : (
         <Alert
           kind="warn"
-          title={`${unreachableNodes.join(', ')} ${unreachableNodes.length === 1 ? 'does' : 'do'} not answer now`}
+          title={`${unreachableNodes.join(', ')} ${unreachableNodes.length === 1 ? 'is' : 'are'} currently unreachable`}
         >
-          What {unreachableNodes.length === 1 ? 'it' : 'they'} did is known only from the others.
+          What {unreachableNodes.length === 1 ? 'it' : 'they'} did is known only from the traces of the other nodes.
         </Alert>
       )}
       {skipped === 0 ? null : (
-        <Alert kind="quiet" title={`${pluralize(skipped, 'line', 'lines')} did not fit`}>
-          Elections and votes come first, so mostly ordinary steps are missing.
+        <Alert kind="quiet" title={`${pluralize(skipped, 'line', 'lines')} omitted because of the size limit`}>
+          Elections and votes have priority, so mostly ordinary steps are missing.
         </Alert>
       )}
       {lines.length > 0 && isRunRetained ? null : (
-        <Alert kind="quiet" title={`Nothing is kept of ${past.run === null ? formatTimeRange(past) : 'this run'}`}>
-          Nodes keep elections for a day, and all else for some minutes, until they are restarted.
+        <Alert
+          kind="quiet"
+          title={`No trace is retained for ${past.run === null ? formatTimeRange(past) : 'this run'}`}
+        >
+          Nodes retain election traces for a day and other traces for a few minutes, until they restart.
         </Alert>
       )}
       {lines.length === 0 ? null : (
@@ -151,7 +154,7 @@ function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past
         </div>
       )}
       <details class="inside" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
-        <summary>Look inside: the state machines, and every message that was kept</summary>
+        <summary>Details: state machines and all retained messages</summary>
         {isOpen ? <div class="debugger">{children}</div> : null}
       </details>
     </>

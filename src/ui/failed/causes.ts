@@ -11,7 +11,7 @@ export const causeId = ({ target, reason }: Pick<FailureCause, 'target' | 'reaso
 /** Describes a failure cause, such as `api.example returned 500`. */
 export function describeFailureCause({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string {
   const isStatus = /^\d+$/.test(reason);
-  return `${targetName({ target })}${isStatus ? ' answers ' : ': '}${describeFailureReason(reason)}`;
+  return `${targetName({ target })}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;
 }
 
 /** Sorts causes by first occurrence, newest first, so that a row keeps its position while its count grows. */
@@ -45,16 +45,16 @@ export function buildRetryConfirmation(
   return {
     title:
       chosen.runs === 0
-        ? 'Retry no run?'
+        ? 'No runs selected for retry'
         : `Retry ${next_cursor === null ? '' : 'at least '}${formatRunAndTaskCounts(chosen)}?`,
     runs: chosen.runs,
     atMostOnceLabel:
       atMostOnce.runs === 0
         ? null
-        : `Also ${formatRunAndTaskCounts(atMostOnce)} that must not be sent twice. The target may have carried them out already.`,
+        : `Include ${formatRunAndTaskCounts(atMostOnce)} with at-most-once delivery. The target may have executed them already.`,
     skippedLabel:
       skipped === 0
         ? null
-        : `${pluralize(skipped, 'run stays as it is, because its task is', 'runs stay as they are, because their tasks are')} paused or cancelled.`,
+        : `${pluralize(skipped, 'run will not be retried, because its task is', 'runs will not be retried, because their tasks are')} paused or cancelled.`,
   };
 }

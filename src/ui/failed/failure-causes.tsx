@@ -116,7 +116,7 @@ function NoFailures({ isFiltered, hasMore }: { readonly isFiltered: boolean; rea
   return (
     <EmptyState title={title}>
       <p>
-        Runs that fail after all of their attempts appear here, with the answers of their target. They are kept for 30
+        Runs that fail after all of their attempts appear here, with their target’s responses. They are kept for 30
         days, up to 1,000 for each task.
       </p>
       {isFiltered ? (

@@ -33,7 +33,7 @@ export function FailureFilters({ filter }: { readonly filter: FailureFilter }) {
           aria-expanded={isRangeShown}
           onClick={() => showRange(!isRangeShown)}
         >
-          From … until …
+          Custom range
         </button>
       </nav>
       <search class={isRangeShown ? 'filters filters-range' : 'filters'}>
@@ -61,7 +61,7 @@ export function FailureFilters({ filter }: { readonly filter: FailureFilter }) {
             <DateTimeField
               label="Until"
               at={typed.to}
-              problem={isReversed ? 'must be later than the beginning' : undefined}
+              problem={isReversed ? 'must be later than the start time' : undefined}
               onPick={(at) => setTyped({ ...typed, to: at })}
             />
           </>

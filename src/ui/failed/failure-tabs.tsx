@@ -6,7 +6,7 @@ const LISTS = [
 
 export function FailureTabs({ current }: { readonly current: 'failed' | 'missed' }) {
   return (
-    <nav aria-label="What went wrong">
+    <nav aria-label="Failure type">
       <ul class="list-tabs">
         {LISTS.map(([list, title, href]) => (
           <li key={list}>

@@ -43,8 +43,8 @@ export function MissedList({ page, cursors }: { readonly page: PageContext; read
       </div>
       <FailureTabs current="missed" />
       <p class="quiet">
-        Runs that were due and were left out, as their task says, with the reason. The newest are first. They are kept
-        until 50 newer things have happened to the task.
+        Runs that were due but skipped according to their task’s settings, newest first, with the reason. Each is
+        retained until its task has 50 newer history records.
       </p>
       {problem === null ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
@@ -55,7 +55,7 @@ export function MissedList({ page, cursors }: { readonly page: PageContext; read
         <div class="card" aria-busy={!current}>
           {value.items.length === 0 ? (
             <EmptyState title="Nothing was missed">
-              <p>Due times that were left out appear here.</p>
+              <p>Skipped runs appear here.</p>
             </EmptyState>
           ) : (
             <ol class="timeline" aria-label="Missed due times">

@@ -64,13 +64,13 @@ export function RetryDialog({ client, selection: { filter, description }, onClos
       matched += result.value.matched;
       retried += result.value.done;
       cursor = result.value.next_cursor;
-      setStatusText(`${pluralize(retried, 'run is', 'runs are')} retried${cursor === null ? '' : ' so far'}.`);
+      setStatusText(`${pluralize(retried, 'run was', 'runs were')} retried${cursor === null ? '' : ' so far'}.`);
     } while (cursor !== null && !isClosed.current);
     const skipped = matched - retried;
     if (skipped > 0)
       setStatusText(
         (before) =>
-          `${before} ${pluralize(skipped, 'run was', 'runs were')} not: the task is paused, cancelled or busy.`,
+          `${before} ${pluralize(skipped, 'run was', 'runs were')} not retried: the task is paused, cancelled or busy.`,
       );
     setState('done');
     onDone();
@@ -90,7 +90,7 @@ export function RetryDialog({ client, selection: { filter, description }, onClos
         <SkeletonLines lines={2} />
       ) : (
         <div class="stack-small">
-          {confirmation.runs === 0 ? null : <p>They are sent now, under the ids that they had.</p>}
+          {confirmation.runs === 0 ? null : <p>The runs are sent immediately, with their original IDs.</p>}
           {confirmation.atMostOnceLabel === null ? null : (
             <label class="check">
               <input

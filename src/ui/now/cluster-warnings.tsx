@@ -12,7 +12,7 @@ export function ClusterWarnings() {
   return (
     <>
       {!isLeaderless(status) && unresponsive.length > 0 ? (
-        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'does' : 'do'} not answer`}>
+        <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'is' : 'are'} unreachable`}>
           {leader_id === null ? '' : 'The other nodes send its callbacks. '}
           <a href="#/cluster">Cluster page</a>
         </Alert>

@@ -28,6 +28,6 @@ export function describeFailingRun(run: RecentRun, when: string, blockers: RunBl
   if ((state !== 'attempting' && state !== 'running') || attempts < 2) return describeLatestRun(run, when, blockers);
   const before = status === null ? error : String(status);
   // If the node that made the attempt exited, the target's response is unknown.
-  const result = before === null ? 'no answer was seen' : describeFailureReason(before);
-  return `attempt ${attempts} is under way; attempt ${attempts - 1}: ${result}`;
+  const result = before === null ? 'no response was recorded' : describeFailureReason(before);
+  return `attempt ${attempts} is in flight; attempt ${attempts - 1}: ${result}`;
 }

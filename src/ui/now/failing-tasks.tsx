@@ -30,7 +30,7 @@ export function FailingTasks({ page: { items: listed, total, more }, downTargets
       <section class="card card-body all-well" aria-labelledby="failing">
         <h2 id="failing">Nothing is failing</h2>
         <p class="quiet">
-          The newest run of every task went well. <a href="#/failed">Earlier failures</a>
+          No task’s latest run has failed. <a href="#/failed">Earlier failures</a>
         </p>
       </section>
     );

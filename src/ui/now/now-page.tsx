@@ -96,7 +96,7 @@ function ActiveRuns({ page }: { readonly page: PageContext }) {
       {value === null ? (
         <SkeletonLines lines={1} />
       ) : value.items.length === 0 ? (
-        <p class="card-body quiet">No run is under way.</p>
+        <p class="card-body quiet">No runs are in progress.</p>
       ) : (
         <ul class="rows" aria-labelledby="running">
           {value.items.map(({ task, execution }) => (
@@ -116,7 +116,7 @@ function ActiveRuns({ page }: { readonly page: PageContext }) {
           ))}
         </ul>
       )}
-      {value?.more ? <p class="card-foot small quiet">There are more. These have run for longest.</p> : null}
+      {value?.more ? <p class="card-foot small quiet">Only the longest-running runs are shown.</p> : null}
     </section>
   );
 }
@@ -168,7 +168,7 @@ function Forecast({ page }: { readonly page: PageContext }) {
         kind="bars"
         series={[
           {
-            name: `in the busiest minute of each quarter of an hour, ${zone}`,
+            name: `in the busiest minute of each 15-minute interval, ${zone}`,
             tone: 'accent',
             values: buckets.map(({ peakRuns }) => peakRuns),
           },
@@ -187,5 +187,5 @@ function Forecast({ page }: { readonly page: PageContext }) {
 
 const describePeaks = (peaks: ReturnType<typeof findPeakMinutes>): string =>
   peaks.length === 0
-    ? 'No minute stands out.'
-    : `Most at once: ${peaks.map(({ atMs, runs }) => `${formatTimeOfDay(atMs)} (${formatCount(runs)})`).join(', ')}.`;
+    ? 'There are no peaks.'
+    : `Peak minutes: ${peaks.map(({ atMs, runs }) => `${formatTimeOfDay(atMs)} (${formatCount(runs)})`).join(', ')}.`;

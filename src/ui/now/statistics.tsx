@@ -109,8 +109,8 @@ function StatisticsCharts({ stats }: { readonly stats: StatisticsResponse }) {
       <dl class="tiles">
         <Tile name="Runs" value={formatCount(total.fires)} />
         <Tile name="Succeeded" value={ended === 0 ? '–' : `${formatCount((100 * total.succeeded) / ended)} %`} />
-        <Tile name="99 % start within" value={lateness === null ? '–' : formatMilliseconds(lateness.p99_ms)} />
-        <Tile name="Failed for good" value={formatCount(total.dead_letters)} bad={total.dead_letters > 0} />
+        <Tile name="p99 start delay" value={lateness === null ? '–' : formatMilliseconds(lateness.p99_ms)} />
+        <Tile name="Dead letters" value={formatCount(total.dead_letters)} bad={total.dead_letters > 0} />
       </dl>
       <div class="plots">
         <Plot
@@ -127,19 +127,19 @@ function StatisticsCharts({ stats }: { readonly stats: StatisticsResponse }) {
           summary={
             lateness === null
               ? 'No attempts were sent.'
-              : `Half within ${formatMilliseconds(lateness.p50_ms)}, 99 % within ${formatMilliseconds(lateness.p99_ms)}, the slowest after ${formatMilliseconds(lateness.max_ms)}. The table below has the numbers.`
+              : `p50 ${formatMilliseconds(lateness.p50_ms)}, p99 ${formatMilliseconds(lateness.p99_ms)}, max ${formatMilliseconds(lateness.max_ms)}. The table below has the numbers.`
           }
           kind="lines"
           series={[
-            { name: 'half within', tone: 'accent', values: buckets.map((one) => one.lateness?.p50_ms ?? null) },
-            { name: '99 % within', tone: 'warn', values: buckets.map((one) => one.lateness?.p99_ms ?? null) },
+            { name: 'p50', tone: 'accent', values: buckets.map((one) => one.lateness?.p50_ms ?? null) },
+            { name: 'p99', tone: 'warn', values: buckets.map((one) => one.lateness?.p99_ms ?? null) },
           ]}
           times={times}
           format={formatMilliseconds}
         />
         <Plot
           title="Failures"
-          summary={`${formatCount(total.failed_attempts)} attempts failed, ${formatCount(total.dead_letters)} runs failed for good, ${formatCount(lostOrSkippedCount(total))} were lost, unknown or skipped. The table below has the numbers.`}
+          summary={`${formatCount(total.failed_attempts)} attempts failed, ${formatCount(total.dead_letters)} runs failed permanently, ${formatCount(lostOrSkippedCount(total))} were lost, unknown or skipped. The table below has the numbers.`}
           kind="bars"
           series={[
             {
@@ -147,7 +147,7 @@ function StatisticsCharts({ stats }: { readonly stats: StatisticsResponse }) {
               tone: 'warn',
               values: buckets.map((one) => one.failed_attempts - one.dead_letters),
             },
-            { name: 'failed for good', tone: 'bad', values: buckets.map((one) => one.dead_letters) },
+            { name: 'dead letters', tone: 'bad', values: buckets.map((one) => one.dead_letters) },
             { name: 'lost or skipped', tone: 'idle', values: buckets.map(lostOrSkippedCount) },
           ]}
           times={times}
@@ -159,12 +159,17 @@ function StatisticsCharts({ stats }: { readonly stats: StatisticsResponse }) {
       <details class="small">
         <summary>Show as a table</summary>
         <div class="card">
-          <Table label="Figures by time" columns={columnsOf(bucketMs)} rows={rowsOf(buckets)} keyOf={({ at }) => at} />
+          <Table
+            label="Statistics over time"
+            columns={columnsOf(bucketMs)}
+            rows={rowsOf(buckets)}
+            keyOf={({ at }) => at}
+          />
         </div>
       </details>
       <p class="small quiet">
-        Click a moment in a chart to see what failed then. For the whole cluster, in steps of {stats.bucket}, counted by
-        this node since {formatDateTimeWithZone(Date.parse(stats.since))}.
+        Click a bar to see the failures in that interval. The statistics cover the whole cluster in intervals of{' '}
+        {stats.bucket}, as counted by this node since {formatDateTimeWithZone(Date.parse(stats.since))}.
       </p>
     </>
   );
@@ -194,10 +199,10 @@ function SlowTargets({ targets }: { readonly targets: readonly SlowTargetRespons
 const SLOW_COLUMNS: readonly Column<SlowTargetResponse>[] = [
   { title: 'Target', cell: ({ target }) => <span class="strong">{target}</span> },
   {
-    title: 'Answers after a second or more',
+    title: 'Responses of 1 s or more',
     cell: ({ answers }) => <span class="number">{formatCount(answers)}</span>,
   },
-  { title: 'On average', cell: ({ mean_ms }) => <span class="number">{formatMilliseconds(mean_ms)}</span> },
+  { title: 'Average', cell: ({ mean_ms }) => <span class="number">{formatMilliseconds(mean_ms)}</span> },
   { title: 'Slowest', cell: ({ max_ms }) => <span class="number">{formatMilliseconds(max_ms)}</span> },
 ];
 
@@ -224,7 +229,7 @@ const columnsOf = (bucketMs: number): readonly Column<StatisticsBucketResponse>[
   numberColumn('Succeeded', ({ succeeded }) => formatCount(succeeded)),
   numberColumn('Failed attempts', ({ failed_attempts }) => formatCount(failed_attempts)),
   {
-    title: 'Failed for good',
+    title: 'Dead letters',
     cell: (bucket) =>
       bucket.dead_letters === 0 ? (
         <span class="number">0</span>
@@ -235,6 +240,6 @@ const columnsOf = (bucketMs: number): readonly Column<StatisticsBucketResponse>[
       ),
   },
   numberColumn('Lost or skipped', (one) => formatCount(lostOrSkippedCount(one))),
-  numberColumn('Half within', ({ lateness }) => (lateness === null ? '–' : formatMilliseconds(lateness.p50_ms))),
-  numberColumn('99 % within', ({ lateness }) => (lateness === null ? '–' : formatMilliseconds(lateness.p99_ms))),
+  numberColumn('p50 delay', ({ lateness }) => (lateness === null ? '–' : formatMilliseconds(lateness.p50_ms))),
+  numberColumn('p99 delay', ({ lateness }) => (lateness === null ? '–' : formatMilliseconds(lateness.p99_ms))),
 ];

@@ -6,23 +6,24 @@ export function nextSandboxHint({
   scenario,
   moments,
 }: Pick<Sandbox, 'nodes' | 'scenario' | 'moments'>): string | null {
-  if (moments.length === 1) return 'Press “Next step”, and read how they choose one.';
+  if (moments.length === 1) return 'Press “Next step” to see how the nodes elect a leader.';
   const last = moments.at(-1);
   const [action] = scenario.actions;
   if (scenario.actions.length === 1 && last !== undefined && action?.atUs === Math.round(last.atMs * 1_000))
-    return 'Press “Next step”, and see what comes of it.';
+    return 'Press “Next step” to see what happens.';
   if (last?.isIdle !== true) return null;
   const leader = nodes.find(({ role }) => role === 'leader')?.node;
   const stopped = nodes.find(({ role }) => role === null)?.node;
   const partitioned = nodes.find(({ isCutOff }) => isCutOff)?.node;
   const slow = nodes.find(({ isSlow }) => isSlow)?.node;
   const isUntried = (what: string): boolean => scenario.actions.every((action) => action.what !== what);
-  if (leader !== undefined && isUntried('stop')) return `Stop ${leader}, and see who leads next.`;
-  if (leader !== undefined && isUntried('task')) return 'Create a task, and see when it is safe.';
-  if (stopped !== undefined) return `Start ${stopped} again, and see how it gets what it missed.`;
-  if (partitioned !== undefined) return `Mend the network of ${partitioned}.`;
-  if (leader !== undefined && isUntried('cut')) return `Cut the network of ${leader}, and create a task there at once.`;
-  if (slow !== undefined) return `Mend the disk of ${slow}.`;
-  if (isUntried('slow')) return 'Slow a disk, and see who waits for it when you create a task.';
-  return 'Break two nodes, or copy the link and send this story to somebody.';
+  if (leader !== undefined && isUntried('stop')) return `Stop ${leader}, and see which node becomes the leader.`;
+  if (leader !== undefined && isUntried('task')) return 'Create a task, and see when it is committed.';
+  if (stopped !== undefined) return `Start ${stopped} again, and see how it catches up.`;
+  if (partitioned !== undefined) return `Restore the network of ${partitioned}.`;
+  if (leader !== undefined && isUntried('cut'))
+    return `Cut the network of ${leader}, and create a task on it immediately.`;
+  if (slow !== undefined) return `Restore the disk of ${slow}.`;
+  if (isUntried('slow')) return 'Slow down a disk, and see which node waits for it when you create a task.';
+  return 'Break two nodes, or copy the link to share this scenario.';
 }

@@ -74,34 +74,36 @@ export class Narrator {
     const former = got.find(({ kind }) => kind === 'timeout-now')?.peer;
     if (former !== undefined && role === 'candidate') {
       state.isTransferee = true;
-      return `${former} hands over to ${node}, and asks it to hold an election at once.`;
+      return `${former} transfers leadership to ${node}, which starts an election immediately.`;
     }
     if (sent.some(({ kind }) => kind === 'vote')) {
-      const why = state.isTransferee ? '' : 'Most would, so ';
+      const why = state.isTransferee ? '' : 'A majority would, so ';
       state.isTransferee = false;
-      return `${why}${node} votes for itself and asks the others for their votes.${this.#explainOnce(ONE_VOTE_EXPLANATION)}`;
+      return `${why}${node} votes for itself and requests votes from the other nodes.${this.#explainOnce(ONE_VOTE_EXPLANATION)}`;
     }
     if (before === undefined) return null;
     if (role === 'leader' && before.role !== 'leader') {
       const voter = got.find(({ kind, says }) => kind === 'vote-answer' && says.granted === true)?.peer;
       if (this.#scope === 'leaders')
-        return `${node} has a majority of the votes${voter === undefined ? '' : ` with that of ${voter}`}. It leads now.${this.#explainOnce(ONE_WINNER_EXPLANATION)}`;
+        return `${node} has a majority of the votes${voter === undefined ? '' : ` with the vote of ${voter}`}. It is now the leader.${this.#explainOnce(ONE_WINNER_EXPLANATION)}`;
       const whose = voter === undefined ? '' : `, its own and that of ${voter}`;
-      return `${node} has two of three votes${whose}. It leads now.${this.#explainOnce(MAJORITY_EXPLANATION)}`;
+      return `${node} has two of three votes${whose}. It is now the leader.${this.#explainOnce(MAJORITY_EXPLANATION)}`;
     }
     if (role === 'preCandidate' && before.role !== 'preCandidate') {
       const { downLeader } = state;
       state.downLeader = null;
-      const silent = before.leader === null ? 'no leader' : `nothing of ${nodeIdOf(before.leader)}, which led,`;
+      const silent = before.leader === null ? 'from any leader' : `from the leader, ${nodeIdOf(before.leader)},`;
       const why =
-        downLeader === null ? `${node} has heard ${silent} for a while` : `${node} finds that ${downLeader} is off`;
-      return `${why}. It asks the others whether they would vote for it.`;
+        downLeader === null
+          ? `${node} has not heard ${silent} for a while`
+          : `${node} detects that ${downLeader} is down`;
+      return `${why}. It starts a pre-vote to check whether the other nodes would vote for it.`;
     }
     if (before.role === 'leader' && role !== 'leader')
       return moves.some(({ type }) => type === 'QUORUM_LOST')
-        ? `${node} has heard from nobody for a while. It stops leading, because the others may have chosen another leader.`
-        : `${node} hears that there was another election since. It stops leading${leader === null ? '' : `, and follows ${nodeIdOf(leader)}`}.`;
-    if (role === 'removed' && before.role !== 'removed') return `${node} is no member any more.`;
+        ? `${node} has lost contact with the majority. It steps down, because the other nodes may have elected another leader.`
+        : `${node} learns of a newer election. It steps down${leader === null ? '' : `, and follows ${nodeIdOf(leader)}`}.`;
+    if (role === 'removed' && before.role !== 'removed') return `${node} is no longer a member.`;
     if (role === 'follower' && before.role === 'learner') return `${node} may vote from now on.`;
     if (leader !== null && leader !== before.leader) return `${node} follows ${nodeIdOf(leader)}.`;
     return null;
@@ -131,7 +133,7 @@ export class Narrator {
     const lost = replaced.filter((entry) => entry.kind === 'events' && log.get(entry.index)?.term !== entry.term);
     if (replaced.length > 0) this.#getOrCreateState(node).ackedIndex = Math.min(state.ackedIndex, first.index - 1);
     if (lost.length === 0) return null;
-    return `${node} throws ${this.#listTaskNames(lost)} away. Only ${node} had ${pronounFor(lost)}, and no program was told that this worked.`;
+    return `${node} discards ${this.#listTaskNames(lost)}. Only ${node} had ${pronounFor(lost)}, and no client received a success response.`;
   }
 
   #describeWritten(state: NodeState, { node, role, commit, wrote = [], sent = [] }: StepLine): string | null {
@@ -150,7 +152,7 @@ export class Narrator {
     state.ackedIndex = Math.max(state.ackedIndex, through);
     return events.length === 0
       ? null
-      : `${node} has ${this.#listTaskNames(events)} on its disk too, and tells ${response?.peer}.`;
+      : `${node} has ${this.#listTaskNames(events)} on its disk too, and acknowledges that to ${response?.peer}.`;
   }
 
   /** Uses the commit index, because the `committed` effect comes later if the leader's own disk is slow. */
@@ -162,7 +164,7 @@ export class Narrator {
     this.#committedIndex = commit;
     if (events.length === 0) return null;
     const are = events.length === 1 ? 'is' : 'are';
-    return `${capitalize(this.#listTaskNames(events))} ${are} on the disks of a majority, and safe now.${this.#explainOnce(LEADER_COMPLETENESS)}`;
+    return `${capitalize(this.#listTaskNames(events))} ${are} on the disks of a majority, and therefore committed.${this.#explainOnce(LEADER_COMPLETENESS)}`;
   }
 
   #listTaskNames(entries: readonly TracedEntry[]): string {
@@ -188,13 +190,13 @@ interface NodeState {
 
 const VOTE_REQUEST_KINDS: ReadonlySet<string> = new Set(['pre-vote', 'vote']);
 
-const NO_LEADER_EXPLANATION = 'It hears no leader either.';
+const NO_LEADER_EXPLANATION = 'It has no contact with a leader either.';
 const ONE_VOTE_EXPLANATION = 'Every node has one vote in each election.';
-const MAJORITY_EXPLANATION = 'That is a majority, so nobody else can win this election.';
-const ONE_WINNER_EXPLANATION = 'Nobody else can win this election.';
+const MAJORITY_EXPLANATION = 'That is a majority, so no other node can win this election.';
+const ONE_WINNER_EXPLANATION = 'No other node can win this election.';
 const LEADER_COMPLETENESS =
-  'A node votes only for one that has all that it has itself, so no later leader misses this.';
-const COMMIT_BEFORE_RESPONSE = 'Nobody gets this answer before the task is safe.';
+  'A node votes only for a candidate whose log is at least as up to date as its own, so every later leader has all committed entries.';
+const COMMIT_BEFORE_RESPONSE = 'A client gets this response only after the task is committed.';
 
 function explainVoteRejection(
   { log, voteRequests }: NodeState,
@@ -205,33 +207,33 @@ function explainVoteRejection(
   const lastEntryTerm = log.get(last)?.term;
   const term = lastEntryTerm ?? 0;
   const [lastTerm, lastIndex] = [Number(request?.lastTerm ?? term), Number(request?.lastIndex ?? last)];
-  if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `${peer} misses something that it has`;
-  if (leader !== null) return `it hears ${nodeIdOf(leader)}, which leads`;
+  if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `the log of ${peer} is behind its own`;
+  if (leader !== null) return `it is still in contact with the leader, ${nodeIdOf(leader)}`;
   if (vote !== null) return `it has voted for ${nodeIdOf(vote)}`;
   // A trace may begin after the last entry was written.
   return lastEntryTerm === undefined && lastIndex < last
-    ? `${peer} misses something that it has`
-    : 'it has heard of a later election';
+    ? `the log of ${peer} is behind its own`
+    : 'it knows of a later election';
 }
 
 type NoteFields = NoteLine['says'];
 
 const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: NoteFields) => string>> = {
-  started: (node) => `${node} is on again. It knows what is on its disk, and nothing else.`,
-  stopped: (node) => `${node} is off. Its memory is gone, but not its disk.`,
-  'cut off': (node) => `The network of ${node} is cut. It hears nobody, and nobody hears it.`,
+  started: (node) => `${node} restarts with only the state on its disk.`,
+  stopped: (node) => `${node} is down. It loses the state in its memory, but keeps the state on its disk.`,
+  'cut off': (node) => `The network of ${node} is cut. It can neither send nor receive messages.`,
   connected: (node) => `The network of ${node} works again.`,
   'disk is slow': (node) => `The disk of ${node} is slow now: it takes a hundred times as long to write.`,
-  'disk is quick': (node) => `The disk of ${node} is quick again.`,
-  'asked for a task': (node, says) => `A program asks ${node} to create ${says?.task}.`,
-  'is off': (node) => `There is no answer: ${node} is off.`,
-  'passes on': (node, says) => `${node} does not lead, so it passes the request on to ${says?.to}.`,
-  'knows no leader': (node, says) => `${node} answers that it cannot create ${says?.task} now: it knows no leader.`,
-  'leaves unanswered': (_, says) => `The program that asked for ${says?.task} gets no answer, and must ask again.`,
+  'disk is quick': (node) => `The disk of ${node} is fast again.`,
+  'asked for a task': (node, says) => `A client sends ${node} a request to create ${says?.task}.`,
+  'is off': (node) => `There is no response: ${node} is down.`,
+  'passes on': (node, says) => `${node} is not the leader, so it forwards the request to ${says?.to}.`,
+  'knows no leader': (node, says) => `${node} responds that it cannot create ${says?.task} now: it has no leader.`,
+  'leaves unanswered': (_, says) => `The client that requested ${says?.task} gets no response and must retry.`,
   'gets no answer': (node, says) =>
-    `${node} gets no answer from ${says?.to}, so it cannot promise that ${says?.task} is created.`,
-  'task is created': (node, says) => `${node} answers the program: ${says?.task} is created.`,
-  'task is refused': (node, says) => `${node} answers the program: ${says?.task} is not created, please ask again.`,
+    `${node} gets no response from ${says?.to}, so it cannot confirm that ${says?.task} is created.`,
+  'task is created': (node, says) => `${node} responds to the client: ${says?.task} is created.`,
+  'task is refused': (node, says) => `${node} responds to the client: ${says?.task} is not created, please retry.`,
 };
 
 const entryKeyOf = ({ index, term }: TracedEntry): string => `${index}/${term}`;

@@ -36,10 +36,10 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
           ? button('start', 'Start this node', `Start this node, ${node}`)
           : button('stop', 'Stop this node', `Stop this node, ${node}`)}
         {isCutOff
-          ? button('mend', 'Mend its network', `Mend its network, ${node}`)
+          ? button('mend', 'Restore its network', `Restore its network, ${node}`)
           : button('cut', 'Cut its network', `Cut its network, ${node}`)}
         {isSlow
-          ? button('quicken', 'Mend its disk', `Mend its disk, ${node}`)
+          ? button('quicken', 'Restore its disk', `Restore its disk, ${node}`)
           : button('slow', 'Slow its disk', `Slow its disk, ${node}`)}
         {button('task', 'Create a task', `Create a task on ${node}`, isOff)}
       </div>

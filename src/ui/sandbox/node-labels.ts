@@ -11,16 +11,16 @@ export function getNodeStyle({ role, isUnknown = false }: NodeView): NodeStyle {
 }
 
 export function describeNodeRole({ role, leader, isUnknown = false }: NodeView): string {
-  if (isUnknown) return 'is not known';
+  if (isUnknown) return 'status unknown';
   switch (role) {
     case null:
-      return 'is off';
+      return 'is down';
     case 'leader':
-      return 'leads';
+      return 'is the leader';
     case 'candidate':
-      return 'asks for votes';
+      return 'is a candidate';
     case 'preCandidate':
-      return 'wants to lead';
+      return 'is a pre-candidate';
     default:
       return leader === null ? 'has no leader' : `follows ${leader}`;
   }

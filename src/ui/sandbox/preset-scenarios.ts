@@ -48,7 +48,7 @@ export const PRESET_SCENARIOS: readonly PresetScenario[] = [
   },
   {
     name: 'one-was-away',
-    title: 'a node was away',
+    title: 'a node was down',
     actions: [
       { what: 'stop', who: 'follower' },
       { what: 'task', who: 'leader' },

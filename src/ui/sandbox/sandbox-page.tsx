@@ -40,12 +40,12 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
         <div>
           <h1>Sandbox</h1>
           <p class="quiet">
-            Three nodes of xcron keep the same tasks. Break what you like, and read how they cope. They run the real
+            Three xcron nodes replicate the same tasks. Inject faults and watch how the nodes recover. They run the real
             code in this page; only their network, disks and clocks are simulated.
           </p>
         </div>
       </div>
-      <nav class="ready" aria-label="Stories to watch">
+      <nav class="ready" aria-label="Example scenarios">
         <span class="quiet">Watch what happens when</span>
         {PRESET_SCENARIOS.map(({ name, title }) => (
           <a
@@ -90,7 +90,7 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
       </div>
       <div class="below">
         <p class="quiet">
-          A link repeats exactly what you did:{' '}
+          This link replays your actions exactly:{' '}
           <CopyButton text={new URL(player.link, location.href).href} subject="the link" />
         </p>
       </div>
@@ -104,7 +104,7 @@ function EmbeddedDebugger({ sandbox }: { readonly sandbox: Sandbox }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <details class="inside" onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>Look inside: the state machines, and every message</summary>
+      <summary>Details: state machines and all messages</summary>
       {isOpen ? <Trace sandbox={sandbox} /> : null}
     </details>
   );
@@ -126,7 +126,7 @@ function Trace({ sandbox }: { readonly sandbox: Sandbox }) {
   return (
     <div class="debugger">
       <p class="quiet">
-        This is the <a {...(isSingleFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this story.
+        This is the <a {...(isSingleFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
       </p>
       {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
     </div>

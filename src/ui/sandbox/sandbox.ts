@@ -81,7 +81,7 @@ export class Sandbox {
     this.header = { format: 'xcron-trace', version: 1, source: 'sim', clusterId: `seed ${seed}`, nodes, made };
     this.#world.startAll();
     this.#narratedLines = this.lines.length;
-    this.#addMoment(null, 'Three nodes have just started, and none of them leads.');
+    this.#addMoment(null, 'Three nodes have just started, and there is no leader yet.');
   }
 
   get nodes(): readonly NodeView[] {
@@ -235,6 +235,7 @@ export class Sandbox {
 
 function describeIdleCluster(nodes: readonly NodeView[]): string {
   const leader = nodes.find(({ role }) => role === 'leader');
-  if (leader !== undefined) return `All is quiet. ${leader.node} leads, and keeps telling the others that it is there.`;
-  return 'Nothing happens any more. To choose a leader, two of the three nodes must be on and hear each other.';
+  if (leader !== undefined)
+    return `The cluster is idle. ${leader.node} is the leader and keeps sending heartbeats to the other nodes.`;
+  return 'The cluster cannot make progress. To elect a leader, two of the three nodes must be running and able to reach each other.';
 }

@@ -58,23 +58,23 @@ export function parseScenarioLink(hash: string, version: string): ParsedScenario
   const fields = new URLSearchParams(hash.slice(1));
   const seed = fields.get('seed') ?? '';
   if (!SEED_PATTERN.test(seed)) {
-    const detail = 'A part of the address may be missing. This is a new story instead.';
-    return { scenario: emptyScenario, problem: { title: 'This link holds no story', detail } };
+    const detail = 'Part of the URL may be missing. A new scenario was started instead.';
+    return { scenario: emptyScenario, problem: { title: 'This link contains no scenario', detail } };
   }
   const encoded = (fields.get('do') ?? '').split('.').filter((part) => part !== '');
   const actions = parseActions(encoded);
   const scenario = { seed: Number(seed), actions };
   if (actions.length < encoded.length) {
-    const first = actions.length === 1 ? 'click' : `${actions.length} clicks`;
+    const first = actions.length === 1 ? 'action' : `${actions.length} actions`;
     const kept = actions.length === 0 ? 'None' : `Only the first ${first}`;
-    const detail = `${kept} of ${encoded.length} could be read. The story is played up to there.`;
-    return { scenario, problem: { title: 'This link is damaged, or too long', detail } };
+    const detail = `${kept} of ${encoded.length} could be read. The scenario is played up to that point.`;
+    return { scenario, problem: { title: 'This link is corrupt or too long', detail } };
   }
   const from = fields.get('v');
   if (from === version) return { scenario, problem: null };
   const origin = from === null ? 'an unknown version of xcron' : `xcron ${from.slice(0, 40)}`;
-  const detail = `It was made by ${origin}, and this is ${version}. The nodes may behave in another way than they did there.`;
-  return { scenario, problem: { title: 'This story comes from another version', detail } };
+  const detail = `The link was created by ${origin}, but this is version ${version}. The nodes may behave differently.`;
+  return { scenario, problem: { title: 'This scenario comes from another version', detail } };
 }
 
 /** Parses actions up to the first invalid one. */

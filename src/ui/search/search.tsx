@@ -152,7 +152,7 @@ function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProp
           : results.length > 0
             ? text === ''
               ? ''
-              : `${pluralize(results.length, 'result', 'results')}${isTruncated ? '. There are more: type more of the text.' : ''}`
+              : `${pluralize(results.length, 'result', 'results')}${isTruncated ? '. Refine the search to see the others.' : ''}`
             : problem === null
               ? 'No task has this text in its name, key or URL, or as its tag or id.'
               : ''}

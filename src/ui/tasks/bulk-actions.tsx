@@ -64,10 +64,10 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
           <Dialog title={`${title}?`} onClose={() => setPending(null)}>
             <p>
               {pending.verb === 'cancel' ? 'No more callbacks are sent. This cannot be undone. ' : ''}
-              {'matching' in pending.chosen ? 'This also concerns tasks that this page does not show.' : ''}
+              {'matching' in pending.chosen ? 'This also affects tasks that this page does not show.' : ''}
             </p>
             <div class="buttons">
-              <Button onClick={() => setPending(null)}>Do nothing</Button>
+              <Button onClick={() => setPending(null)}>Go back</Button>
               <Button kind={pending.verb === 'cancel' ? 'danger' : 'main'} onClick={() => void execute(pending)}>
                 {title}
               </Button>

@@ -58,7 +58,7 @@ export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
         ) : null
       ) : value.items.length === 0 ? (
         <EmptyState title="No runs yet">
-          <p>Each run of the task appears here, with the answer of its target.</p>
+          <p>Each run of the task appears here, with its target’s response.</p>
         </EmptyState>
       ) : (
         <ol class="timeline">
@@ -69,7 +69,7 @@ export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
       )}
       {more ? (
         <div class="card-foot">
-          <Button onClick={() => setLimit(Math.min(limit + 2 * PAGE_SIZE, ITEMS_MAX))}>Show older ones</Button>
+          <Button onClick={() => setLimit(Math.min(limit + 2 * PAGE_SIZE, ITEMS_MAX))}>Show older runs</Button>
         </div>
       ) : null}
     </section>
@@ -118,7 +118,7 @@ export function NextAttempt({ execution, isPaused }: Omit<ExecutionItemProps, 'i
       )}
       {deadline_at == null ? null : (
         <p class="small quiet">
-          Tried again if the target does not report: <Timestamp at={deadline_at} />
+          Next attempt unless the target reports first: <Timestamp at={deadline_at} />
         </p>
       )}
     </>
@@ -128,7 +128,7 @@ export function NextAttempt({ execution, isPaused }: Omit<ExecutionItemProps, 'i
 /** Shows badges for a manual or backfill run, and for a run that started late. */
 export const TriggerBadges = ({ execution: { trigger, late } }: { readonly execution: Execution }) => (
   <>
-    {trigger === 'schedule' ? null : <Badge tone="idle">{trigger === 'manual' ? 'by hand' : 'backfill'}</Badge>}
+    {trigger === 'schedule' ? null : <Badge tone="idle">{trigger === 'manual' ? 'manual' : 'backfill'}</Badge>}
     {late ? <Badge tone="warn">late</Badge> : null}
   </>
 );
@@ -240,7 +240,7 @@ export function RunChart({ page, taskId }: { readonly page: PageContext; readonl
       summary={`${failed === 0 ? 'None' : failed} of the last ${runs.length} runs failed. The list below has the details.`}
       kind="bars"
       series={[
-        { name: 'succeeded, time of the answer', tone: 'good', values: took(true) },
+        { name: 'succeeded (response time)', tone: 'good', values: took(true) },
         { name: 'failed', tone: 'bad', values: took(false) },
       ]}
       times={runs.map(({ run, scheduled_at }) => `Run ${run}, ${formatDateTimeWithZone(Date.parse(scheduled_at))}`)}

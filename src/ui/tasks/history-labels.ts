@@ -4,13 +4,13 @@ import { formatDateTime, formatDateTimeWithZone, formatDuration } from '../compo
 /** The label of each record type in a task's history. */
 const RECORD_LABELS: Readonly<Record<string, string>> = {
   TaskCreated: 'Created',
-  TaskUpdated: 'Changed',
+  TaskUpdated: 'Updated',
   TaskPaused: 'Paused',
   TaskResumed: 'Resumed',
   TaskCancelled: 'Cancelled',
-  TaskReplanned: 'Next due time computed again, because a clock was wrong or time zone rules changed',
+  TaskReplanned: 'Next due time recalculated, because a clock was wrong or time zone rules changed',
   TaskCompleted: 'Completed: there are no more due times',
-  ExecutionRequested: 'Started by hand',
+  ExecutionRequested: 'Manual run started',
 };
 
 const SKIPPED_RECORD_TYPE = 'DueTimesSkipped';
@@ -20,10 +20,10 @@ export function describeHistoryRecord(record: TaskRecord): string {
   const before: Readonly<Record<string, string | undefined>> = record.before ?? {};
   const describeField = (field: string): string =>
     `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
-  if (changed.length > 0) return `Changed: ${changed.map(describeField).join(', ')}`;
+  if (changed.length > 0) return `Updated: ${changed.map(describeField).join(', ')}`;
   if (type !== SKIPPED_RECORD_TYPE) return RECORD_LABELS[type] ?? type;
-  if (isMissed(record) || record.reason !== undefined) return `Left out: ${describeSkipReason(record.reason)}`;
-  return 'Skipped by hand';
+  if (isMissed(record) || record.reason !== undefined) return `Skipped: ${describeSkipReason(record.reason)}`;
+  return 'Skipped manually';
 }
 
 /** Whether a history record describes missed due times. A manual skip does not count as missed. */
@@ -31,10 +31,10 @@ export const isMissed = ({ type, by }: TaskRecord): boolean => type === SKIPPED_
 
 const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   no_sender: 'no node could send it',
-  overlap: 'the run before was still going',
-  no_room: 'its target or limit had no room',
-  target_down: 'its target did not answer',
-  node_lost: 'its node was off; it may have been sent',
+  overlap: 'the previous run was still in progress',
+  no_room: 'its target or limit had no capacity',
+  target_down: 'its target was down',
+  node_lost: 'its node was down; it may have been sent',
   changed: 'the task was changed',
   calendar_changed: 'a calendar was changed',
 };

@@ -33,12 +33,13 @@ export function buildBackfillRequest({ from, to }: { readonly from: string; read
 
 /** Returns the message to show for an incomplete or reversed range, or null if the range is valid. */
 export function validateBackfillRange({ from, to }: { readonly from: string; readonly to: string }): string | null {
-  if (from === '' || to === '') return 'Choose when the range begins and ends.';
-  return buildBackfillRequest({ from, to }) === null ? 'The end must be later than the beginning.' : null;
+  if (from === '' || to === '') return 'Choose the start and end of the range.';
+  return buildBackfillRequest({ from, to }) === null ? 'The end must be later than the start.' : null;
 }
 
 export function describeBackfill({ matched, ran_already, next_from }: BackfillResponse): string {
-  const runs = matched === 0 ? 'No time in this range is left to run' : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
+  const runs =
+    matched === 0 ? 'No due times in this range are left to run' : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
   const others = ran_already === 0 ? '' : `; ${ran_already} ${ran_already === 1 ? 'has' : 'have'} run already`;
-  return `${runs}${others}.${next_from === null ? '' : ' The range is longer: run the rest after these.'}`;
+  return `${runs}${others}.${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
 }

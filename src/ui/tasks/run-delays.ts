@@ -17,7 +17,7 @@ export function describeRunStart(run: Execution, earlier: Execution | null): str
   const { trigger, scheduled_at, created_at, attempts } = run;
   const isDue = trigger === 'schedule';
   const beganAt = isDue ? scheduled_at : created_at;
-  const what = isDue ? 'Due' : trigger === 'manual' ? 'Started by hand' : 'Requested by hand';
+  const what = isDue ? 'Due' : trigger === 'manual' ? 'Started manually' : 'Backfill requested';
   const began = `${what} at ${formatDateTimeWithZone(Date.parse(beganAt))}`;
   const lateMs = startDelayMs(beganAt, attempts);
   if (lateMs === null) return `${began}.`;
@@ -30,18 +30,18 @@ function explainDelay(beganAt: string, first: Attempt | undefined, earlier: Exec
   const [dueMs, claimedMs] = [Date.parse(beganAt), Date.parse(first.claimed_at)];
   const endedMs = earlier?.ended_at == null ? 0 : Date.parse(earlier.ended_at);
   if (endedMs > dueMs && endedMs <= claimedMs)
-    return `: run ${earlier?.run} was still going until ${formatTime(earlier?.ended_at ?? '')}`;
+    return `: run ${earlier?.run} was still in progress until ${formatTime(earlier?.ended_at ?? '')}`;
   const heldMs = first.started_at === null ? 0 : Date.parse(first.started_at) - Math.max(claimedMs, dueMs);
   // Any remaining delay occurred before the claim.
   return heldMs < NOTABLE_DELAY_MS
     ? ''
-    : `: ${first.node_id} had it for ${formatElapsed(heldMs)} before it could send it`;
+    : `: ${first.node_id} held it for ${formatElapsed(heldMs)} before it could send it`;
 }
 
 /** Describes when an attempt was sent, and how long after the previous attempt. */
 export function describeSendTime({ started_at }: Attempt, before: Attempt | undefined): string {
-  if (started_at === null) return 'not sent yet, or nobody knows';
+  if (started_at === null) return 'not sent yet, or send time unknown';
   const sent = `sent at ${formatTime(started_at)}`;
   if (before?.ended_at == null) return sent;
-  return `${sent}, ${formatElapsed(Date.parse(started_at) - Date.parse(before.ended_at))} after the attempt before`;
+  return `${sent}, ${formatElapsed(Date.parse(started_at) - Date.parse(before.ended_at))} after the previous attempt`;
 }

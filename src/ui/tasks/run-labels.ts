@@ -7,28 +7,28 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
   blocked_address: 'callbacks to this address are not allowed',
   dns_failed: 'the host name was not found',
   connect_refused: 'the connection was refused',
-  not_connected: 'no program is connected',
+  not_connected: 'no worker is connected',
   connect_timeout: 'the connection timed out',
   connect_failed: 'the connection failed',
   tls_failed: 'the secure connection (TLS) failed',
-  secret_missing: 'a secret that the task names is missing',
+  secret_missing: 'a secret that the task references is missing',
   request_invalid: 'the request is not valid HTTP',
-  headers_timeout: 'there was no answer in time',
-  total_timeout: 'it took longer than the timeout allows',
+  headers_timeout: 'the target did not respond in time',
+  total_timeout: 'the request timed out',
   connection_closed: 'the target closed the connection',
-  response_invalid: 'the answer was not valid HTTP',
-  cancelled: 'it was cancelled',
+  response_invalid: 'the response was not valid HTTP',
+  cancelled: 'the request was cancelled',
   job_failed: 'the target reported a failure',
   job_silent: 'the target did not report in time',
-  target_down: 'the target did not answer for too long',
-  given_up: 'it had not succeeded in the time that the task gives it',
+  target_down: 'the target was down for too long',
+  given_up: 'the run did not succeed within the task’s time limit',
 };
 
 export const describeAttemptError = (error: string): string =>
   Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
 
 const REMEDIES: Readonly<Record<string, string>> = {
-  target_down: 'When the target answers again, retry the run under',
+  target_down: 'When the target has recovered, retry the run under',
   given_up: 'If the run is still needed, retry it under',
 };
 
@@ -49,9 +49,9 @@ export function describeLatestRun(run: LastRun, when: string, { isPaused, isTarg
     case 'running':
       return run.attempts > 1 ? `running, attempt ${run.attempts}` : 'running';
     case 'waiting':
-      if (isPaused) return 'waits while paused';
+      if (isPaused) return 'waiting while paused';
       if (isTargetDown && (reason === null || failedAtTarget(run)))
-        return `waits for its target${reason === null ? '' : `: ${reason}`}`;
+        return `waiting for its target${reason === null ? '' : `: ${reason}`}`;
       return reason === null ? 'about to run' : `retrying: ${reason}`;
     case 'succeeded':
       return `succeeded ${when}`;
@@ -77,7 +77,7 @@ export function formatRunState(run: LastRun): string {
 
 /** Describes the details that a run's state badge does not show. */
 export function describeRunDetails({ state, status, error, attempts }: LastRun): string {
-  const outcome = error === null ? (status === null ? null : `answered ${status}`) : describeAttemptError(error);
+  const outcome = error === null ? (status === null ? null : `returned ${status}`) : describeAttemptError(error);
   const attemptCount = attempts > 1 ? `${attempts} attempts` : null;
   const parts = state === 'succeeded' ? [attemptCount] : [outcome, attemptCount];
   return parts.filter((part) => part !== null).join(', ');
@@ -92,12 +92,12 @@ export function describeAttempt({ result, status, error }: Attempt): string {
       return `succeeded${status === null ? '' : ` with ${status}`}`;
     case 'failed':
       return status === null
-        ? `failed: ${describeAttemptError(error ?? 'no answer')}`
-        : `answered ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
+        ? `failed: ${describeAttemptError(error ?? 'no response')}`
+        : `returned ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
     case 'lost':
       return 'lost because its node failed; the outcome of the request is unknown';
     case 'withheld':
-      return 'not sent, because the task was changed before';
+      return 'not sent, because the task was changed first';
   }
 }
 
@@ -108,7 +108,7 @@ export function describeAttempt({ result, status, error }: Attempt): string {
 export const nextAttemptFormatter =
   (last: Attempt): typeof formatRelativeTime =>
   (atMs, nowMs) =>
-    atMs < nowMs && failedAtTarget(last) ? 'as soon as its target answers' : formatRelativeTime(atMs, nowMs);
+    atMs < nowMs && failedAtTarget(last) ? 'as soon as its target recovers' : formatRelativeTime(atMs, nowMs);
 
 const failedAtTarget = ({ status, error }: Pick<LastRun, 'status' | 'error'>): boolean =>
   isTargetFailure(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
@@ -118,13 +118,7 @@ const failedAtTarget = ({ status, error }: Pick<LastRun, 'status' | 'error'>): b
  * it is a response body or a job report.
  */
 export const excerptTitle = ({ status, error }: Pick<Attempt, 'status' | 'error'>): string =>
-  error === 'job_failed'
-    ? 'What the target reported'
-    : status === null
-      ? 'Details'
-      : status < 300
-        ? 'What the target said'
-        : 'What the target answered';
+  error === 'job_failed' ? 'Failure report' : status === null ? 'Details' : status < 300 ? 'Output' : 'Response body';
 
 /**
  * Returns the time from the start of the request to the end of the response, or null if the attempt is in flight or was

@@ -58,7 +58,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
     if (problem === null) return <LoadingPage title={`Run ${run}`} />;
     return problem.code === 'execution_not_found' ? (
       <>
-        <h1>There is no such run</h1>
+        <h1>Run not found</h1>
         <p>
           It may have been deleted: each task keeps only its newest runs.{' '}
           <a href={`#/tasks/${taskId}`}>Show the task</a>
@@ -96,10 +96,10 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
       )}
       <div class="task-columns">
         <section class="card card-body" aria-labelledby="answers">
-          <h2 id="answers">What happened</h2>
+          <h2 id="answers">Timeline</h2>
           <p>{describeRunStart(execution, earlier)}</p>
           {attempts.length === 0 ? null : <AttemptList attempts={attempts} showsReason isExpanded />}
-          {state === 'waiting' && isPaused ? <p>It waits, because the task is paused.</p> : null}
+          {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
           <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} />
         </section>
         <SentRequest run={execution} />
@@ -159,14 +159,14 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
   const headers = Object.entries(sent?.headers ?? {});
   return (
     <section class="card card-body" aria-labelledby="sent">
-      <h2 id="sent">{isSent || ended_at !== null ? 'What was sent' : 'What will be sent'}</h2>
-      {!isSent && ended_at !== null ? <p>Nothing: the run ended before that.</p> : null}
+      <h2 id="sent">{isSent || ended_at !== null ? 'Sent request' : 'Pending request'}</h2>
+      {!isSent && ended_at !== null ? <p>The run ended before a request was sent.</p> : null}
       {sent == null ? (
         <p class="quiet">
           {sent === null
-            ? 'The task was changed since, and its request of then was not kept.'
-            : 'This node does not say what the request was.'}{' '}
-          <a href={`#/tasks/${task_id}`}>The task as it is now</a>
+            ? 'The task has changed since this run, and the original request was not retained.'
+            : 'This node does not report the sent request.'}{' '}
+          <a href={`#/tasks/${task_id}`}>Show the current task</a>
         </p>
       ) : null}
       <dl class="facts">

@@ -45,7 +45,7 @@ export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
       {preview.next.length === 0 ? (
         <p class="quiet">This schedule never fires again.</p>
       ) : (
-        <ol class="times" aria-label="Next times">
+        <ol class="times" aria-label="Upcoming runs">
           {preview.next.map(({ at, local, note }) => (
             <li key={at}>
               <span class="small number">{formatDateTimeWithZone(Date.parse(at))}</span>

@@ -45,7 +45,7 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
       <div class="buttons">
         {task.state === 'scheduled' ? (
           <>
-            <Button kind="main" disabled={busy} onClick={() => void act('POST', '/run', 'The run begins now.')}>
+            <Button kind="main" disabled={busy} onClick={() => void act('POST', '/run', 'Run started.')}>
               Run now
             </Button>
             {task.next_at === null ? null : (
@@ -67,7 +67,7 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
           </>
         ) : null}
         {task.state === 'completed' ? (
-          <Button kind="main" disabled={busy} onClick={() => void act('POST', '/run', 'The run begins now.')}>
+          <Button kind="main" disabled={busy} onClick={() => void act('POST', '/run', 'Run started.')}>
             Run again
           </Button>
         ) : null}
@@ -78,13 +78,13 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
         ) : null}
         {task.state === 'scheduled' || task.state === 'completed' ? (
           <Button disabled={busy} onClick={() => setDialog('run')}>
-            More runs …
+            Custom run or backfill …
           </Button>
         ) : null}
         {task.backfills.length === 0 ? null : (
           <Button
             disabled={busy}
-            onClick={() => void act('DELETE', '/backfill', 'Stopped. Runs that have begun go on.')}
+            onClick={() => void act('DELETE', '/backfill', 'Stopped. Runs that have already started will continue.')}
           >
             Stop the backfill
           </Button>
@@ -151,8 +151,8 @@ function RunDialog({ client, task, act, onClose }: RunDialogProps) {
   const [body, setBody] = useState(task.bodyText ?? '');
   const request = buildRunRequest(body);
   return (
-    <Dialog title="Run by hand" onClose={onClose}>
-      <FormField label="Body for one run now" problem={request.problem} hint="The task keeps its own body.">
+    <Dialog title="Manual run or backfill" onClose={onClose}>
+      <FormField label="Body for a manual run" problem={request.problem} hint="The task’s own body does not change.">
         {(control) => (
           <textarea
             {...control}
@@ -166,7 +166,7 @@ function RunDialog({ client, task, act, onClose }: RunDialogProps) {
       <div class="buttons">
         <Button
           disabled={request.problem !== undefined}
-          onClick={() => act('/run', request.text, 'The run with this body begins now.')}
+          onClick={() => act('/run', request.text, 'Run started with this body.')}
         >
           Run with this body
         </Button>
@@ -207,7 +207,7 @@ function BackfillForm({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
   return (
     <>
       {(['from', 'to'] as const).map((end) => (
-        <FormField key={end} label={`Run past times ${end === 'from' ? 'from' : 'until'} (${zoneName(Date.now())})`}>
+        <FormField key={end} label={`Backfill ${end === 'from' ? 'from' : 'until'} (${zoneName(Date.now())})`}>
           {(control) => (
             <input
               {...control}
@@ -225,15 +225,19 @@ function BackfillForm({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
         <Alert kind="warn" title={`Call the target ${pluralize(runs, 'time', 'times')}?`}>
           <div class="stack-small">
             <span>
-              The runs begin with the earliest, and can be stopped on the page of the task.
+              The runs start with the earliest due time. You can stop the backfill on the task page.
               {isBeforeTask ? ` Some are for times before the task was created, ${createdAt}.` : ''}
             </span>
             <div class="buttons">
-              <Button onClick={() => setConfirming(false)}>Do nothing</Button>
+              <Button onClick={() => setConfirming(false)}>Go back</Button>
               <Button
                 kind="main"
                 onClick={() =>
-                  act('/backfill', JSON.stringify(request), 'The runs were requested. They begin with the earliest.')
+                  act(
+                    '/backfill',
+                    JSON.stringify(request),
+                    'Backfill requested. The runs start with the earliest due time.',
+                  )
                 }
               >
                 Start {pluralize(runs, 'run', 'runs')}
@@ -244,7 +248,7 @@ function BackfillForm({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
       ) : (
         <div class="buttons">
           <Button disabled={runs === 0} onClick={() => setConfirming(true)}>
-            Run them …
+            Backfill …
           </Button>
         </div>
       )}

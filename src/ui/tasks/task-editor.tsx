@@ -52,7 +52,7 @@ function duplicateOf(task: TaskWithBody): TaskForm {
 
 export function EditTask({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const fetched = useFetch<TaskWithBody>(page.client, `v1/tasks/${taskId}`, {}, 0, parseTaskResponse);
-  useTitle(`Change ${isolateBidi(fetched.value ? taskLabel(fetched.value) : `task ${taskId}`)}`);
+  useTitle(`Edit ${isolateBidi(fetched.value ? taskLabel(fetched.value) : `task ${taskId}`)}`);
   return (
     <WhenLoaded fetched={fetched}>
       {(task) => <Editor page={page} formKey={`edit ${taskId}`} initial={toTaskForm(task)} task={task} />}
@@ -195,7 +195,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
             'New task'
           ) : (
             <>
-              Change <TaskName task={task} />
+              Edit <TaskName task={task} />
             </>
           )}
         </h1>
@@ -203,8 +203,8 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
       <div class="editor">
         <div class="editor-fields">
           {isRestored && isChanged ? (
-            <Alert kind="quiet" title="This is what you had typed">
-              It stays until you close this tab. <Button onClick={startOver}>Start over</Button>
+            <Alert kind="quiet" title="Your draft was restored">
+              The draft is kept until you close this tab. <Button onClick={startOver}>Start over</Button>
             </Alert>
           ) : null}
           <ScheduleField client={client} taskId={task?.id ?? null} {...fields} />
@@ -242,8 +242,8 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
 const FIELD_LABELS: Partial<Readonly<Record<keyof TaskForm, string>>> = {
   url: 'URL',
   timezone: 'Time zone',
-  backoff: 'First delay',
-  backoffMax: 'Longest delay',
+  backoff: 'Initial backoff',
+  backoffMax: 'Maximum backoff',
 };
 
 function fieldName(field: keyof TaskForm): string {
@@ -259,7 +259,7 @@ interface ConcurrentChangesProps {
 
 /** Lists the fields that another user has changed, and which value a save will keep. */
 const ConcurrentChanges = ({ changes, form, onAccept }: ConcurrentChangesProps) => (
-  <Alert kind="warn" title="Somebody else has changed this task">
+  <Alert kind="warn" title="Another user has changed this task">
     <div class="stack-small other-changes">
       <ul class="records">
         {changes.map(({ field, was, is, mine }) => (
@@ -267,13 +267,14 @@ const ConcurrentChanges = ({ changes, form, onAccept }: ConcurrentChangesProps) 
             <strong>{fieldName(field)}</strong> was {quoted(was)} and is now {quoted(is)}.{' '}
             {mine === null || form[field] === is ? null : (
               <>
-                Yours replaces it when you save. <Button onClick={() => onAccept(field, is)}>Take the other one</Button>
+                Saving will overwrite it with your value.{' '}
+                <Button onClick={() => onAccept(field, is)}>Use their value</Button>
               </>
             )}
           </li>
         ))}
       </ul>
-      <span>Look at it, and save again.</span>
+      <span>Review the changes and save again.</span>
     </div>
   </Alert>
 );
@@ -332,7 +333,7 @@ function ScheduleField({ client, taskId, form, change, problems }: ScheduleField
       <FormField
         label="Schedule"
         problem={validateScheduleLength(form.schedule) ?? problems['/schedule'] ?? fieldErrors['/format']}
-        hint="A crontab line with 5 or 6 fields, a macro such as @daily, an interval such as @every 90s, or a single instant."
+        hint="A cron expression with 5 or 6 fields, a macro such as @daily, an interval such as @every 90s, or a one-time timestamp."
       >
         {(control) => (
           <input
@@ -356,7 +357,7 @@ function ScheduleField({ client, taskId, form, change, problems }: ScheduleField
       <FormField
         label="Time zone"
         problem={problems['/timezone'] ?? fieldErrors['/timezone']}
-        hint="For crontab lines, whole days, and times without an offset. Leave it empty to use the default of the node."
+        hint="Applies to cron expressions, whole days, and times without an offset. Leave it empty to use the node’s default."
       >
         {(control) => (
           <>
@@ -418,7 +419,7 @@ const METHODS = ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const;
 function CallbackFields({ form, change, problems }: FieldsProps) {
   return (
     <fieldset class="card form-part">
-      <legend>What to call</legend>
+      <legend>Callback</legend>
       <div class="method-and-url">
         <FormField label="Method" problem={problems['/callback/method']}>
           {(control) => (
@@ -436,7 +437,7 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
         <FormField
           label="URL"
           problem={problems['/callback/url']}
-          hint={`A token in it stays secret if a file on the nodes has it, and \${secret:NAME} stands here.`}
+          hint={`To keep a token in the URL secret, store it in a file on the nodes and reference it as \${secret:NAME}.`}
         >
           {(control) => (
             <input
@@ -522,9 +523,9 @@ function PolicyFields({ form, change, problems }: FieldsProps) {
   const policies = (
     [
       ['attempts', 'Attempts', '/retry/attempts'],
-      ['backoff', 'First delay', '/retry/backoff'],
-      ['backoffMax', 'Longest delay', '/retry/backoff_max'],
-      ['timeout', 'Timeout of an attempt', '/timeout'],
+      ['backoff', 'Initial backoff', '/retry/backoff'],
+      ['backoffMax', 'Maximum backoff', '/retry/backoff_max'],
+      ['timeout', 'Timeout per attempt', '/timeout'],
     ] as const
   ).map(([name, label, path]) => (
     <FormField key={name} label={label} problem={problems[path]}>
@@ -571,7 +572,7 @@ function MorePolicies({ form, change, problems }: FieldsProps) {
       class="card more-policies"
       open={isSet || ADVANCED_POLICY_FIELDS.some(({ name }) => findErrorUnderPath(problems, `/${name}`) !== undefined)}
     >
-      <summary>More about the schedule, outages, limits and notices</summary>
+      <summary>Advanced: schedule, outages, limits and notifications</summary>
       <div class="form-part two">
         {ADVANCED_POLICY_FIELDS.filter(({ choiceLabels }) => choiceLabels !== undefined).map(
           ({ name, label = '', choiceLabels = {} }) => (

@@ -146,7 +146,7 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
 
 function validateForm(form: TaskForm): Readonly<Record<string, string>> {
   const problems: Record<string, string> = {};
-  if (form.schedule.trim() === '') problems['/schedule'] = 'enter a crontab line, an interval or an instant';
+  if (form.schedule.trim() === '') problems['/schedule'] = 'enter a cron expression, an interval or a timestamp';
   const length = validateScheduleLength(form.schedule);
   if (length !== null) problems['/schedule'] = length;
   if (form.url.trim() === '') problems['/callback/url'] = 'enter the URL to call';

@@ -193,15 +193,15 @@ const columnsOf = (
 function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; readonly hasMore: boolean }) {
   if (hasMore) {
     return (
-      <EmptyState title="Nothing here yet">
-        <p>None of the tasks that were looked at matches. Others may follow on the next page.</p>
+      <EmptyState title="No matches on this page">
+        <p>None of the tasks scanned so far match. The next page may have matches.</p>
       </EmptyState>
     );
   }
   if (filter.state === 'failing') {
     return (
       <EmptyState title="No task is failing">
-        <p>The newest run of every task that matches went well.</p>
+        <p>No matching task has a failed latest run.</p>
         <a class="button" href="#/failed">
           Earlier failures
         </a>
@@ -211,7 +211,7 @@ function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; r
   if (taskListUrl(filter) !== '#/tasks') {
     return (
       <EmptyState title="No matching tasks">
-        <p>The name may contain your text anywhere, in upper or lower case. A tag must match completely.</p>
+        <p>The name may contain your text anywhere, in upper or lower case. A tag must match exactly.</p>
         {filter.name === '' ? null : (
           <Button onClick={() => openSearch(filter.name)}>Search in keys, URLs and ids</Button>
         )}
@@ -259,7 +259,7 @@ function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
       )}
       {currentView === undefined ? null : (
         <Button kind="plain" onClick={() => saveViews(views.filter((view) => view !== currentView))}>
-          Forget this view
+          Delete this view
         </Button>
       )}
     </nav>

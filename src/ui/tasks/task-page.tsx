@@ -53,7 +53,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
     if (problem === null) return <LoadingPage title="Task" />;
     return problem.code === 'task_not_found' ? (
       <>
-        <h1>There is no such task</h1>
+        <h1>Task not found</h1>
         <p>
           It may have been deleted: finished tasks are only kept for seven days. <a href="#/tasks">Show all tasks</a>
         </p>
@@ -110,7 +110,7 @@ function TaskDetails({
   const { callback, retry } = task;
   const headers = Object.entries(callback.headers);
   return (
-    <section class="card card-body" aria-label="The task">
+    <section class="card card-body" aria-label="Task details">
       <dl class="facts">
         <dt>Next</dt>
         <dd>
@@ -125,7 +125,7 @@ function TaskDetails({
           <Fragment key={next}>
             <dt>Backfill</dt>
             <dd>
-              {next === through ? 'one more run' : 'goes on'}, next for <Timestamp at={next} full />
+              {next === through ? 'one more run' : 'in progress'}, next for <Timestamp at={next} full />
             </dd>
           </Fragment>
         ))}
@@ -137,7 +137,7 @@ function TaskDetails({
         <dd>
           <ScheduleText task={task} />
         </dd>
-        <dt>Calls</dt>
+        <dt>Callback</dt>
         <dd class="mono small">
           {callback.method} {callback.url} <CopyButton text={callback.url} subject="the URL" />
         </dd>
@@ -236,7 +236,7 @@ function NextTimes({ client, task }: { readonly client: ApiClient; readonly task
   if (path === null || value === null || isKnown) return null;
   return (
     <section class="card card-body" aria-labelledby="next-times">
-      <h2 id="next-times">Next times</h2>
+      <h2 id="next-times">Upcoming runs</h2>
       <SchedulePreview preview={value} schedule={task.schedule} />
     </section>
   );
@@ -250,7 +250,7 @@ function TaskHistory({ page, task }: { readonly page: PageContext; readonly task
   if (value === null) return null;
   return (
     <section class="card card-body" aria-labelledby="records">
-      <h2 id="records">What happened to the task</h2>
+      <h2 id="records">Task history</h2>
       <ol class="records">
         {value.items.toReversed().map((record, position) => (
           <li
