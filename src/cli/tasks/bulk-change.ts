@@ -64,7 +64,7 @@ export async function runBulkAction(
   let unavailableMs = 0;
   const formatSummary = (): string => {
     const affected = dryRun ? matched : done;
-    return `${formatCount(affected)} ${affected === 1 ? noun.slice(0, -1) : noun} ${dryRun ? 'would be ' : ''}${pastTense}`;
+    return `${formatCount(affected)} ${affected === 1 ? noun.replace(/^(\w+)s\b/, '$1') : noun} ${dryRun ? 'would be ' : ''}${pastTense}`;
   };
   let total: number | null = null;
   const label = `${noun} ${dryRun ? 'counted' : pastTense}`;
