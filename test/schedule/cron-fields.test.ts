@@ -30,7 +30,7 @@ test('every cron field item expands to the same values as a simple enumeration',
   }
 });
 
-test('field expansion keeps the order of a list, and leaves month-dependent days as text', () => {
+test('cron field expansion keeps the order of a list, and leaves month-dependent items such as 5L as text', () => {
   assert.deepEqual(expandCronField(DAY_OF_WEEK, '6-7,2,5L,1#3'), [6, 0, 2, '5L', '1#3']);
 });
 

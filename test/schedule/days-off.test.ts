@@ -196,7 +196,7 @@ describe('runs that move to a workday', () => {
     ]);
   });
 
-  test('a moved run is skipped if its new day has its own runs or has already passed', () => {
+  test('a run that is moved to a workday is skipped if that day has its own runs or has already passed', () => {
     const within = { otherwise: 'previous_workday' } as const;
     // The 31st of January is a Sunday, so its run would have been on Friday the 29th.
     const friday = Date.parse('2027-01-29T18:00:00Z');
@@ -257,7 +257,7 @@ describe('day intervals in a time zone', () => {
     assert.equal(describeSchedule(parsed.value), 'Every 2 weeks on Monday at 09:00 (Europe/Berlin)');
   });
 
-  test('a day interval’s run on a day off moves to the next workday', () => {
+  test('a run of a day interval that falls on an excluded day moves to the next workday', () => {
     const startsAtMs = Date.parse('2027-03-01T09:00:00+01:00');
     const within = { startsAtMs, except: ['de'], otherwise: 'next_workday' } as const;
     const schedule = parseWithCalendars('@every 2w', within, 'Europe/Berlin');
@@ -276,7 +276,7 @@ describe('day intervals in a time zone', () => {
 });
 
 describe('days off', () => {
-  test('the end of days off includes the weekend only if runs move to workdays', () => {
+  test('a period of excluded days extends over the weekend only if the schedule moves runs to workdays', () => {
     const within = { except: parseCalendarDays('2027-12-24/2027-12-26') };
     const at = Date.parse('2027-12-25T12:00:00Z');
     assert.equal(daysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), at), Date.parse('2027-12-27T00:00:00Z'));

@@ -137,7 +137,7 @@ test('an instant without an offset, or in at(…), is resolved in the task’s z
     mustRejectSchedule(`at(${year}T00:00:00)`, createScheduleContext('Europe/Berlin'));
 });
 
-test('no suggestion is made when no expression has the same meaning', () => {
+test('a rejected schedule gets no suggestion if no valid expression has the same meaning', () => {
   for (const expression of ['0 0 12 * * ? 2028', '0 9 ? * MON 2027-2030', '0 22-2 * * 9', '0 9 31,32W * *'])
     assert.equal(mustRejectSchedule(expression).instead, undefined, expression);
 });

@@ -13,7 +13,7 @@ const stored = (format: string, fields: string): CronSchedule => ({
 });
 const detect = (format: string, fields: string) => detectReinterpretedSchedule(stored(format, fields), 'task-1', 0);
 
-test('a stored expression that is now parsed differently is reported with both meanings', () => {
+test('a stored cron expression that this version parses differently is reported with its old and new meaning', () => {
   assert.deepEqual(detect('*/5 * * * ? *', '*/5 * * * * *'), {
     schedule: '*/5 * * * ? *',
     firesAs: 'Every 5 seconds (UTC)',

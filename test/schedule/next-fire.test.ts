@@ -165,7 +165,7 @@ describe('latestFireMs after a downtime', () => {
     assert.equal(latestOf('@daily', 'UTC', known, '2026-12-31T00:00:00Z'), known);
   });
 
-  test('latestFireMs finds a fire that DST skipped right after the gap', () => {
+  test('latestFireMs finds a fire time that fell into a DST gap and was moved to the end of the gap', () => {
     const latest = latestOf('30 2 * * *', 'America/New_York', '2027-03-13T07:30:00Z', '2027-03-14T12:00:00Z');
     assert.equal(latest, '2027-03-14T07:00:00Z');
   });

@@ -101,7 +101,7 @@ describe('accepted schedule syntax', () => {
     }
   });
 
-  test('an open step over weekdays ends on Saturday', () => {
+  test('a weekday step without a range end, such as 1/2, stops at Saturday', () => {
     const fires = listFires(mustParseSchedule('0 0 * * 1/2'), '2027-01-03T00:00:00Z', 4);
     assert.deepEqual(
       fires.map((fire) => fire.slice(8, 10)),
@@ -149,7 +149,7 @@ describe('accepted schedule syntax', () => {
     }
   });
 
-  test('`@every` fires at anchor + k × every', () => {
+  test('`@every` fires at whole multiples of the interval after its start time', () => {
     const schedule = mustParseSchedule('@every 1h30m');
     assert.deepEqual(listFires(schedule, '2020-01-01T00:00:00Z', 1), ['2027-01-01T01:30:00Z']);
     assert.deepEqual(listFires(schedule, '2027-01-01T01:30:00Z', 2), ['2027-01-01T03:00:00Z', '2027-01-01T04:30:00Z']);

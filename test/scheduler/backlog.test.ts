@@ -102,7 +102,7 @@ for (const [paths, pathOf] of [
   ['one slow path', () => 'api/slow'],
   ['slow paths with ids', (index: number) => `api/slow/${index}`],
 ] as const)
-  test(`a new fast path is on time once ${paths} of its origin are known to be slow`, () => {
+  test(`a newly used fast path is called on time once ${paths} of the same origin are known to be slow`, () => {
     const tookMs = (request: SimulatedRequest) => (isHealthy(request) ? 10 : 6 * SECOND_MS);
     const { world } = createBacklog(5_000, (index) => callbackTo(`app.test/${pathOf(index)}`), { tookMs });
     world.advance(BACKLOG_AT_MS + SECOND_MS);
@@ -162,7 +162,7 @@ test('the scheduler reports where each run waits, and why', () => {
   assert.deepEqual([slow()?.depth, world.sent.filter(isHealthy).length], [400 - 64 - 3, 1]);
 });
 
-test('a task at its share of a target blocks only its own runs, and loses none of them', () => {
+test('a task that has used up its share of a target’s slots blocks only its own runs, and loses none of them', () => {
   const tookMs = (request: SimulatedRequest) => (isHealthy(request) ? 10 : 40 * SECOND_MS);
   const { world } = createBacklog(0, () => ({}), { tookMs });
   const greedy = world.create({ schedule: '* * * * * *', timeoutMs: 60_000, ...callbackTo('app.test/x') });
@@ -181,7 +181,7 @@ test('a task at its share of a target blocks only its own runs, and loses none o
   );
 });
 
-test('a job deadline and overlap replace still take effect when the named limit is full (Q5)', () => {
+test('a job deadline and the overlap policy replace still take effect when a shared concurrency limit is full (Q5)', () => {
   const world = new SchedulerSimulator({ respond: () => 200, job: () => ({ tookMs: 3_600_000, status: 'succeeded' }) });
   const jobDraft = { completion: 'report', ...callbackTo('app.test/x') } as const;
   for (const name of ['one', 'two']) world.setLimit(name, { concurrency: 1 });
@@ -194,7 +194,7 @@ test('a job deadline and overlap replace still take effect when the named limit 
 });
 
 for (const isRestart of [false, true])
-  test(`a task that is late after a ${isRestart ? 'restart' : 'failover'} catches up beside many slow targets`, () => {
+  test(`a task that is late after a ${isRestart ? 'restart' : 'failover'} catches up even while many other targets are slow`, () => {
     const tookMs = (request: SimulatedRequest) => (isHealthy(request) ? 10 : 20 * SECOND_MS);
     const { world } = createBacklog(4_000, (index) => callbackTo(`slow-${index % 2_000}.test/`), {
       tookMs,
@@ -215,7 +215,7 @@ for (const isRestart of [false, true])
     );
   });
 
-test('a backlog with staggered due times leaves queues available for other targets', () => {
+test('a backlog with staggered due times does not use up the queues that other targets need', () => {
   const { world } = createBacklog(4_000, (index) => ({
     ...callbackTo(`slow-${index % 400}.test/`),
     ...dueAt(BACKLOG_AT_MS + index),

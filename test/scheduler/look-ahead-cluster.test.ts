@@ -50,7 +50,7 @@ const waitForState = (cluster: MemoryCluster, taskId: TaskId, state: Execution['
 const sentOf = (cluster: MemoryCluster, taskId: TaskId) =>
   cluster.sent.filter(({ request }) => request.taskId === taskId);
 
-test('a run is preclaimed for a follower before it is due, and is sent once at its due time', () =>
+test('a run is assigned to a follower before it is due, and is sent once at its due time', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), inMs(2_000)));
     const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
@@ -62,7 +62,7 @@ test('a run is preclaimed for a follower before it is due, and is sent once at i
     assert.equal(sentOf(cluster, taskId).length, 1);
   }));
 
-test('preclaimed runs are still sent after the leader is killed, and no due time is missed', () =>
+test('runs claimed in advance are still sent after the leader is killed, and no due time is missed', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
     await until(
@@ -81,7 +81,7 @@ test('preclaimed runs are still sent after the leader is killed, and no due time
     for (const [at, second] of seconds.entries()) assert.equal(second, (seconds[0] ?? 0) + at * 1_000);
   }));
 
-test('when the holder of a preclaim is killed, another node sends the run with the same id', () =>
+test('when a node that claimed a run in advance is killed, another node sends the run with the same id', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
     const { attempts, executionId } = await waitForPreclaim(cluster, taskId);
@@ -93,7 +93,7 @@ test('when the holder of a preclaim is killed, another node sends the run with t
     assert.deepEqual([...new Set(sentOf(cluster, taskId).map(({ request }) => request.executionId))], [executionId]);
   }));
 
-test('changing the schedule cancels a preclaimed run, which is then not sent', () =>
+test('changing the schedule cancels a run that was claimed in advance, which is then not sent', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
     const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
@@ -110,7 +110,7 @@ test('changing the schedule cancels a preclaimed run, which is then not sent', (
     assert.deepEqual(sentOf(cluster, taskId), []);
   }));
 
-test('a pause releases a preclaim, and after a resume the run is sent on time as a new attempt', () =>
+test('a pause releases a run that was claimed in advance, and after a resume it is sent on time as a new attempt', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
     const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
@@ -124,7 +124,7 @@ test('a pause releases a preclaim, and after a resume the run is sent on time as
     assert.equal(sent?.request.attempt, 2);
   }));
 
-test('pausing all scheduling also stops preclaimed runs (I6)', () =>
+test('pausing all scheduling also stops runs that were claimed in advance (I6)', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
     const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
@@ -140,7 +140,7 @@ test('pausing all scheduling also stops preclaimed runs (I6)', () =>
     await waitForState(cluster, taskId, 'succeeded');
   }));
 
-test('a stopping node releases its preclaims immediately, and another node sends them', () =>
+test('a stopping node immediately releases the runs that it claimed in advance, and another node sends them', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
     const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
@@ -178,7 +178,7 @@ async function readClientView(cluster: MemoryCluster, taskId: TaskId) {
   };
 }
 
-test('a preclaimed run is invisible to clients until its due time, and in flight afterwards', () =>
+test('a run claimed in advance is invisible to clients until its due time, and shown as in flight afterwards', () =>
   withLookAhead(async (cluster) => {
     const received: FeedEvent[] = [];
     const { feed } = followerOf(cluster).node;
@@ -208,7 +208,7 @@ test('a preclaimed run is invisible to clients until its due time, and in flight
     assert.deepEqual(after, { nextAtMs: null, counts: [1, 1, 1, 1], isFound: true, running: 1, next: [] });
   }));
 
-test('a task that is cancelled while its run is preclaimed shows no run and sends nothing', () =>
+test('a task that is cancelled after its next run was claimed in advance shows no run and sends nothing', () =>
   withLookAhead(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
     const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);

@@ -129,12 +129,12 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
 
 const oneShotAt = (atMs: number): string => new Date(atMs).toISOString();
 
-test('the look-ahead is no longer than the send lease, and within the scanner’s horizon', () => {
+test('the look-ahead window is no longer than the send lease or the range that the due time scanner loads', () => {
   assert.ok(LOOK_AHEAD_MAX_MS <= SEND_LEASE_MS);
   assert.ok(LOOK_AHEAD_MAX_MS <= SCAN_HORIZON_MS / 2);
 });
 
-test('runs due within the look-ahead are preclaimed in order and assigned to followers', async (t) => {
+test('runs due within the look-ahead window are claimed in advance, in order, and assigned to followers', async (t) => {
   const { create, turn } = createLeader(t);
   await new Promise(setImmediate);
   create({ schedule: '* * * * * *' });
@@ -149,7 +149,7 @@ test('runs due within the look-ahead are preclaimed in order and assigned to fol
   assert.deepEqual(turn(), []);
 });
 
-test('after a backward clock step, a run that log time has already passed is not preclaimed', async (t) => {
+test('after a backward clock step, a run is not claimed in advance if the log’s timestamp is already past its due time', async (t) => {
   const { scenario, clock, create, turn } = createLeader(t);
   await new Promise(setImmediate);
   create({ schedule: oneShotAt(START_MS + 2_000) });
@@ -163,7 +163,7 @@ test('after a backward clock step, a run that log time has already passed is not
   );
 });
 
-test('no run is preclaimed while tasks are being corrected after a backward clock step', async (t) => {
+test('no run is claimed in advance while tasks are being corrected after a backward clock step', async (t) => {
   const { scenario, scheduler, create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const commit = (event: TaskEvent): void => {
@@ -179,7 +179,7 @@ test('no run is preclaimed while tasks are being corrected after a backward cloc
   assert.ok(turn().length > 0);
 });
 
-test('due runs take priority: a turn that is full of due runs makes no preclaims', async (t) => {
+test('due runs take priority: a scheduler pass that is filled by due runs claims none in advance', async (t) => {
   const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   for (let count = 0; count < CLAIM_BATCH_SIZE + 10; count += 1) {
@@ -197,7 +197,7 @@ test('due runs take priority: a turn that is full of due runs makes no preclaims
   );
 });
 
-test('preclaims leave half of all slots for due runs', async (t) => {
+test('runs claimed in advance leave half of all concurrency slots for due runs', async (t) => {
   const { create, turn, clock, scheduler } = createLeader(t);
   await new Promise(setImmediate);
   const half = (3 * BASE_IN_FLIGHT) / 2;
@@ -215,7 +215,7 @@ test('preclaims leave half of all slots for due runs', async (t) => {
   assert.equal(due, 100);
 });
 
-test('no run is preclaimed while a member is below the feature level for look-ahead', async (t) => {
+test('no run is claimed in advance while a member is below the feature level for look-ahead', async (t) => {
   const { create, turn, clock } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
   create({ schedule: '* * * * * *' });
@@ -224,7 +224,7 @@ test('no run is preclaimed while a member is below the feature level for look-ah
   assert.equal(turn().length, 1);
 });
 
-test('runs that are due close together are preclaimed in a single turn', async (t) => {
+test('runs that are due close together are claimed in advance in a single scheduler pass', async (t) => {
   const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const firstMs = START_MS + LOOK_AHEAD_MAX_MS;
@@ -234,7 +234,7 @@ test('runs that are due close together are preclaimed in a single turn', async (
   assert.equal(turn().length, 5);
 });
 
-test('preclaims are spread evenly over followers, even between runs that cannot be preclaimed', async (t) => {
+test('runs claimed in advance are spread evenly over followers, even when mixed with runs that cannot be claimed early', async (t) => {
   const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const schedule = oneShotAt(START_MS + LOOK_AHEAD_MAX_MS);
@@ -251,7 +251,7 @@ test('preclaims are spread evenly over followers, even between runs that cannot 
   );
 });
 
-test('preclaims that arrive one at a time are assigned round robin', async (t) => {
+test('runs that enter the look-ahead window one at a time are assigned to nodes round robin', async (t) => {
   const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const holders: string[] = [];
@@ -263,7 +263,7 @@ test('preclaims that arrive one at a time are assigned round robin', async (t) =
   assert.deepEqual(holders.sort(), ['n2', 'n2', 'n3', 'n3']);
 });
 
-test('preclaims count against their target’s limit, and more follow as its requests finish', async (t) => {
+test('runs claimed in advance count against their target’s limit, and more are claimed as its requests finish', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t);
   await new Promise(setImmediate);
   const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUE_MAX;
@@ -284,7 +284,7 @@ test('preclaims count against their target’s limit, and more follow as its req
   );
 });
 
-test('a run reclaimed from a lost node goes before unclaimed runs for the same target', async (t) => {
+test('a run reclaimed from a lost node is sent before unclaimed runs for the same target', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
   const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUE_MAX;
@@ -322,7 +322,7 @@ async function createBurst(t: TestContext) {
   return { ...node, last: node.scenario.taskId };
 }
 
-test('a task of another target is claimed in the first turn of a burst', async (t) => {
+test('during a burst of runs for one target, a task for another target is claimed in the first scheduler pass', async (t) => {
   const { turn, last, scheduler } = await createBurst(t);
   const first = turn();
   assert.ok(first.some(({ taskId }) => taskId === last));
@@ -330,7 +330,7 @@ test('a task of another target is claimed in the first turn of a burst', async (
   assert.equal(scheduler.parked, 1_001 - claims.length);
 });
 
-test('a finished request wakes the scheduler only once the senders’ local queue is short', async (t) => {
+test('a finished request wakes the scheduler only once the target’s queue on the sending nodes is at its low watermark', async (t) => {
   const { turn, scheduler, wakes, last } = await createBurst(t);
   const claims = [turn(), turn(), turn()].flat().filter(({ taskId }) => taskId !== last);
   const before = wakes();

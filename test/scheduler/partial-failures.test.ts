@@ -11,7 +11,7 @@ const [FROM = 1, THROUGH = FROM] = (process.env.FAILURES ?? (isThorough ? '60' :
   .map(Number);
 
 for (let seed = FROM; seed <= THROUGH; seed += 1)
-  test(`healthy tasks lose no run to poison tasks, and retry policies are enforced (FAILURES=${seed}-${seed})`, () => {
+  test(`healthy tasks lose no run because of tasks that always fail, and retry policies are enforced (FAILURES=${seed}-${seed})`, () => {
     const violations = findViolations(drawScenario(seed));
     assert.ok(violations.length === 0, violations.join('\n'));
   });

@@ -7,7 +7,7 @@ import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUE_MAX } from '../../src/schedule
 import { until } from '../e2e/node-process.ts';
 import { createTaskOn, withNode } from '../support/running-node.ts';
 
-test('a path uses the slow lane until it responds quickly, then counts as fast for a while', () => {
+test('a URL path is queued as slow until it responds quickly, and then counts as fast for a while', () => {
   const speeds = new PathSpeeds();
   const lanesAt = (nowMs: number) =>
     ['/report', '/report?of=2', '/'].map((path) => speeds.laneOf('http://a', `http://a${path}`, nowMs));

@@ -71,14 +71,14 @@ for (const [policy, caughtUp] of POLICIES) {
   const name = JSON.stringify(policy);
   const later = caughtUp.filter((minute) => minute > 0);
 
-  test(`a preclaimed run counts as missed if its node is killed just before it is due: ${name}`, async () => {
+  test(`a run claimed in advance counts as missed if its node is killed just before it is due: ${name}`, async () => {
     const { advanceTo, stayDownUntil, sent } = await startClusterWithTask(['n1'], policy);
     await advanceTo(DUE_MS - 100);
     await stayDownUntil(RESTART_AT_MS);
     assert.deepEqual(await sent(), caughtUp);
   });
 
-  test(`a preclaimed run counts as missed if its machine is suspended past the due time: ${name}`, async () => {
+  test(`a run claimed in advance counts as missed if its machine is suspended past the due time: ${name}`, async () => {
     const { clock, advanceTo, sent } = await startClusterWithTask(['n1'], policy);
     await advanceTo(DUE_MS - 100);
     await clock.jump(RESTART_AT_MS - clock.nowMs());

@@ -52,7 +52,7 @@ function lastEntry(scenario: Scenario): EntryContent {
   return entry;
 }
 
-test('a claim that ends while a new leader is still counting open claims leaks no slot', (t) => {
+test('a run that ends while a new leader is still counting in-flight runs leaks no concurrency slot', (t) => {
   const scenario = createClaimedScenario();
   const scheduler = createScheduler(t, scenario);
   scheduler.startCounting();
@@ -64,7 +64,7 @@ test('a claim that ends while a new leader is still counting open claims leaks n
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('a request that ends before its result is committed leaks no slot while a new leader counts claims', (t) => {
+test('a request that ends before its result is committed leaks no slot while a new leader counts in-flight runs', (t) => {
   const scenario = createClaimedScenario();
   const scheduler = createScheduler(t, scenario);
   scheduler.startCounting();
@@ -74,7 +74,7 @@ test('a request that ends before its result is committed leaks no slot while a n
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('the scheduler ignores a claim that is adopted after its term has ended', (t) => {
+test('the scheduler ignores an in-flight run that it is given after its leadership term has ended', (t) => {
   const scenario = createClaimedScenario();
   const scheduler = createScheduler(t, scenario);
   scheduler.startCounting();
@@ -85,7 +85,7 @@ test('the scheduler ignores a claim that is adopted after its term has ended', (
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('a new leader does not know which nodes may still send until one lease has passed (I6)', (t) => {
+test('a new leader treats the set of nodes that may still send as unknown until one send lease has passed (I6)', (t) => {
   const scenario = createClaimedScenario();
   let nowMs = 0;
   const scheduler = createScheduler(t, scenario, () => nowMs);
@@ -114,7 +114,7 @@ test('a late result from this node does not free the slot of the next attempt on
 });
 
 for (const completion of ['response', 'report'] as const)
-  test(`a lost node counts as a claim holder until its lease has expired (I6): ${completion}`, (t) => {
+  test(`a lost node counts as possibly still sending its claimed run until its send lease has expired (I6): ${completion}`, (t) => {
     const scenario = createClaimedScenario({ completion });
     let nowMs = 0;
     const scheduler = createScheduler(t, scenario, () => nowMs);

@@ -71,7 +71,7 @@ function createPool(limits?: Readonly<Record<string, number>>) {
   return { core, progress, eligibleAfter, senders, reported, open, fill };
 }
 
-test('the sender pool assigns claims round robin, and skips nodes that the caller excludes', () => {
+test('the sender pool assigns runs to nodes round robin, and skips nodes that the caller excludes', () => {
   const { senders } = createPool();
   senders.refresh();
   const next = (isAllowed?: (nodeId: string) => boolean) => senders.next(isAllowed)?.nodeId;
@@ -85,7 +85,7 @@ test('the sender pool assigns claims round robin, and skips nodes that the calle
   assert.deepEqual([senders.eligibleCount, senders.memberCount], [2, 2]);
 });
 
-test('a restarted node gets no claims until its new incarnation is recorded', () => {
+test('a restarted node is assigned no runs until its restart is recorded in the log', () => {
   const { eligibleAfter, reported } = createPool();
   assert.equal(eligibleAfter(), 'n1 n2');
   reported.start = 2;
@@ -94,7 +94,7 @@ test('a restarted node gets no claims until its new incarnation is recorded', ()
   assert.equal(eligibleAfter(), 'n1 n2', 'a transport may not report incarnations');
 });
 
-test('a node with too much replication lag gets no claims until it has caught up', () => {
+test('a node with too much replication lag is assigned no runs until it has caught up', () => {
   const { core, progress, eligibleAfter } = createPool();
   progress.appliedIndex = 100;
   assert.equal(eligibleAfter(), 'n1 n2');
@@ -112,7 +112,7 @@ test('a node with too much replication lag gets no claims until it has caught up
   assert.equal(eligibleAfter(), 'n1');
 });
 
-test('a node that has not responded to this leader yet gets no claims, but is not declared lost', () => {
+test('a node that has not responded to this leader yet is assigned no runs, but is not declared lost', () => {
   const { progress, eligibleAfter, senders } = createPool();
   const holder = { nodeId: 'n2', incarnation: 1, instance: 'i' };
   progress.hasResponded = false;
@@ -122,7 +122,7 @@ test('a node that has not responded to this leader yet gets no claims, but is no
   assert.equal(eligibleAfter(), 'n1 n2');
 });
 
-test('a node that was unresponsive before the election is lost, but its incarnation is still current', () => {
+test('a node that was unresponsive before the election is declared lost, but is not assumed to have restarted', () => {
   const { core, progress, eligibleAfter, senders } = createPool();
   const holder = { nodeId: 'n2', incarnation: 1, instance: 'i' };
   progress.hasResponded = false;
@@ -156,7 +156,7 @@ test('after its own stall, a leader declares no node lost until it has had time 
   assert.equal(senders.isLost(holder), false);
 });
 
-test('a node that is receiving a snapshot gets no claims', () => {
+test('a node that is receiving a snapshot is assigned no runs', () => {
   const { core, progress, eligibleAfter } = createPool();
   progress.appliedIndex = core.appliedIndex;
   progress.state = 'snapshot';
@@ -165,7 +165,7 @@ test('a node that is receiving a snapshot gets no claims', () => {
   assert.equal(eligibleAfter(), 'n1 n2');
 });
 
-test('a claim of another instance with the same node id and incarnation counts as lost', () => {
+test('a run claimed by another data directory instance counts as lost, even with the same node id and incarnation', () => {
   const { senders } = createPool();
   const holder = { nodeId: 'n2', incarnation: 1 };
   assert.equal(senders.isLost({ ...holder, instance: 'i' }), false);
@@ -175,12 +175,12 @@ test('a claim of another instance with the same node id and incarnation counts a
   assert.equal(senders.isLost(holder), false);
 });
 
-test('a claim records the instance of its node', () => {
+test('a claim on a run records the data directory instance id of the claiming node', () => {
   const { senders } = createPool();
   assert.deepEqual(senders.next(), { nodeId: 'n2', incarnation: 1, instance: 'i' });
 });
 
-test('a claim without an instance belongs to an earlier incarnation if it predates the current one', () => {
+test('a claim without an instance id counts as made before a restart if it predates the node’s latest start', () => {
   const meta = { nodes: { n2: { instance: 'i', incarnation: 1, startedAtMs: 500 } } } as unknown as StateMeta;
   const attemptAt = (claimedAtMs: number, instance?: string): Attempt =>
     ({ nodeId: 'n2', incarnation: 1, claimedAtMs, ...(instance === undefined ? {} : { instance }) }) as Attempt;
@@ -189,7 +189,7 @@ test('a claim without an instance belongs to an earlier incarnation if it predat
   assert.equal(isFromEarlierIncarnation(attemptAt(499, 'i'), meta), false);
 });
 
-test('a rate limit stays with its node while that is eligible and not failing, and goes to the leader last', () => {
+test('a rate limit stays assigned to its node while that node is eligible and not failing, and the leader is the last choice', () => {
   const { senders, progress } = createPool();
   const chooseOwner = (before?: string, isFailing = false) => {
     senders.refresh();
@@ -201,7 +201,7 @@ test('a rate limit stays with its node while that is eligible and not failing, a
   assert.deepEqual([chooseOwner(), chooseOwner('n2'), chooseOwner('n1', true)], ['n1', 'n1', 'n1']);
 });
 
-test('a node gets two claims per slot, and nodes with a free slot come first', () => {
+test('a node is assigned up to two runs per concurrency slot, and nodes with a free slot are preferred', () => {
   const { senders, open, fill } = createPool({ 'n1/i': 4, 'n2/i': 20 });
   const chosen = fill(() => senders.next());
   assert.deepEqual(open, { n1: 8, n2: 40 });
@@ -210,7 +210,7 @@ test('a node gets two claims per slot, and nodes with a free slot come first', (
   assert.deepEqual(open, { n1: 16, n2: 80 }, 'a rate limit stays with its node for longer');
 });
 
-test('a node gets one preclaim per slot', () => {
+test('a node is assigned at most one run in advance per concurrency slot', () => {
   const { senders, open, fill } = createPool({ 'n1/i': 4, 'n2/i': 20 });
   fill(() => senders.nextForPreclaim());
   assert.deepEqual(open, { n1: 4, n2: 20 });

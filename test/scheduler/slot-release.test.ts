@@ -18,7 +18,7 @@ import { Scenario, START_MS } from '../tasks/scenario.ts';
  * reports that the slot is free again.
  */
 
-test('a slot is released if its request ended before the election and its task is cancelled before the report', async (t) => {
+test('a slot is released if its request ended before an election and its task is cancelled before the result is reported', async (t) => {
   const scenario = new Scenario().create();
   scenario.at(scenario.task.nextAtMs ?? 0);
   assert.ok(scenario.claim() !== null);

@@ -149,7 +149,7 @@ test('an operator can raise the concurrency of a slow target and reset it', asyn
   }
 });
 
-test('jobs queue at the leader instead of a sender, because a lost claim would wait for its deadline', async () => {
+test('runs with completion: report queue at the leader, not at a sender, where a lost one would wait for its deadline', async () => {
   const slow = await startSlowTarget();
   try {
     await withNode(async (node) => {

@@ -52,7 +52,7 @@ async function peek(promise: Promise<boolean>): Promise<boolean | 'waits'> {
   return await Promise.race([promise, new Promise<'waits'>((resolve) => setImmediate(resolve, 'waits'))]);
 }
 
-test('the change barrier resolves when each holder has applied the change or its lease has expired', async () => {
+test('the change barrier resolves when each node with a claimed run has applied the change or its lease has expired', async () => {
   const { barrier, peer, advanceMs } = createLeader();
   peer('n2').readConfirmedAtMs = 10_000;
   peer('n3').readConfirmedAtMs = 10_000;
@@ -64,7 +64,7 @@ test('the change barrier resolves when each holder has applied the change or its
   assert.equal(await peek(both), true);
 });
 
-test('the change barrier ignores lease renewals by a lagging holder after the change (I6)', async () => {
+test('the change barrier ignores later lease renewals by a node that has not applied the change yet (I6)', async () => {
   const { barrier, peer, advanceMs } = createLeader();
   peer('n2').appliedIndex = 7;
   peer('n3').readConfirmedAtMs = 10_000;
@@ -88,7 +88,7 @@ test('the change barrier resolves to false when the leader steps down (I6)', asy
   assert.equal(await peek(waiting), false);
 });
 
-test('a stopped change barrier resolves to false unless there are no holders', async () => {
+test('a stopped change barrier resolves to false, unless no node has a claimed run to wait for', async () => {
   const { barrier, peer } = createLeader();
   peer('n2').readConfirmedAtMs = 10_000;
   const waiting = barrier.waitForSenders(7, ['n2']);
@@ -98,7 +98,7 @@ test('a stopped change barrier resolves to false unless there are no holders', a
   assert.equal(await peek(barrier.waitForSenders(7, [])), true);
 });
 
-test('the change barrier waits for the lease of a holder that was removed from the cluster', async () => {
+test('the change barrier waits for the lease of a node that has a claimed run but was removed from the cluster', async () => {
   const { barrier, peer, members, advanceMs } = createLeader();
   peer('n2').readConfirmedAtMs = 9_999;
   members('n1', 'n3');
@@ -109,7 +109,7 @@ test('the change barrier waits for the lease of a holder that was removed from t
   assert.equal(await peek(waiting), true);
 });
 
-test('with unknown holders, the change barrier waits for a recently removed member but not for a new one', async () => {
+test('if the claiming nodes are unknown, the change barrier waits for a recently removed member but not for a new one', async () => {
   const { barrier, peer, members, advanceMs } = createLeader();
   for (const name of ['n2', 'n3']) peer(name).appliedIndex = 7;
   members('n1', 'n2');

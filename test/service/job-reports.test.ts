@@ -100,7 +100,7 @@ test('with overlap replace, the next run cancels a running job that holds the li
   });
 });
 
-test('a job that misses its deadline is retried, and the first attempt’s report is then late', async () => {
+test('a job that misses its deadline is retried, and a report from the first attempt is then rejected as late', async () => {
   await withCluster(async (cluster) => {
     const retry = { attempts: 5, backoffMs: 10, backoffMaxMs: 10 };
     const taskId = await createJob(leaderOf(cluster), { deadlineMs: 1_000, retry });

@@ -70,7 +70,7 @@ for (const overlap of ['allow', 'queue'] as const) {
     }));
 }
 
-test('skipping a run that another node has preclaimed prevents it from being sent', () =>
+test('skipping a run that another node has claimed in advance prevents it from being sent', () =>
   withCluster(async (cluster) => {
     const dueAtMs = Date.now() + 2_500;
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), new Date(dueAtMs).toISOString()));

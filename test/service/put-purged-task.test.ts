@@ -19,7 +19,7 @@ async function put(node: SchedulerNode, changes: Partial<TaskDraft>) {
   return { result: outcome.put?.result, state, isOver, finishedAtMs, runCount };
 }
 
-test('a put for an instant more than a week ago reports the task as finished without creating it', async () => {
+test('a put of a one-off task more than a week in the past reports it as finished without creating it', async () => {
   await withNode(async (node) => {
     const daysAgo = (days: number): string =>
       new Date(Math.floor(Date.now() / 1_000) * 1_000 - days * DAY_MS).toISOString();

@@ -47,7 +47,7 @@ const taskOf = ({ dueStep, text, url, key }: Reminder) => ({
   callback: { url, body: { key, text } },
 });
 
-test('every customer of a shop gets each reminder once, at the latest time and with the latest text', async (t) => {
+test('in a simulated online shop, every customer gets each reminder once, with its most recently set time and text', async (t) => {
   const random = createRandom(Number(SHOP_SEED), 'shop');
   const served = await serveCluster(['n1'], START_MS);
   served.cluster.enableCompaction();

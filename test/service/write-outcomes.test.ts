@@ -124,7 +124,7 @@ test('the outcome of a creation without a response is recovered from the local l
   assert.deepEqual([late.task.version, late.task.definition.name], [1, 'mine']);
 });
 
-test('while a member is older, timeouts are rejected and text bodies use the older encoding', async () => {
+test('while a member runs an older version, task timeouts are rejected and text bodies use the older encoding', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, FEATURE_LEVELS.runs - 1);
   try {
     await waitUntilClusterReady(cluster);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { applyPatch } from './mutant.ts';
 import { MUTANTS } from './mutants.ts';
 
-test('every mutant has a unique name, and its patches apply to the current sources', () => {
+test('every mutation testing mutant has a unique name, and its patches apply to the current sources', () => {
   for (const { name, patches } of MUTANTS) {
     const sources = new Map<string, string>();
     for (const patch of patches) {

@@ -35,7 +35,7 @@ function countFalseAbsences(isHealed: boolean): number {
   return count;
 }
 
-test('simulated probes report a running host as absent only while faults are active', () => {
+test('the simulated liveness probe falsely reports a running host as absent only while faults are being injected', () => {
   assert.ok(countFalseAbsences(false) > 0);
   assert.equal(countFalseAbsences(true), 0);
 });

@@ -81,7 +81,7 @@ describe('the data directory', () => {
     assert.equal(readFileSync(identityPaths(directory)[0], 'utf8'), before);
   });
 
-  test('the store format is raised before a newer feature level is written, and never decreases', () => {
+  test('the data directory format version is raised before a newer feature level is written, and never decreases', () => {
     const formats = (): unknown[] =>
       identityPaths(directory).map((file) => parseChecksummedJson(readFileSync(file, 'utf8'))?.format);
     const configurationEntry = (index: number, featureLevel: number) =>
@@ -110,7 +110,7 @@ describe('the data directory', () => {
     assert.deepEqual(formats(), [STORE_FORMAT, STORE_FORMAT]);
   });
 
-  test('a data directory opens if one identity copy is corrupt or missing, but not if both are', () => {
+  test('a data directory opens if one of the two identity files is corrupt or missing, but not if both are', () => {
     const { instance, incarnation: firstStart } = identityOf();
     const [first, second] = identityPaths(directory);
     let incarnation: number = firstStart;

@@ -16,7 +16,7 @@ for (const outcome of ['lost', 'written'] as const)
 
 const isCorruption = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'damaged';
 
-test('the in-memory log store detects a lost tail unless the guard is lost too', () => {
+test('the in-memory log store detects a lost tail, unless its guard record was rolled back too', () => {
   for (const guardToo of [false, true]) {
     const disk = createMemoryLogDisk();
     openMemoryLogStore(disk).persist({ entries: logEntries(1, 10) });

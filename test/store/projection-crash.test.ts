@@ -45,7 +45,7 @@ describe('projection crash safety', () => {
     return appliedIndex;
   }
 
-  test('after a crash at any system call, state.db holds the state and index of some flush (known bug 29)', async (t) => {
+  test('after a crash at any system call, state.db holds the state and log index of one complete flush (known bug 29)', async (t) => {
     const seenIndexes = new Set<number>();
     const crashPoints = await checkEachCrashPoint({
       script: WRITER,
@@ -93,7 +93,7 @@ describe('projection crash safety', () => {
     assert.ok(reported >= 2);
   });
 
-  test('after a crash during a replacement, state.db is the intact old state or snapshot (§7)', async (t) => {
+  test('after a crash while a snapshot replaces the state, state.db is either the intact old state or the snapshot (§7)', async (t) => {
     const sourceDirectory = temporaryDirectory();
     const source = await openManualFlushProjection(sourceDirectory);
     for (let index = 1; index <= 5; index += 1) await applyToProjection(source, index, bulkEntry(index));

@@ -192,7 +192,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     await assert.rejects(restoreStore(plain, target, testNode), isRefused, 'a state is no backup');
   });
 
-  test('a crash during a restore leaves an empty, a rejected or a fully restored directory', async (t) => {
+  test('a crash during a restore leaves a directory that is empty, rejected at startup, or fully restored', async (t) => {
     await makeStore([], entries.length);
     await backup();
     removeDirectory(directory);

@@ -266,7 +266,7 @@ describe('backfill runs', () => {
   });
 });
 
-test('a backfill scan counts a replaced run as run, but not a withdrawn preclaim', () => {
+test('a backfill scan counts a run that was replaced as already run, but not one whose advance claim was withdrawn', () => {
   const given = hourly({ overlap: 'replace' });
   given.at(START_MS + HOUR_MS).claim();
   given.after(HOUR_MS).claim();

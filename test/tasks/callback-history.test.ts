@@ -73,7 +73,7 @@ test('replacing a plaintext secret with a reference removes it from all earlier 
   assert.doesNotMatch(JSON.stringify(plaintext.scenario.task), /sesame/);
 });
 
-test('the callback of a run is unknown once the history has evicted the change', () => {
+test('the callback sent for a run is reported as unknown once the task history has evicted the change that replaced it', () => {
   const { scenario, fire, change, callbackOfRun } = createFixture();
   const pause = (times: number) => {
     for (let time = 0; time < times; time += 1)
@@ -102,7 +102,7 @@ test('the callback of a run is unknown if an older version recorded the change t
   assert.deepEqual([callbackOfRun(1), callbackOfRun(2)?.body], [null, '2']);
 });
 
-test('during an upgrade no callback is retained, and an earlier run’s callback is reported as unknown', () => {
+test('during a rolling upgrade, replaced callbacks are not retained, so an earlier run’s callback is reported as unknown', () => {
   const { scenario, fire, change, callbackOfRun } = createFixture(callback(), FEATURE_LEVELS.runs);
   fire();
   change(callback({ body: '2' }));

@@ -73,7 +73,7 @@ test('an update is rejected if the task has finished in the meantime (I5)', () =
   assert.equal(given.apply(update)[0]?.applied, false);
 });
 
-test('an update that races with a claim does not restore the claimed due time (I5)', () => {
+test('an update that races with a claim does not make the claimed due time due again (I5)', () => {
   const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 1_000);
   const update = decideRename(given);
   assert.ok(given.claim() !== null);

@@ -175,7 +175,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     assert.equal(scenario.task.nextAtMs, START_MS + 21 * MINUTE);
   });
 
-  test('a clock correction counts a run that overlap replace cancelled as sent', () => {
+  test('a clock correction treats a run that was cancelled by the overlap policy replace as already sent', () => {
     const scenario = new Scenario().create({ schedule: '* * * * *', overlap: 'replace' });
     stepClock(scenario, START_MS, START_MS + HOUR);
     const early = [1, 2, 3].map((minute) => {
@@ -193,7 +193,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     );
   });
 
-  test('a clock correction counts all due times that pruned runs may have covered as sent', () => {
+  test('a clock correction treats due times as already sent if their runs may have been deleted by retention', () => {
     const scenario = new Scenario().create({ schedule: '* * * * * *' });
     stepClock(scenario, START_MS, START_MS + HOUR);
     const early = scenario.fireUntil(START_MS + HOUR + 2 * MINUTE);
@@ -226,7 +226,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     assert.equal(isPreclaimed(scenario.run(1)), false);
   });
 
-  test('a preclaim that was not due even by the wrong clock fires at its real due time', () => {
+  test('a run claimed in advance that was not due even by the wrong clock fires at its real due time', () => {
     const scenario = new Scenario().create({ schedule: '0 * * * *' });
     stepClock(scenario, START_MS, START_MS + 2 * HOUR - 2 * SECOND);
     scenario.fireUntil(START_MS + 2 * HOUR - 2 * SECOND);
@@ -237,7 +237,7 @@ describe('a clock that runs ahead and is then corrected', () => {
   });
 
   for (const outcome of [{ kind: 'lost' }, { kind: 'withheld', changed: true }] as const)
-    test(`a preclaim that became due by the wrong clock and is then ${outcome.kind} is resent immediately`, () => {
+    test(`a run claimed in advance that became due by the wrong clock and is then ${outcome.kind} is resent immediately`, () => {
       const scenario = new Scenario().create({ schedule: '0 * * * *' });
       stepClock(scenario, START_MS, START_MS + HOUR - 2 * SECOND);
       assert.ok(scenario.claim(2 * SECOND));
@@ -252,7 +252,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     });
 });
 
-test('after a clock correction, only preclaims that were due by the wrong clock are visible to clients', () => {
+test('after a clock correction, runs claimed in advance are visible to clients only if they were due by the wrong clock', () => {
   const scenario = new Scenario().create({ schedule: '* * * * * *' });
   stepClock(scenario, START_MS, START_MS + HOUR);
   while (scenario.claim(2 * SECOND) !== null);
@@ -326,7 +326,7 @@ describe('a clock that runs behind and is then corrected', () => {
     );
   });
 
-  test('a task created while the clock was behind fires for later due times and for its explicit instant', () => {
+  test('a task created while the clock was behind fires for later due times, and a one-off task still fires at its time', () => {
     const scenario = stepForward(createWhileBehind({ schedule: '7 * * * *' }));
     assert.deepEqual(fires(scenario), [12 * 60 + 7, 13 * 60 + 7]);
     const once = stepForward(createWhileBehind({ schedule: String((START_MS + 11 * HOUR + 30 * MINUTE) / SECOND) }));
@@ -390,7 +390,7 @@ test('a clock correction still applies if retention has deleted one of its runs 
   assert.deepEqual(scenario.apply(decision), [{ applied: true }]);
 });
 
-test('a clock correction clears a postponement and corrects the time of the last success', () => {
+test('a clock correction clears a postponed run’s delay and corrects the time of the task’s last success', () => {
   const scenario = new Scenario().create({ schedule: '* * * * *' });
   scenario.fireUntil(START_MS + 10 * MINUTE);
   stepClock(scenario, scenario.nowMs, scenario.nowMs + 10 * DAY);
@@ -422,7 +422,7 @@ test('time that the clock jumped over does not count towards retention ages', ()
   assert.equal(scenario.state.meta().logTimeMs, START_MS);
 });
 
-test('after a clock correction, an earlier schedule change hides no due times', () => {
+test('after a clock correction, a schedule change made before it causes no due times to be skipped', () => {
   const { task } = new Scenario().create({ schedule: '* * * * * *' });
   const [atMs, by] = [START_MS + 20_000, 'client'];
   const change = { atMs, type: 'TaskUpdated', by, changed: ['schedule'], before: { schedule: '@daily' } };
@@ -442,7 +442,7 @@ test('a schedule that was changed while the clock was ahead follows the correcte
   assert.deepEqual(minutesOf(scenario.fireUntil(START_MS + 6 * 60 * SECOND)), [2, 4, 6]);
 });
 
-test('a forward step that is shorter than the step back skips no due time in the future', () => {
+test('a forward clock step that is shorter than the preceding backward step skips no future due time', () => {
   const scenario = new Scenario();
   stepClock(scenario, START_MS + MINUTE, START_MS);
   scenario.after(10 * SECOND).create({ schedule: '* * * * * *' });
@@ -450,7 +450,7 @@ test('a forward step that is shorter than the step back skips no due time in the
   assert.deepEqual(scenario.fireUntil(START_MS + 67 * SECOND), [START_MS + 66 * SECOND, START_MS + 67 * SECOND]);
 });
 
-test('a schedule that is changed after a small step back has no gap after its first run', () => {
+test('a schedule that is changed after a small backward clock step skips no due time after its first run', () => {
   const scenario = new Scenario()
     .at(START_MS + 8 * SECOND)
     .create({ schedule: '@hourly' })

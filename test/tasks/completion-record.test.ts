@@ -16,7 +16,7 @@ function createCompletedTask(): Scenario {
   return given;
 }
 
-test('the last run of a task does not store a completion record, which is synthesized on read', () => {
+test('the TaskCompleted history record is not stored after a task’s last run, but derived when the history is read', () => {
   const { task } = createCompletedTask();
   assert.deepEqual(
     task.records.map(({ type }) => type),
@@ -37,7 +37,7 @@ test('a completed task that runs again keeps each completion in its history', ()
   ]);
 });
 
-test('the completion record is stored immediately in entries of older versions', () => {
+test('the TaskCompleted history record is stored immediately when log entries use an older version', () => {
   const given = createCompletedTask();
   const state = new InMemoryEntities();
   for (const entry of given.entries) applyEntry(state, { ...entry, v: FEATURE_LEVELS.runs - 1 });

@@ -150,7 +150,7 @@ test('a success with a response excerpt is encoded compactly, but in full for ve
   assert.deepEqual(JSON.parse(textOf(FEATURE_LEVELS.compactExcerpts - 1)).pairs, pairs);
 });
 
-test('an irregular claim or success round-trips through the codec unchanged', () => {
+test('a claim or success that does not fit the compact encoding round-trips through the codec unchanged', () => {
   const [claimed, succeeded] = decideFire({ nodeId: 'n1', incarnation: 1 }, 200, null);
   assert.ok(claimed !== undefined && succeeded !== undefined);
   const [claim] = claimed.events;

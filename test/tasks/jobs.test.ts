@@ -93,7 +93,7 @@ describe('asynchronous jobs', () => {
     assert.deepEqual(classifyReport(at.run(1), 1, 'succeeded'), { late: 'the run was cancelled' });
   });
 
-  test('a running job lets a task without further due times be resumed', () => {
+  test('a paused task with no further due times can be resumed while its job is still running', () => {
     const at = new Scenario().create({ completion: 'report', schedule: new Date(START_MS + 1_000).toISOString() });
     at.after(1_000).claim();
     at.outcome(1, JOB_ACCEPTED);

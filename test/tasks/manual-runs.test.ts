@@ -18,7 +18,7 @@ test('SkipRun skips the next run once, even if the request is repeated', () => {
   assert.deepEqual([skipped?.by, skipped?.fromMs, skipped?.throughMs], ['test', next, next]);
 });
 
-test('SkipRun is rejected at the limit of skipped runs until their due times have passed', () => {
+test('SkipRun is rejected once the limit of skipped future runs is reached, until their due times have passed', () => {
   const given = new Scenario().create();
   const next = () => given.when(skip(given.task.nextAtMs ?? 0));
   for (let skipped = 0; skipped < SKIPPED_RUNS_MAX; skipped += 1) assert.equal(next(), null);
@@ -50,7 +50,7 @@ test('a new schedule fires before and after a skipped due time, but not at it', 
   assert.equal(given.task.sentEarly, undefined);
 });
 
-test('SkipRun withdraws a run that a node has already preclaimed', () => {
+test('SkipRun withdraws a run that a node has already claimed in advance', () => {
   const given = new Scenario().create().after(MINUTE_MS - 500);
   given.claim(1_000);
   assert.equal(given.when(skip(START_MS + MINUTE_MS)), null);

@@ -52,7 +52,7 @@ const createMinutelyTask = (
     ...fields,
   });
 
-test('consecutive failures create one notification, and a success or an update resets that', () => {
+test('consecutive failures create only one notification, until a success or a task update resets the failure state', () => {
   const given = createMinutelyTask({
     onFailure: { url: NOTIFY_URL },
     name: 'n',

@@ -34,7 +34,7 @@ describe('misfire policies for a minutely task after a two-hour downtime', () =>
     assert.deepEqual([missed?.type, missed?.fromMs], ['DueTimesSkipped', START_MS + MINUTE_MS]);
   });
 
-  test('misfire skip still sends a due time that is less than ten seconds old', () => {
+  test('misfire skip still sends a run that is less than ten seconds late', () => {
     const given = new Scenario().create({ misfire: 'skip' }).at(START_MS + 2 * HOUR_MS + 5_000);
     assert.deepEqual(fireAll(given), [120]);
   });
@@ -49,7 +49,7 @@ describe('misfire policies for a minutely task after a two-hour downtime', () =>
     assert.equal(fireAll(afterDowntime({ misfire: 'all' })).length, 100);
   });
 
-  test('misfire skip still sends an instant that had just passed when the task was created', () => {
+  test('misfire skip still sends a one-time task whose time had just passed when it was created', () => {
     const schedule = new Date(START_MS - 30_000).toISOString();
     assert.deepEqual(fireAll(new Scenario().create({ schedule, misfire: 'skip' })), [-0.5]);
   });

@@ -24,8 +24,8 @@ const createWithTwoPreclaims = (version = ENTRY_VERSION, more: Partial<TaskDraft
   return given;
 };
 
-describe('preclaiming', () => {
-  test('preclaims take the due times within the look-ahead in order and advance the task (I5)', () => {
+describe('claiming runs in advance', () => {
+  test('due times within the look-ahead window are claimed in advance, in order, and advance the task (I5)', () => {
     const given = createWithTwoPreclaims();
     assert.deepEqual(
       [1, 2].map((run) => given.run(run).scheduledAtMs),
@@ -35,13 +35,13 @@ describe('preclaiming', () => {
     assert.equal(given.run(1).late, false);
   });
 
-  test('an at-most-once task is not preclaimed', () => {
+  test('a run of an at-most-once task is not claimed in advance', () => {
     const given = new Scenario().create({ schedule: EVERY_SECOND, delivery: 'at_most_once' });
     assert.equal(given.claim(AHEAD_MS), null);
     assert.ok(given.after(SECOND).claim(AHEAD_MS));
   });
 
-  test('a released or lost preclaim is claimed again at its due time and not before', () => {
+  test('a run whose advance claim was released or lost is claimed again at its due time, and not before', () => {
     const given = createWithTwoPreclaims().after(300);
     given.outcome(1, withheld);
     given.outcome(2, { kind: 'lost' });
@@ -52,14 +52,14 @@ describe('preclaiming', () => {
     assert.equal(given.run(1).late, false);
   });
 
-  test('a released preclaim is marked late when it is claimed again well after its due time', () => {
+  test('a run whose advance claim was released is marked late if it is claimed again well after its due time', () => {
     const given = createWithTwoPreclaims();
     given.outcome(1, withheld);
     given.at(at(SECOND) + LATE_AFTER_MS + 1).claimAttempt(1);
     assert.equal(given.run(1).late, true);
   });
 
-  test('a preclaimed run that was sent on time is not marked late by a late retry', () => {
+  test('a run claimed in advance and sent on time is not marked late by a late retry', () => {
     const given = createWithTwoPreclaims().at(at(SECOND));
     given.outcome(1, responseOutcome(500));
     given.after(60_000).claimAttempt(1);
@@ -67,8 +67,8 @@ describe('preclaiming', () => {
   });
 });
 
-describe('preclaimed runs', () => {
-  test('a preclaimed run has the state held, or attempting in version 8 entries', () => {
+describe('runs claimed in advance', () => {
+  test('a run claimed in advance has the state held, or attempting in version 8 log entries', () => {
     assert.equal(createWithTwoPreclaims().run(1).state, 'held');
     const before = createWithTwoPreclaims(FEATURE_LEVELS.preclaimState - 1);
     assert.equal(before.run(1).state, 'attempting');
@@ -92,7 +92,7 @@ describe('preclaimed runs', () => {
     return given;
   };
 
-  test('with misfire skip, a preclaim lost in a downtime is skipped with the reason node_lost', () => {
+  test('with misfire skip, a run whose advance claim was lost in a downtime is skipped with the reason node_lost', () => {
     const given = afterDowntime('skip', MISFIRE_AFTER_MS + 1);
     assert.ok(given.skipMissedRun(1));
     assert.equal(given.run(1).state, 'skipped');
@@ -104,7 +104,7 @@ describe('preclaimed runs', () => {
     );
   });
 
-  test('a preclaim lost in a downtime is sent if it is no misfire, or among the newest 100 with misfire all', () => {
+  test('a run whose advance claim was lost in a downtime is sent if it is not a misfire, or among the newest 100 with misfire all', () => {
     const withLater = (missed: number): Scenario => afterDowntime('all', (missed + 1) * SECOND + MISFIRE_AFTER_MS);
     for (const given of [afterDowntime('skip', MISFIRE_AFTER_MS), withLater(99)]) {
       assert.equal(given.skipMissedRun(1), null);
@@ -113,13 +113,13 @@ describe('preclaimed runs', () => {
     assert.ok(withLater(100).skipMissedRun(1));
   });
 
-  test('a lost preclaim is due before the later due times that were missed with it', () => {
+  test('a run whose advance claim was lost is due before the later due times that were missed in the same downtime', () => {
     const given = afterDowntime('all', 60_000);
     assert.equal(given.run(1).nextAttemptAtMs, at(SECOND));
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
   });
 
-  test('with misfire latest, a preclaim is sent after a downtime only if no later due time was missed', () => {
+  test('with misfire latest, a run claimed in advance is sent after a downtime only if no later due time was missed', () => {
     for (const outcome of [withheld, { kind: 'lost' }] as const)
       for (const isFirst of [true, false]) {
         const given = new Scenario().create({ schedule: '* * * * *' }).at(at(59_600));
@@ -147,14 +147,14 @@ describe('preclaimed runs', () => {
     return given;
   }
 
-  test('a preclaim is marked due only between its due time and the misfire threshold', () => {
+  test('a run claimed in advance is marked as due only between its due time and the misfire threshold', () => {
     const isMarkedDue = (ms: number): boolean =>
       decidePreclaimDue(createWithTwoPreclaims().run(1), at(SECOND + ms)) !== null;
     assert.deepEqual([-1, 0, MISFIRE_AFTER_MS, MISFIRE_AFTER_MS + 1].map(isMarkedDue), [false, true, true, false]);
     assert.equal(decidePreclaimDue(markFirstRunDue(createWithTwoPreclaims()).run(1), at(3 * SECOND)), null);
   });
 
-  test('a preclaim that was in flight when all nodes were lost is resent under every misfire policy', () => {
+  test('a run claimed in advance that was in flight when all nodes were lost is resent under every misfire policy', () => {
     for (const misfire of ['skip', 'latest', 'all'] as const) {
       const given = markFirstRunDue(createWithTwoPreclaims(ENTRY_VERSION, { misfire })).after(3_600_000);
       given.outcome(1, { kind: 'lost' });
@@ -163,13 +163,13 @@ describe('preclaimed runs', () => {
     }
   });
 
-  test('a preclaim that was waiting for a busy target during a failover is not a misfire', () => {
+  test('a run claimed in advance that was waiting for a busy target during a failover is not a misfire', () => {
     const given = markFirstRunDue(createWithTwoPreclaims()).at(at(20 * SECOND));
     given.outcome(1, { kind: 'withheld', changed: false });
     assert.equal(given.after(SECOND).skipMissedRun(1), null);
   });
 
-  test('a released preclaim that was retried manually is sent, however late it is', () => {
+  test('a run whose advance claim was released is sent after a manual retry, however late it is', () => {
     const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' });
     given.outcome(1, withheld);
     given.after(3_600_000);
@@ -177,7 +177,7 @@ describe('preclaimed runs', () => {
     assert.equal(given.skipMissedRun(1), null);
   });
 
-  test('a preclaim is resent if only its node was lost, however long its request had taken', () => {
+  test('a run claimed in advance is resent if only its own node was lost, however long its request had taken', () => {
     const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' });
     given.schedulingSinceMs = START_MS;
     given.at(at(60 * SECOND)).outcome(1, { kind: 'lost' });
@@ -185,7 +185,7 @@ describe('preclaimed runs', () => {
     assert.ok(given.claimAttempt(1));
   });
 
-  test('a preclaim released by a scheduling pause follows the misfire policy', () => {
+  test('a run whose advance claim was released by a scheduling pause follows the misfire policy', () => {
     for (const version of [FEATURE_LEVELS.preclaimState - 1, ENTRY_VERSION]) {
       const given = createWithTwoPreclaims(version, { misfire: 'skip' });
       given.outcome(1, withheld);
@@ -201,7 +201,7 @@ describe('preclaimed runs', () => {
     }
   });
 
-  test('a missed run of a task with max_runs is sent late, because it already counts', () => {
+  test('a missed run that was already claimed is sent late if its task has max_runs, because it counts toward that limit', () => {
     const given = new Scenario().create({ misfire: 'skip', maxRuns: 1 }).after(60 * SECOND);
     assert.ok(given.claim());
     given.outcome(1, withheld);
@@ -210,7 +210,7 @@ describe('preclaimed runs', () => {
     assert.ok(given.claimAttempt(1));
   });
 
-  test('a preclaimed run that was sent and failed follows the retry policy, not the misfire policy', () => {
+  test('a run claimed in advance that was sent and failed follows the retry policy, not the misfire policy', () => {
     const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' }).at(at(SECOND));
     given.outcome(1, responseOutcome(500));
     given.after(3_600_000);
@@ -218,8 +218,8 @@ describe('preclaimed runs', () => {
   });
 });
 
-describe('updates and preclaims', () => {
-  test('a preclaim is rejected if a schedule with the same next due time replaces the old one', () => {
+describe('task updates and runs claimed in advance', () => {
+  test('an advance claim is rejected if the schedule is replaced first, even by one with the same next due time', () => {
     const given = new Scenario().create({ schedule: EVERY_SECOND });
     const decision = given.decideClaim(AHEAD_MS);
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: '*/5,1 * * * * *' } });
@@ -231,7 +231,7 @@ describe('updates and preclaims', () => {
     assert.equal(given.task.nextAtMs, at(5 * SECOND));
   });
 
-  test('a due claim is rejected if an update decided by a lagging clock is applied first', () => {
+  test('a claim of a due run is rejected if an update that was evaluated with a lagging clock is applied first', () => {
     const given = new Scenario().create({ schedule: '*/3 * * * * *' });
     given.at(at(3 * SECOND));
     const decision = given.decideClaim(0);
@@ -245,7 +245,7 @@ describe('updates and preclaims', () => {
     assert.equal(given.task.nextAtMs, at(4 * SECOND));
   });
 
-  test('a schedule update withdraws preclaims that are not due yet and plans from now', () => {
+  test('a schedule update withdraws advance claims that are not due yet, and computes the next run from now', () => {
     const given = createWithTwoPreclaims().at(at(SECOND) + 400);
     assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { schedule: once(at(1_700)) } }), null);
     assert.deepEqual(given.task.openRuns, [1], 'run 1 was already due');
@@ -256,7 +256,7 @@ describe('updates and preclaims', () => {
     assert.equal(given.task.nextAtMs, at(2 * SECOND), 'a withdrawn due time can be used again');
   });
 
-  test('a schedule update keeps a preclaimed due time that the new schedule also has', () => {
+  test('a schedule update keeps a run claimed in advance if the new schedule has the same due time', () => {
     for (const changes of [
       { schedule: '* * * * *' },
       { schedule: '*/1 * * * *' },
@@ -271,7 +271,7 @@ describe('updates and preclaims', () => {
     }
   });
 
-  test('an update to the same instant as a held or released preclaim fires that instant once', () => {
+  test('rescheduling a task to the time of a run that is or was claimed in advance fires that time only once', () => {
     const schedule = once(at(1_500));
     for (const changes of [{ schedule }, { schedule, timezone: 'Europe/Berlin' }, { timezone: 'UTC' }])
       for (const isReleased of [false, true]) {
@@ -285,7 +285,7 @@ describe('updates and preclaims', () => {
       }
   });
 
-  test('an update to an instant before the preclaimed one fires the new instant', () => {
+  test('rescheduling a task to a time before the run claimed in advance fires at the new time', () => {
     const given = new Scenario().create({ schedule: once(at(1_500)) });
     assert.ok(given.claim(AHEAD_MS));
     assert.equal(given.task.nextAtMs, null);
@@ -295,7 +295,7 @@ describe('updates and preclaims', () => {
     assert.equal(given.run(1).state, 'cancelled');
   });
 
-  test('a schedule update does not restore a skipped run while the next run is preclaimed', () => {
+  test('a schedule update does not restore a skipped run while the next run is claimed in advance', () => {
     const given = new Scenario().create({ schedule: EVERY_SECOND });
     given.when({ type: 'SkipRun', version: null, dueAtMs: at(SECOND) });
     assert.ok(given.claim(AHEAD_MS));
@@ -304,7 +304,7 @@ describe('updates and preclaims', () => {
     assert.equal(given.task.nextAtMs, at(2 * SECOND));
   });
 
-  test('an update of other fields leaves preclaims and due times unchanged', () => {
+  test('an update that does not change the schedule leaves advance claims and due times unchanged', () => {
     const given = createWithTwoPreclaims();
     given.when({ type: 'UpdateTask', version: null, changes: { name: 'x' } });
     assert.deepEqual(given.task.openRuns, [1, 2]);
@@ -333,7 +333,7 @@ describe('updates and preclaims', () => {
   });
 });
 
-describe('pauses and preclaims', () => {
+describe('pauses and runs claimed in advance', () => {
   const paused = (): Scenario => {
     const given = createWithTwoPreclaims().at(at(500));
     given.when({ type: 'PauseTask', version: null });
@@ -342,7 +342,7 @@ describe('pauses and preclaims', () => {
     return given;
   };
 
-  test('a preclaim that became due during a pause is cancelled on resume', () => {
+  test('a run claimed in advance that became due during a pause is cancelled on resume', () => {
     const given = paused().at(at(1_500));
     assert.equal(given.when({ type: 'ResumeTask', version: null }), null);
     assert.equal(given.run(1).state, 'cancelled');
@@ -352,7 +352,7 @@ describe('pauses and preclaims', () => {
   });
 
   for (const version of [FEATURE_LEVELS.preclaimState - 1, ENTRY_VERSION])
-    test(`a pause just before the due time cancels the preclaim however late it is released, in version ${version}`, () => {
+    test(`a pause just before the due time cancels a run claimed in advance, however late it is released, in version ${version}`, () => {
       for (const releasedMs of [-5, 5, 400]) {
         const given = createWithTwoPreclaims(version).at(at(SECOND) - 20);
         given.when({ type: 'PauseTask', version: null });
@@ -365,7 +365,7 @@ describe('pauses and preclaims', () => {
       }
     });
 
-  test('a pause just before the due time cancels the preclaim of a lost node', () => {
+  test('a pause just before the due time cancels a run that a lost node had claimed in advance', () => {
     for (const lostMs of [-5, 400]) {
       const given = createWithTwoPreclaims().at(at(SECOND) - 20);
       given.when({ type: 'PauseTask', version: null });
@@ -384,14 +384,14 @@ describe('pauses and preclaims', () => {
     assert.equal(given.run(1).state, 'succeeded');
   });
 
-  test('a resume cancels a preclaim that became due during the pause and is not released yet', () => {
+  test('a resume cancels a run claimed in advance that became due during the pause and is not released yet', () => {
     const given = createWithTwoPreclaims().at(at(SECOND) - 1);
     given.when({ type: 'PauseTask', version: null });
     given.at(at(SECOND) + 1).when({ type: 'ResumeTask', version: null });
     assert.deepEqual([given.run(1).state, given.run(2).state], ['cancelled', 'held']);
   });
 
-  test('a pause that ends before the due time loses no preclaimed run', () => {
+  test('a pause that ends before the due time loses no run that was claimed in advance', () => {
     const given = paused().at(at(800));
     given.when({ type: 'ResumeTask', version: null });
     assert.deepEqual(given.task.openRuns, [1, 2]);
@@ -407,7 +407,7 @@ describe('pauses and preclaims', () => {
     assert.equal(given.run(1).state, 'waiting');
   });
 
-  test('resume is rejected if the only instant of a preclaimed task passed during the pause', () => {
+  test('resuming a one-time task is rejected if its run was claimed in advance and its time passed during the pause', () => {
     const given = new Scenario().create({ schedule: once(at(SECOND)) });
     given.claim(AHEAD_MS);
     given.when({ type: 'PauseTask', version: null });

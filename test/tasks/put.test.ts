@@ -100,7 +100,7 @@ test('raising max_runs reopens a completed task and keeps its run count', () => 
   assert.equal(more?.code, 'schedule_refused', 'an update does not restart the run count');
 });
 
-test('an upsert of a schedule with no runs before its end counts as purged only if the task existed', () => {
+test('an upsert of a schedule with no runs left before ends_at reports the task as purged only if it existed before', () => {
   const monthly = { schedule: '0 9 1 * *', endsAtMs: START_MS + 20 * DAY_MS };
   const given = new Scenario().create({ schedule: '0 9 1 * *', key: 'k' });
   const { schedule } = given.task.definition;

@@ -83,7 +83,7 @@ const ALL_FAILURES: readonly Failure[] = [...TARGET_FAILURES, 429, 500];
 const isUnavailable = ({ failure }: Step): boolean => UNAVAILABLE.some((status) => status === failure);
 
 describe('the default retry policy', () => {
-  test('the default policy makes at most 48 requests, of which at most 16 are not "unavailable"', () =>
+  test('the default retry policy makes at most 48 requests, of which at most 16 fail for reasons other than unavailability', () =>
     fc.assert(
       fc.property(fc.constantFrom(DEFAULT_RETRY, FIRST_DEFAULT_RETRY), createSteps(ALL_FAILURES), (retry, steps) => {
         const given = createRun({ retry });
@@ -94,7 +94,7 @@ describe('the default retry policy', () => {
       }),
     ));
 
-  test('the default policy uses spare attempts only for "unavailable" with no application response', () => {
+  test('the default retry policy grants extra attempts only for gateway errors while the application itself does not respond', () => {
     const count = (step: Step): number => failToTheEnd(createRun(), [step]).length;
     assert.equal(count({ failure: 502 }), 48);
     // The first failure has no earlier request to compare the response with.
@@ -133,7 +133,7 @@ describe('an explicit retry policy', () => {
       }),
     ));
 
-  test('an explicit backoff is never shortened by a success or by an operator', () =>
+  test('an explicit backoff is never shortened by another request’s success or by an operator', () =>
     fc.assert(
       fc.property(policies, createSteps(ALL_FAILURES), (retry, steps) => {
         const requests = failToTheEnd(createRun({ retry }), steps);

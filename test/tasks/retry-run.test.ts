@@ -57,7 +57,7 @@ test('RetryWaiting makes a pending retry due immediately and resets its attempts
   assert.equal(given.run(1).state, 'waiting');
 });
 
-test('RetryWaiting expedites an overdue due time, but not a future one', () => {
+test('RetryWaiting expedites a due time that is overdue, and is rejected if the next due time is in the future', () => {
   const given = new Scenario().create();
   assert.equal(given.when({ type: 'RetryWaiting', version: null })?.code, 'run_not_failed');
   given.after(MINUTE_MS);
@@ -66,7 +66,7 @@ test('RetryWaiting expedites an overdue due time, but not a future one', () => {
   assert.deepEqual(decision?.events, [{ type: 'DueTimeHurried', taskId: given.taskId }]);
 });
 
-test('retention checks a retried run again after it ends', () => {
+test('retrying a failed run resets the retention cursor, so that the run can be pruned after it ends', () => {
   const given = createFailedTask();
   given.apply({
     requires: [],
@@ -77,7 +77,7 @@ test('retention checks a retried run again after it ends', () => {
   assert.equal(given.task.prunedThroughRun, 0);
 });
 
-test('a pruning decision made before a manual retry does not delete the retried run', () => {
+test('a retention deletion that was proposed before a manual retry does not delete the retried run', () => {
   const given = createFailedTask();
   given.when(retry(1));
   given.apply({

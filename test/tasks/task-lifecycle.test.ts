@@ -73,7 +73,7 @@ describe('task creation', () => {
 });
 
 describe('firing', () => {
-  test('a claim advances the task to its next due time', () => {
+  test('claiming a run advances the task to its next due time', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     assert.deepEqual(eventTypesOf(given.claim()), ['ExecutionClaimed']);
     assert.equal(given.task.nextAtMs, START_MS + 2 * MINUTE_MS);
@@ -106,7 +106,7 @@ describe('firing', () => {
     assert.deepEqual(fired, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  test('a due time that waited for a slot under a leader is sent up to a minute late if overlap is allowed', () => {
+  test('a run that waited for a slot while a leader was up is sent up to a minute late if overlap is allowed', () => {
     const waitsMs = 3_600_000;
     const firstSent = (changes: Partial<TaskDraft>, presentForMs: number): number => {
       const { task } = new Scenario().create({ schedule: '* * * * * *', ...changes });
@@ -301,7 +301,7 @@ describe('client commands', () => {
     assert.ok(given.claimAttempt(1), 'the pending retry continues');
   });
 
-  test('a claim that is decided before a pause and applied after it is rejected', () => {
+  test('a claim that is proposed before a pause and applied after it is rejected', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     const other = new Scenario();
     other.state.putTask(given.task);
@@ -351,7 +351,7 @@ describe('client commands', () => {
     assert.equal(given.task.nextAtMs, START_MS + 5 * MINUTE_MS);
   });
 
-  test('an update that resubmits the same interval keeps its anchor', () => {
+  test('an update that resubmits the same interval keeps the interval’s start time', () => {
     const given = new Scenario().create({ schedule: '@every 3s' });
     for (const changes of [{ schedule: '@every 3s' }, { timezone: 'Europe/Berlin' }, { schedule: '@every 3000ms' }]) {
       given.after(900);

@@ -27,7 +27,7 @@ test('a simulator trace is complete, and tracing does not change the simulation'
 test('a trace round-trips through writeTrace and readTrace', () =>
   assert.deepEqual(readTrace(writeTrace(header, lines)), parsed));
 
-test('replaying the role machine ends in the state that the node recorded', () => {
+test('replaying a trace through the Raft role machine ends in the state that the node recorded', () => {
   const steps = lines.filter((line): line is StepLine => line.what === 'step');
   const moved = steps.filter(({ moves }) => moves !== undefined);
   assert.ok(moved.length > 50);

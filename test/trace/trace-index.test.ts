@@ -31,7 +31,7 @@ test('the trace index lists every committed entry in order, with its data', () =
   for (const { kind, data } of committed) assert.ok(kind !== 'events' || data !== undefined);
 });
 
-test('the projection at an entry is the same when reached forward or backward', () => {
+test('the state computed from a trace at a log entry is the same whether the user steps forward or backward to it', () => {
   const trace = buildIndex();
   const forward = new FoldHistory(trace);
   const back = new FoldHistory(trace);
@@ -48,7 +48,7 @@ test('the projection at an entry is the same when reached forward or backward', 
   assert.deepEqual([...state.older], []);
 });
 
-test('a node’s state at a line is its last step up to that line', () => {
+test('a node’s state at a trace line is that of its last step up to that line', () => {
   const trace = buildIndex();
   for (const node of trace.nodes) {
     for (const lineIndex of [0, 500, trace.end - 1]) {

@@ -45,7 +45,7 @@ describe('duplicate process detection', () => {
     }
   });
 
-  test('of two processes that probe at the same time, exactly one may run', async () => {
+  test('of two duplicate processes that check for each other at the same time, exactly one may run', async () => {
     const network = await openNatsNetwork(server);
     try {
       const both = [await network.join('n2'), await network.join('n2')];

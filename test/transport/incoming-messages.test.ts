@@ -40,7 +40,7 @@ describe('validation of incoming frames', () => {
     });
   }
 
-  test('a node without fragment support, like the first version, drops fragments as garbled', () => {
+  test('a node of the first version, which has no fragment support, drops message fragments as garbled', () => {
     const frame = buildFrame(BATCH);
     for (const fragment of fragmentFrame(frame, 1, 256))
       assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, fragment)), 'garbled');
@@ -62,7 +62,7 @@ describe('validation of incoming frames', () => {
       assert.equal(validateDiscovery(nodeId, instance), 'garbled');
   });
 
-  test('duplicate, out-of-order and earlier-incarnation messages are dropped as stale, per instance', () => {
+  test('duplicate and out-of-order messages, and those from before a restart, are dropped as stale, per sending instance', () => {
     const validator = createValidatorForN2(null);
     const validateWith = (changes: Partial<FrameFields>): string =>
       causeOf(validator.validate(SUBJECT, buildFrame(BATCH, changes)));
@@ -76,7 +76,7 @@ describe('validation of incoming frames', () => {
     assert.equal(validateWith({ instance: 'i-new', incarnation: 1, number: 1 }), 'batch');
   });
 
-  test('a foreign or forged message does not advance the sender’s sequence number', () => {
+  test('a forged message, or one from another cluster, does not advance the sender’s sequence number', () => {
     const validator = createValidatorForN2(SECRET);
     for (const changes of [{ secret: SECRET, clusterId: 'c-2' as ClusterId }, { secret: 'of another cluster' }]) {
       validator.validate(SUBJECT, buildFrame(BATCH, { incarnation: 9, number: 9, ...changes }));

@@ -20,7 +20,7 @@ test('describeFailureCause names the target and the status or error', () => {
   );
 });
 
-test('failure causes are sorted by first failure, so an ongoing cause keeps its position', () => {
+test('failure causes are sorted by their first failure, so an ongoing cause keeps its position in the list', () => {
   const earlier = {
     ...CAUSE,
     reason: '404',

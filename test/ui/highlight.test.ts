@@ -18,7 +18,7 @@ const at = (state: TracedTasks, task: string | null): Pick<Debugger, 'folded' | 
   task,
 });
 
-test('the debugger explains that a consensus-only trace has no task, attempt or node states', () => {
+test('the debugger explains that a trace with only Raft records has no task, attempt or node states', () => {
   for (const machine of ['task', 'execution', 'attempt', 'node'])
     assert.match(explainNoHighlight(machine, CORE, BEFORE) ?? '', /npm run sim -- --nodes --trace FILE$/);
   assert.deepEqual(

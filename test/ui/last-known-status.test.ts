@@ -8,7 +8,7 @@ const member = (nodeId: string, url: string | null) =>
 const clusterOf = (leaderId: string | null, ...members: MemberResponse[]) =>
   ({ node_id: 'n3', leader_id: leaderId, members }) as unknown as ClusterResponse;
 
-test('the last known status keeps peer URLs and the last leader time, and ignores a short election', () => {
+test('the dashboard’s last known cluster status keeps peer URLs and when there last was a leader, and ignores a short election', () => {
   const led = nextLastKnownStatus(null, clusterOf('n1', member('n1', 'http://a/x/'), member('n3', 'http://c')), 1_000);
   assert.deepEqual(led.others, [{ nodeId: 'n1', url: 'http://a/x' }]);
   const election = nextLastKnownStatus(led, clusterOf(null, member('n1', null)), 5_000);

@@ -129,7 +129,7 @@ test('the event stream reconnects after the idle timeout', async () => {
   stop();
 });
 
-test('a rejected event ID emits a gap and restarts the stream with new events', async () => {
+test('when the node rejects the resume ID, the dashboard’s event stream emits a gap and restarts with new events', async () => {
   const { listen, openStream, failRequest, requests, clock, received } = setup();
   const stop = listen();
   const stream = openStream();

@@ -71,7 +71,7 @@ const buildIndex = (batches: readonly TraceBatch[]): TraceIndex => {
 const downtimes = (trace: TraceIndex, node: string) =>
   findNodeDowntimes(trace, node).map(({ kind, fromMs, toMs }) => [kind, fromMs, toMs]);
 
-test('the live trace marks all nodes as unseen while the connected node is down', async (t) => {
+test('the live trace marks all nodes as unobserved while the node that the browser is connected to is down', async (t) => {
   const batches = await collectBatches(t, [
     response(1),
     UNREACHABLE,
@@ -87,7 +87,7 @@ test('the live trace marks all nodes as unseen while the connected node is down'
   assert.ok(trace.line((downtime.to ?? 0) + 1)?.what !== 'step', 'the gap precedes the first line after the recovery');
 });
 
-test('a saved trace still counts unseen lines separately from lines dropped by sampling', async (t) => {
+test('a saved trace still counts lines missed during a lost connection separately from lines dropped by sampling', async (t) => {
   const batches = await collectBatches(t, [response(1), UNREACHABLE, response(9, { skipped: 3 }, { skipped: 40 })]);
   const read = readTrace(
     writeTrace(
@@ -100,14 +100,14 @@ test('a saved trace still counts unseen lines separately from lines dropped by s
   assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines, trace.skipped], [['n1', 'n2'], 43, 0]);
 });
 
-test('a peer has no trace gap if its lines arrive after the connected node recovers', async (t) => {
+test('a peer has no gap in the live trace if its lines arrive after the node that serves the trace recovers', async (t) => {
   const batches = await collectBatches(t, [response(1), UNREACHABLE, response(9)]);
   const trace = buildIndex(batches);
   assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines], [['n1'], 0]);
   assert.deepEqual(downtimes(trace, 'n2'), [['is not seen', 1, 9]]);
 });
 
-test('a member is marked down until it responds again, and other skipped lines count as sampling', async (t) => {
+test('the live trace marks a member as down until it responds again, and counts other skipped lines as sampled out', async (t) => {
   const batches = await collectBatches(t, [
     response(1),
     response(2, {}, { answered: false }),

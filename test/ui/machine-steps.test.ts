@@ -43,7 +43,7 @@ test('playback shows each role of an election and each committed entry once, in 
   );
 });
 
-test('a single-node election in one trace line is played as three steps', () => {
+test('the debugger plays a single-node election that is recorded in one trace line as three steps', () => {
   const self = 'n1/i1';
   const follower = { role: 'follower', term: 0, vote: null, leader: null } as const;
   const line: StepLine = {

@@ -53,7 +53,7 @@ test('the debugger merges files of one cluster by time, and skips another cluste
   assert.equal(debug.node, 'n2', 'the leader is shown by default');
 });
 
-test('an invalid file leaves the open trace unchanged', () => {
+test('opening an invalid trace file in the debugger leaves the current trace unchanged', () => {
   const debug = new Debugger(() => {});
   debug.openFiles([file('one', {}, [step('n1', 1)])]);
   debug.openFiles([{ name: 'photo', text: 'JFIF' }]);
@@ -91,7 +91,7 @@ test('selecting a line shows its node’s state machines until the selection cha
   assert.equal(debug.node, 'n1');
 });
 
-test('an oversized batch is sampled, keeping role changes and counting the dropped lines', () => {
+test('an oversized batch of trace lines is sampled, keeping role changes and counting the dropped lines', () => {
   const debug = new Debugger(() => {});
   debug.watch();
   const lines = Array.from({ length: 20_000 }, (_, at) => step('n1', at));
@@ -111,7 +111,7 @@ test('the debugger rejects a file larger than 256 MiB with a message', () => {
   assert.match(debug.problem?.detail ?? '', /larger than 256 MiB/);
 });
 
-test('leaving the debugger warns about unsaved live lines and about closing a file', () => {
+test('leaving the debugger warns that unsaved live trace lines will be lost, or that the open file will be closed', () => {
   const debug = new Debugger(() => {});
   assert.equal(describeUnsavedWork(debug), null);
   debug.watch();

@@ -25,7 +25,7 @@ for (const [offsetMs, expected] of [
     assert.equal(formatRelativeTime(NOW_MS + offsetMs, NOW_MS), expected));
 }
 
-test('a blocked due time is shown as waiting instead of now', () => {
+test('a due time that has passed while its run is blocked is shown as "waiting" instead of "now"', () => {
   const formatAll = (isSchedulingPaused: boolean, isTargetDown: boolean) =>
     [60_000, 999, 0, -61_000].map((offsetMs) =>
       nextRunFormatter(isSchedulingPaused, isTargetDown)(NOW_MS + offsetMs, NOW_MS),

@@ -71,7 +71,7 @@ describe('the narration of an election', () => {
     for (const [at, pattern] of patterns.entries()) assert.match(sentences[at] ?? '', pattern);
   });
 
-  test('a node whose trace is lost is shown as its peers saw it', () => {
+  test('the replay shows a node whose own trace is lost in the state that its peers observed', () => {
     const first = moments.map(
       ({ nodes }) => `${nodes[0]?.node} ${nodes[0] === undefined ? '' : describeNodeRole(nodes[0])}`,
     );
@@ -120,7 +120,7 @@ describe('the narration of an election', () => {
 });
 
 describe('replay links', () => {
-  test('a replay link covers 10 s before and 5 s after a history item', () => {
+  test('a replay link covers 10 s before and 5 s after an event in the cluster history', () => {
     const atMs = Date.parse('2026-07-01T08:00:00Z');
     const link = parseReplayLink(new URL(replayUrl(atMs), 'http://node/').hash);
     assert.deepEqual(link, { about: 'time', fromMs: atMs - 10_000, toMs: atMs + 5_000 });

@@ -53,7 +53,7 @@ describe('attempt result labels', () => {
     for (const code of CALLBACK_ERROR_CODES) assert.notEqual(describeAttemptError(code), code);
   });
 
-  test('a run that was given up comes with advice to retry it', () => {
+  test('a run that failed with target_down or given_up is shown with advice to retry it', () => {
     for (const error of ['target_down', 'given_up']) {
       assert.notEqual(describeAttemptError(error), error);
       assert.match(getRetryAdvice({ error }) ?? '', /retry/);
@@ -181,7 +181,7 @@ test('the summary of a run gives its state and failure reason', () => {
   assert.equal(labelOf({ state: 'waiting' }, { isPaused: true }), 'waits while paused');
 });
 
-test('a run is shown as waiting for its down target unless the target itself returned the error', () => {
+test('a run is shown as waiting for a target that is down, unless its last error came from the application itself', () => {
   const run = { id: '1', scheduled_at: '', ended_at: null, status: null, error: null, attempts: 1 } as const;
   const labelOf = (more: object): string =>
     describeLatestRun({ ...run, state: 'waiting', ...more }, 'now', { isPaused: false, isTargetDown: true });

@@ -54,7 +54,7 @@ describe('sandbox scenarios', () => {
     assert.notDeepEqual(linesOf(1, 200_000), linesOf(2, 200_000));
   });
 
-  test('random scenarios produce only well-formed sentences', () => {
+  test('the narration of random sandbox scenarios contains only well-formed sentences', () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const { sandbox } = playRandomScenario(seed);
       for (const { sentence, node, nodes } of sandbox.moments) {
@@ -90,7 +90,7 @@ describe('sandbox scenarios', () => {
     assert.equal(narrationOf(player.sandbox), before);
   });
 
-  test('message arrows arrive unless a node is stopped or partitioned', () => {
+  test('the sandbox draws messages as delivered unless a node is stopped or partitioned', () => {
     const { arrows } = playToEnd('#slow-disk');
     assert.ok(arrows.all.length > 10);
     assert.ok(arrows.all.every(({ sentAt, arrivedAt, isLost }) => !isLost && arrivedAt !== null && arrivedAt > sentAt));

@@ -25,7 +25,7 @@ describe('the dashboard session', () => {
     assert.equal(tab.kept.size, 0);
   });
 
-  test('a 401 persists until the next sign-in, and subscribers are notified of both', () => {
+  test('the session keeps a 401 error until the next sign-in, and notifies subscribers of both events', () => {
     const session = createSession(storage());
     const seen: (string | undefined)[] = [];
     const stop = session.subscribe(() => seen.push(session.refusal()?.kind));

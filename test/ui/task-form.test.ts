@@ -186,7 +186,7 @@ describe('the task form’s update request', () => {
     assert.deepEqual(changes({ misfire_max: '' }), {});
   });
 
-  test('editing a notification callback sets only its removed members to null', () => {
+  test('editing a notification callback sets only the removed fields to null in the update request', () => {
     const url = 'https://example.com/told';
     const notifying = toTaskForm({ ...TASK, on_failure: { url, headers: { 'x-a': '1', 'x-b': '2' }, format: 'chat' } });
     assert.equal(notifying.on_failure, `{"url":"${url}","headers":{"x-a":"1","x-b":"2"},"format":"chat"}`);

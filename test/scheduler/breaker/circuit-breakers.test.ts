@@ -176,7 +176,7 @@ test('an outage of two paths does not delay a rarely called third path of the or
     if (isHealthy(request)) assert.ok(request.atMs - (request.scheduledAtMs - START_MS) < 100, `at ${request.atMs}`);
 });
 
-test('the recovery of one route wakes the retries of another failed route of the origin', () => {
+test('when one route recovers, the waiting retries of another failed route of the same origin are sent early', () => {
   const isHealthy = ({ url }: SimulatedRequest): boolean => /[cde]$/.test(url);
   const world = new SchedulerSimulator({
     respond: (request) => (isHealthy(request) ? 200 : downFor(HOUR_MS)(request)),
@@ -223,7 +223,7 @@ test('two routes of an origin go down and recover independently', () => {
     assert.ok(last(times) - (times[0] ?? 0) <= SECOND_MS, `${times[0]} to ${last(times)}`);
 });
 
-test('at_most_once runs wait behind an open circuit breaker, which probes with bare connections', () => {
+test('at_most_once runs wait behind an open circuit breaker, which probes by connecting without sending a request', () => {
   const world = new SchedulerSimulator({ respond: downFor(8 * MINUTE_MS, 'refused') });
   const taskIds = createOneShots(world, 8 * MINUTE_MS, () => ({ delivery: 'at_most_once' }), 50);
   world.advance(FROM_MS + 10 * MINUTE_MS);
@@ -338,7 +338,7 @@ for (const failure of FAILURES)
     assert.deepEqual(outagesOf(world), []);
   });
 
-test('below the feature level for outages, runs use ordinary retries and no outage is tracked', () => {
+test('below the feature level for circuit breakers, runs use ordinary retries and no outage is tracked', () => {
   const world = new SchedulerSimulator({ respond: downFor(MINUTE_MS), featureLevel: FEATURE_LEVELS.outages - 1 });
   createOneShots(world, MINUTE_MS);
   world.advance(FROM_MS + HOUR_MS);
@@ -361,7 +361,7 @@ test('runs for a healthy target skip health tracking and the retry queues', () =
   assert.equal(calls, 0);
 });
 
-test('an origin that gets no circuit breaker because of BREAKERS_MAX loses no run', () => {
+test('no run is lost for an origin that gets no circuit breaker because BREAKERS_MAX is reached', () => {
   const world = new SchedulerSimulator({ respond: downFor(MINUTE_MS, 'refused'), tickMs: LONG_TICK_MS });
   world.advance(FROM_MS);
   for (let at = 0; at < BREAKERS_MAX; at += 1)
@@ -494,7 +494,7 @@ for (const failure of FAILURES)
   });
 
 for (const failure of FAILURES)
-  test(`the scheduler proposes no decisions for the waiting runs of a paused task (${failure})`, () => {
+  test(`the scheduler proposes no log entries for the waiting runs of a paused task (${failure})`, () => {
     const world = new SchedulerSimulator({ respond: downFor(HOUR_MS, failure) });
     const taskId = world.create({ schedule: '* * * * *', ...callbackTo('app.test/x') });
     createOneShots(world, SECOND_MS, undefined, 20);
@@ -519,7 +519,7 @@ for (const overlap of ['skip', 'queue'] as const)
       for (const [at, { atMs }] of own.entries()) assert.ok((own[at - 1]?.endedAtMs ?? 0) <= atMs, `at ${atMs}`);
     });
 
-test('the scheduler does not spin on a backfill whose queued runs expire', () => {
+test('the scheduler does not busy-loop on a backfill whose queued runs expire', () => {
   const world = new SchedulerSimulator({ respond: downFor(HOUR_MS, 'hangs') });
   const changes = { schedule: '* * * * *', overlap: 'queue', giveUpAfterMs: 5 * SECOND_MS } as const;
   const taskId = world.create({ ...changes, ...callbackTo('app.test/x') });

@@ -56,20 +56,20 @@ test('a namespace gets 3/4 of all slots for backlogs, more for on-time runs, and
   assert.equal(limiter.admits('mail', 'backlog'), true);
 });
 
-test('claims queued at senders hold no slots, and their total is capped at the number of slots', () => {
+test('runs that are queued at the sending nodes hold no slots, and their total is capped at the number of slots', () => {
   const { limiter, acquire } = setUp();
   for (const host of [1, 2, 3]) acquire(key(`http://${host}`), CLAIMS_MAX);
   assert.equal(limiter.admits(null, 'backlog'), true);
   assert.equal(limiter.free(a), DEFAULT_TARGET_CONCURRENCY);
 });
 
-test('the pools of one origin hold no more slots than its concurrency', () => {
+test('all slot pools of one origin together hold no more slots than the origin’s concurrency limit', () => {
   const { limiter, acquire } = setUp();
   for (let limit = 1; limit <= 9; limit += 1) acquire(key('http://a', { limit: `limit-${limit}` }), 48);
   assert.equal(limiter.admits(null, 'backlog'), true);
 });
 
-test('a task gets half of the target slots that other tasks leave free', () => {
+test('a single task may use at most half of the target’s slots that other tasks leave free', () => {
   const { limiter, acquire } = setUp();
   assert.equal(limiter.freeForTask(a, id(1)), DEFAULT_TARGET_CONCURRENCY / 2);
   for (let run = 1; run <= 20; run += 1) limiter.acquire(a, n1, id(1), run);
@@ -81,7 +81,7 @@ test('a task gets half of the target slots that other tasks leave free', () => {
   assert.equal(limiter.freeForTask({ ...a, limit: 'mail' }, id(1)), Number.POSITIVE_INFINITY);
 });
 
-test('acquiring and releasing a claim are idempotent, and the release wakes its pool once', () => {
+test('acquiring and releasing a run’s slot are idempotent, and the release wakes its slot pool once', () => {
   const { limiter, freed } = setUp();
   for (const _ of [1, 2]) limiter.acquire(a, n1, id(1), 1);
   assert.equal(limiter.openClaims, 1);
@@ -89,7 +89,7 @@ test('acquiring and releasing a claim are idempotent, and the release wakes its 
   assert.deepEqual([limiter.openClaims, freed], [0, ['http://a']]);
 });
 
-test('two claims that race for a run number each hold a slot, and the loser frees only its own', () => {
+test('two claims that race for the same run number each hold a slot, and the losing claim frees only its own', () => {
   const { limiter } = setUp();
   for (const run of [-5, 5]) limiter.acquire(a, n1, id(1), run);
   for (const _ of [1, 2]) limiter.release(id(1), -5);
@@ -100,7 +100,7 @@ test('two claims that race for a run number each hold a slot, and the loser free
   assert.equal(limiter.openClaims, 0);
 });
 
-test('preclaims count against further preclaims, and against due runs only once they are due', () => {
+test('runs claimed in advance limit further advance claims, but take slots from due runs only once they are due', () => {
   const { limiter, acquire } = setUp();
   acquire(a, CLAIMS_MAX, 1_000);
   assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, CLAIMS_MAX]);
@@ -108,7 +108,7 @@ test('preclaims count against further preclaims, and against due runs only once 
   assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, 0]);
 });
 
-test('a target gets one extra preclaim for each request that it has recently completed', () => {
+test('a target may have one more run claimed in advance for each request that it has recently completed', () => {
   const { limiter, acquire } = setUp();
   acquire(a, 1, 60_000);
   for (let task = 1; task <= 100; task += 1) {
@@ -122,12 +122,12 @@ test('a target gets one extra preclaim for each request that it has recently com
   assert.deepEqual([freeAt(LOOK_AHEAD_MS), freeAt(2 * LOOK_AHEAD_MS)], [CLAIMS_MAX - 1 + 100, CLAIMS_MAX - 1]);
 });
 
-test('while a run needs a free slot, the senders’ local queues for its pool are not refilled', () => {
+test('while a run is waiting for a free slot, no more runs of its pool are queued at the sending nodes', () => {
   assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), DEFAULT_TARGET_CONCURRENCY);
   assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), DEFAULT_TARGET_CONCURRENCY);
 });
 
-test('a named limit spans targets and namespaces, counts jobs, and ignores the run that is being replaced', () => {
+test('a shared limit spans targets and namespaces, counts running jobs, and ignores a run that is being replaced', () => {
   const { limiter } = setUp({ limits: { mail: { concurrency: 3 } } });
   limiter.acquire(key('http://a', { limit: 'mail', namespace: 'shop' }), n1, id(1), 1);
   limiter.acquire(key('xcron://billing', { limit: 'mail' }), n1, id(2), 1);
@@ -140,7 +140,7 @@ test('a named limit spans targets and namespaces, counts jobs, and ignores the r
   assert.equal(limiter.blockerOf(limited), null);
 });
 
-test('a rate limit has a next token only while its concurrency is not reached', () => {
+test('a limit with both a rate and a concurrency reports its next token time only while it has a free slot', () => {
   const { limiter } = setUp({ limits: { mail: { concurrency: 1, rate: { count: 1, perMs: 1_000 } } } });
   const limited = key('http://a', { limit: 'mail' });
   limiter.takeToken(limited);
@@ -152,7 +152,7 @@ test('a rate limit has a next token only while its concurrency is not reached', 
   assert.equal(limiter.blockerOf(limited), null);
 });
 
-test('the failing lane gets half of the slots of a target, and leaves the rest to other runs', () => {
+test('timed retries and runs of failing tasks get at most half of a target’s slots, and leave the rest to other runs', () => {
   const { limiter, acquire } = setUp();
   const failing = { ...a, lane: 'failing' } as const;
   assert.equal(limiter.free(failing), DEFAULT_TARGET_CONCURRENCY / 2);
@@ -165,7 +165,7 @@ test('the failing lane gets half of the slots of a target, and leaves the rest t
   assert.equal(setUp({ targets: { 'http://a': { concurrency: 1 } } }).limiter.free(failing), 1);
 });
 
-test('the failing lane gets half of the concurrency of a named limit, and at least one slot', () => {
+test('timed retries and runs of failing tasks get half of the concurrency of a shared limit, and at least one slot', () => {
   const { limiter, acquire } = setUp({ limits: { mail: { concurrency: 4 }, single: { concurrency: 1 } } });
   const failing = key('http://a', { limit: 'mail', lane: 'failing' });
   acquire(failing, 1);
@@ -175,7 +175,7 @@ test('the failing lane gets half of the concurrency of a named limit, and at lea
   assert.deepEqual([limiter.free(failing), limiter.free({ ...failing, limit: 'single' })], [1, 1]);
 });
 
-test('the failing lane gets every second token of a rate limit', () => {
+test('timed retries and runs of failing tasks get every second token of a rate limit', () => {
   const { limiter } = setUp({ limits: { mail: { rate: { count: 1, perMs: 1_000 } } } });
   const healthy = key('http://a', { limit: 'mail' });
   const failing = { ...healthy, lane: 'failing' } as const;
@@ -188,7 +188,7 @@ test('the failing lane gets every second token of a rate limit', () => {
   assert.equal(limiter.blockerOf(failing), null);
 });
 
-test('a node gets at most its share of a target, and is skipped briefly after a request without a response', () => {
+test('a node gets at most its share of a target’s slots, and is skipped briefly after a request without a response', () => {
   const { limiter } = setUp({ nodes: 3, members: 30 });
   const direct = { ...a, needsFreeSlot: true };
   for (const [task, nodeId] of ['n1', 'n1', 'n2'].entries()) limiter.acquire(a, { ...n1, nodeId }, id(task + 1), 1);
@@ -200,7 +200,7 @@ test('a node gets at most its share of a target, and is skipped briefly after a 
   assert.deepEqual([assignable(), assignable(a)], ['n2 n3', 'n1 n2 n3']);
 });
 
-test('a target’s own concurrency applies, minus the shares of unreachable nodes and other lanes', () => {
+test('a target’s configured concurrency applies, minus the slots reserved for unreachable nodes and for other queues', () => {
   const targets = { 'http://a': { concurrency: 600 } };
   const free = (capacity: object, more = {}) => setUp(capacity).limiter.free({ ...a, needsFreeSlot: true, ...more });
   assert.equal(free({ targets }), 600);
@@ -208,7 +208,7 @@ test('a target’s own concurrency applies, minus the shares of unreachable node
   assert.equal(free({ targets }, { lane: 'slow paths' }), 450);
 });
 
-test('cancelling a task frees all of its slots except those of this process’s requests', () => {
+test('cancelling a task frees all of its slots, except those of requests that this process is sending', () => {
   const { limiter } = setUp();
   const self = { nodeId: 'n1', instance: 'i1', incarnation: 3 };
   const others = [{ incarnation: 2 }, { instance: 'i0' }, { nodeId: 'n2' }].map((other) => ({ ...self, ...other }));

@@ -38,7 +38,7 @@ function createOwners(isAlone = false) {
   return { claimAt, earliestSendAtMs, setLimit, one };
 }
 
-test('the node with the newest claim owns a rate limit, and waits for the previous owner’s lease to expire', () => {
+test('the node that most recently claimed a run owns its rate limit, and waits for the previous owner’s lease to expire', () => {
   const { claimAt, one } = createOwners();
   assert.equal(one.ownerOf('mail'), undefined);
   assert.deepEqual(
@@ -54,11 +54,11 @@ test('the node with the newest claim owns a rate limit, and waits for the previo
   assert.deepEqual(claimAt(20_600, n1), [20_600 + SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS, null]);
 });
 
-test('a single node waits only one rate interval after its start', () => {
+test('a single node waits only one rate limit interval after startup before it sends', () => {
   assert.deepEqual(createOwners(true).claimAt(0, n1), [PAUSE_MS, null]);
 });
 
-test('a long rate interval counts from the previous owner’s last claim, if that is known', () => {
+test('a new rate limit owner measures a long interval from the previous owner’s last claim, if that time is known', () => {
   const { claimAt, earliestSendAtMs } = createOwners();
   const hourMs = 3_600_000;
   claimAt(10_000, n1);
@@ -67,7 +67,7 @@ test('a long rate interval counts from the previous owner’s last claim, if tha
   assert.equal(earliestSendAtMs(hourMs)[1], 10_000 + hourMs);
 });
 
-test('when a limit gains a rate, its owner waits for the leases of the other nodes to expire', () => {
+test('when a rate is added to a limit, the node that owns it waits for the other nodes’ send leases to expire', () => {
   const { claimAt, setLimit } = createOwners();
   setLimit({ concurrency: 9 });
   claimAt(10_000, n1);
@@ -75,7 +75,7 @@ test('when a limit gains a rate, its owner waits for the leases of the other nod
   assert.deepEqual(claimAt(20_000, n1), [20_000 + SEND_LEASE_EXPIRY_WAIT_MS + PAUSE_MS, null]);
 });
 
-test('installing a snapshot resets the owner of a rate limit', () => {
+test('installing a snapshot resets which node owns a rate limit', () => {
   const { claimAt, earliestSendAtMs, one } = createOwners();
   claimAt(10_000, n1);
   one.onSnapshotInstalled();

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { MemberId } from '../../../src/raft/types.ts';
 import { ReceiverCapacity } from '../../../src/scheduler/limits/receiver-capacity.ts';
 
-test('a restarted node has no worker capacity until its new incarnation reports it', () => {
+test('a restarted node counts as having no connected workers until it reports its capacity again', () => {
   const nodes = { n2: { instance: 'i', incarnation: 3 } };
   const options = { core: { self: 'n1/i' }, meta: () => ({ nodes }) };
   const capacity = new ReceiverCapacity(options as unknown as ConstructorParameters<typeof ReceiverCapacity>[0]);

@@ -28,7 +28,7 @@ test('targetOf returns the same origin as the sender’s URL parser, for any URL
   }
 });
 
-test('only a simple first attempt may queue for a slot without a policy check (Q5)', () => {
+test('only a first attempt without overlap, delivery or completion policies is queued without a policy check (Q5)', () => {
   const router = new QueueRouter(new PathSpeeds(), () => 0);
   const simple = { callback: { url: 'http://a/' }, overlap: 'allow', delivery: 'at_least_once' } as const;
   const kindOf = (changes: object, run = 0) => router.initialKey({ ...simple, ...changes }, run).kind;

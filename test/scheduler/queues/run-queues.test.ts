@@ -87,7 +87,7 @@ for (const [blocker, keyOf] of [
   ['target_concurrency', (namespace: string) => key('http://a', { namespace })],
   ['rate_limit', (namespace: string, task: number) => key(`http://${task}`, { namespace, limit: 'mail' })],
 ] as const)
-  test(`namespaces get single free slots round robin when blocked by ${blocker} (Q4)`, () => {
+  test(`namespaces take turns getting each freed slot when they are blocked by ${blocker} (Q4)`, () => {
     let free = 0;
     const queues = createQueues({ blockerOf: () => (free > 0 ? null : blocker) });
     for (let task = 100; task < 150; task += 1) queues.put(keyOf('large', task), due(task));
@@ -127,7 +127,7 @@ test('a run stays queued until its rows are loaded, and is loaded alone after a 
   assert.deepEqual(drain(queues), [1, 2, 3]);
 });
 
-test('the number of queues is bounded, and a scanned backlog leaves queues to other runs (Q7)', () => {
+test('the number of queues is bounded, and a backlog that is loaded in bulk leaves queues for other runs (Q7)', () => {
   const queues = createQueues({}, 10);
   for (let task = 1; task <= 100; task += 1) queues.put(key(`http://${task}`), due(task), 'bulk');
   assert.equal(queues.put(key('http://healthy'), due(101)).target, 'http://healthy');
@@ -137,7 +137,7 @@ test('the number of queues is bounded, and a scanned backlog leaves queues to ot
   assert.equal(new Set(drain(queues)).size, 201);
 });
 
-test('preclaiming skips a full target until it frees a slot', () => {
+test('claiming runs in advance skips a target without free slots until one is freed', () => {
   let isFull = true;
   const queues = createQueues({ hasPreclaimSlot: ({ target }) => target !== 'http://a' || !isFull });
   queues.put(key('http://a'), due(1, 100));

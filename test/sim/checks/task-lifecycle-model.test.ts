@@ -46,7 +46,7 @@ describe('the sequential model of a task’s lifecycle', () => {
     assert.equal(verdict(...history, ok({ kind: 'read' }, 15, 16, task('active', 4, '1'))), 'contradiction');
   });
 
-  test('a task change with an unknown outcome may or may not be seen, but cannot be unseen', () => {
+  test('a task change with an unknown outcome may or may not be seen, but once seen it must stay visible', () => {
     const maybe = [created, unknown({ kind: 'pause' }, 3)];
     const before = ok({ kind: 'read' }, 4, 5, task('active', 1, '0'));
     const after = (at: number): ClientOperation => ok({ kind: 'read' }, at, at + 1, task('paused', 2, '0'));
@@ -71,7 +71,7 @@ describe('the sequential model of a task’s lifecycle', () => {
     assert.equal(verdict(created, first, ok(update('2'), 4, 5, task('active', 2, '2'))), 'contradiction');
   });
 
-  test('a completed task may have been active or paused, but not cancelled or at another version', () => {
+  test('the model lets a task complete from the active or paused state, but not from cancelled or at another version', () => {
     const paused = [created, ok({ kind: 'pause' }, 3, 4, task('paused', 2, '0'))];
     assert.equal(verdict(...paused, ok({ kind: 'read' }, 5, 6, task('completed', 2, '0'))), 'linearizable');
     assert.equal(verdict(...paused, ok({ kind: 'read' }, 5, 6, task('completed', 1, '0'))), 'contradiction');

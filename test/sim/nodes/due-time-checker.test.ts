@@ -78,7 +78,7 @@ function changedAfterCorrection() {
   return task;
 }
 
-test('a new schedule may omit or send its due times within a range that was sent early', () => {
+test('the due time checker lets a new schedule omit or send due times in a range that a wrong clock already sent early', () => {
   for (const next of [7, 5]) {
     const task = changedAfterCorrection();
     task.claim(2, 3);
@@ -86,7 +86,7 @@ test('a new schedule may omit or send its due times within a range that was sent
   }
 });
 
-test('a new schedule must not omit due times before or after that range, or repeat one', () => {
+test('the due time checker rejects a new schedule that omits due times outside the range sent early, or repeats one', () => {
   assert.throws(() => changedAfterCorrection().claim(2, 7), /No Due Time Lost/);
   for (const next of [8, 6]) {
     const task = changedAfterCorrection();
@@ -112,13 +112,13 @@ function cancelledBackfill(when: 'before' | 'after') {
   return task;
 }
 
-test('the due time of a backfill may be omitted only if it is cancelled after the clock correction', () => {
+test('the due time checker allows a backfill’s due time to be omitted only if it is cancelled after the clock correction', () => {
   cancelledBackfill('after').claim(1, 3);
   assert.throws(() => cancelledBackfill('after').claim(1, 4), /No Due Time Lost/);
   assert.throws(() => cancelledBackfill('before').claim(1, 3), /No Due Time Lost/);
 });
 
-test('a schedule change takes effect at log time, if that is ahead of the clock', () => {
+test('the due time checker applies a schedule change at the log’s timestamp if that is ahead of the clock', () => {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * * *' }).task;
   const hourly = new Scenario().create({ schedule: '@hourly' }).task.definition;
   const checker = new DueTimeChecker();

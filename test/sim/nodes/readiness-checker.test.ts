@@ -26,7 +26,7 @@ function checkWithPauses(pauses: readonly (readonly [fromMs: number, untilMs: nu
   while (queue.nowMs < 15_000) queue.step();
 }
 
-test('the readiness checker fails a node that stays ready after a long pause without catching up', () => {
+test('the readiness checker rejects a node that stays ready after a long process pause without catching up', () => {
   assert.throws(() => checkWithPauses([[1_010, 11_010]]), /n1 is ready with 0 of 1 entries/);
 });
 

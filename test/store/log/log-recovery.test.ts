@@ -149,7 +149,7 @@ describe('SQLite log recovery after a lost tail', () => {
     ['a member', cluster],
     ['a single node', (self: string): Configuration => ({ members: [member('n1', self)] })],
   ] as const)
-    test(`${name} that reads a corrupt old row compacts it away at the next start`, () => {
+    test(`${name} that reads a corrupt old log row removes it by compaction at the next start`, () => {
       const path = createCorruptLog(members, () => undefined);
       openLog(path).close();
       const database = new Database(groupPaths(path).log);

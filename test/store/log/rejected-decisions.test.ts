@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRejectedDecisions, REJECTED_DECISIONS_MAX } from '../../../src/store/log/rejected-decisions.ts';
 
-test('rejected decisions survive serialization when the applied index is unchanged', () => {
+test('the record of rejected conditional writes survives serialization when the applied index is unchanged', () => {
   const rejections = createRejectedDecisions(null, 7);
   rejections.add(9, [0, 3]);
   rejections.add(10, []);
@@ -16,12 +16,12 @@ for (const [what, text] of [
   ['an incomplete record', '{"through":12,"knownAfter":7}'],
   ['a record that an older xcron left stale', createRejectedDecisions(null, 7).serialize(11)],
 ] as const) {
-  test(`loading rejected decisions from ${what} covers no earlier entries`, () => {
+  test(`the record of rejected conditional writes, loaded from ${what}, treats all earlier entries as unknown`, () => {
     assert.equal(createRejectedDecisions(text, 12).knownAfter, 12);
   });
 }
 
-test('above the limit, the oldest rejected decisions are evicted and knownAfter advances', () => {
+test('above its limit, the record of rejected conditional writes evicts the oldest and advances knownAfter', () => {
   const rejections = createRejectedDecisions(null, 0);
   for (let index = 1; index <= REJECTED_DECISIONS_MAX / 2 + 10; index += 1) rejections.add(index, [0, 1]);
   assert.deepEqual([rejections.knownAfter, rejections.at(10), rejections.at(11)], [10, [], [0, 1]]);

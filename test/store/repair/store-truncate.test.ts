@@ -162,7 +162,7 @@ describe('xcron store check and truncate', () => {
     assert.deepEqual(readAll(), written);
   });
 
-  test('truncate keeps a projection that does not extend past the intact prefix', () => {
+  test('store truncate keeps the state file if it includes no entry beyond the intact part of the log', () => {
     corruptEntry(71);
     createStateAt(70);
     const { plan } = truncate();
@@ -238,7 +238,7 @@ describe('xcron store check and truncate', () => {
     assert.deepEqual(readFileSync(paths.log), before);
   });
 
-  test('store check reports an intact log whose projection is ahead of it or too far behind', () => {
+  test('store check reports a problem if the log is intact but the state file is ahead of it or too far behind', () => {
     createStateAt(120);
     assert.ok(corruptReport().corruptions.some(({ kind }) => kind === 'projection-ahead'));
     truncate();

@@ -137,7 +137,7 @@ describe('snapshot installation crash safety (§7)', () => {
       assert.ok(outcomes.old > 0 && outcomes.installed > 0 && outcomes.finished > 0);
     });
 
-  test('installation replaces a log with a lost tail using the guard’s vote, and fails without it (I8)', async () => {
+  test('snapshot installation replaces a log with a lost tail using the vote in the guard file, and fails without it (I8)', async () => {
     const guardHardState = { term: TERM + 1, votedFor: 'n2/other' as MemberId };
     const configuration = { members: [{ nodeId: 'n2', instance: 'other', kind: 'voter' }] } as unknown as Configuration;
     for (const guard of ['whole', 'damaged']) {

@@ -51,7 +51,7 @@ for (const [what, sql] of [
   ['written by an older xcron', "DROP TABLE missed; DELETE FROM meta WHERE name = 'missed_index'"],
   ['later modified by an older xcron', "DELETE FROM missed; UPDATE meta SET value = '1' WHERE name = 'missed_index'"],
 ] as const) {
-  test(`the missed table is rebuilt for a file ${what}`, async () => {
+  test(`the table of missed due times is rebuilt for a state file ${what}`, async () => {
     const given = scenarioWithMisfires();
     await write(given);
     execSql(sql);
@@ -76,7 +76,7 @@ test('a corrupt definition does not prevent the missed table from being rebuilt'
   assert.equal(await countMissed(), 0);
 });
 
-test('missed due times are listed newest first, follow the event list, and are removed with their task', async () => {
+test('missed due times are listed newest first, expire with the task’s event history, and are removed with their task', async () => {
   const given = new Scenario();
   const fireAt = (atMs: number) => {
     given.at(atMs).claim();
@@ -192,7 +192,7 @@ for (const flushed of [true, false]) {
   });
 }
 
-test('the failing table is rebuilt from permanently failed runs for a file of an older xcron', async () => {
+test('the table of failing tasks is rebuilt from dead letters for a state file of an older xcron', async () => {
   const given = scenarioWithFailures();
   const { found } = await listFailing(given, false);
   const database = new Database(groupPaths(directory).state);

@@ -39,7 +39,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     for (const index of [2, 3]) await applyToProjection(projection, index, emptyEntry(atMs));
   };
 
-  test('a new task is released after its creation is acknowledged, and rebuilt as an equal object', async () => {
+  test('the object of a new task is dropped from memory after its creation is acknowledged, and rebuilt equal on demand', async () => {
     const { task, entry } = buildCreation('0 0 1 1 *');
     await applyToProjection(projection, 1, entry);
     const before = projection.entities.task(task.taskId);
@@ -51,7 +51,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     assert.equal(projection.entities.task(task.taskId), after);
   });
 
-  test('a new task that is due within ten seconds stays materialized', async () => {
+  test('the object of a new task that is due within ten seconds stays in memory', async () => {
     const { task, entry } = buildCreation('* * * * * *');
     await applyToProjection(projection, 1, entry);
     const before = projection.entities.task(task.taskId);
@@ -87,7 +87,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
       assert.deepEqual(await projection.readTask(scenario.taskId), scenario.task);
     });
 
-  test('a rejected creation in the entry text does not reach the state', async () => {
+  test('a task creation that was rejected when its log entry was applied is not written to the state', async () => {
     const { entry } = buildCreation('0 0 1 1 *');
     // The second decision fails its precondition, because the task is no longer new.
     const twice = { ...entry, pairs: [...entry.pairs, ...entry.pairs] };
@@ -96,7 +96,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     assert.equal((await projection.stateHash()).hash, await referenceHash([twice]));
   });
 
-  test('a flush sends the entry text once, even if half of its tasks have changed since', () => {
+  test('a flush passes the text of a log entry to the writer once, even if half of its new tasks have changed since', () => {
     const scenario = new Scenario();
     for (let count = 0; count < 4; count += 1) scenario.create({ schedule: '0 0 1 1 *' });
     const [first] = scenario.entries;
@@ -128,7 +128,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     );
   });
 
-  test('a flush fails if the entry text does not create the tasks that the state expects', async () => {
+  test('a flush fails if the text of a log entry does not create the tasks that the in-memory state expects', async () => {
     const { entry } = buildCreation('0 0 1 1 *');
     applyEntry(projection.entities, entry);
     projection.markApplied(1, encodeEntry(emptyEntry(entry.atMs)));

@@ -89,7 +89,7 @@ describe('projection flushing', () => {
     assert.equal(await Promise.race([third.then(() => 'the same'), another]), 'the same');
   });
 
-  test('waitForCapacity blocks when the overlay grows faster than it is written (I10)', async () => {
+  test('waitForCapacity blocks when unflushed changes accumulate faster than they are written (I10)', async () => {
     const opened = await open({ flushAtEntities: TASKS_PER_ENTRY });
     await applyNext(opened);
     await opened.waitForCapacity();

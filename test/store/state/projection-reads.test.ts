@@ -28,7 +28,7 @@ test('after an update, a task is found by its new name and tags and not by its o
   assert.deepEqual([await isFound({ name: 'report' }), await isFound({ name: 'invoice' })], [false, true]);
 });
 
-test('listTasks caches the listed tasks only with forChange', async (t) => {
+test('listTasks caches the listed tasks only if the forChange option is set', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
   const given = new Scenario();
