@@ -118,9 +118,9 @@ interface HistoryDescription {
 
 /** Formats the `by` field of the audit log. Without named tokens, the actor cannot be identified. */
 function describeActor(by: string): string {
-  if (by === 'anonymous') return 'somebody';
-  if (by === 'nats') return 'somebody via NATS';
-  return by === 'token' ? 'somebody with the node token' : by.replace(/^token:/, '');
+  if (by === 'anonymous') return 'an anonymous client';
+  if (by === 'nats') return 'a client via NATS';
+  return by === 'token' ? 'a client with the node token' : by.replace(/^token:/, '');
 }
 
 export function describeClusterRecord(record: ClusterRecord): HistoryDescription {
@@ -201,7 +201,7 @@ function describeMemberChange({ nodeId, kind, change, by }: MemberChange): Histo
 }
 
 function describeOperationRecord({ operation, by, ended }: OperationRecord): HistoryDescription {
-  const what = `${describeActor(by).replace(/^somebody/, 'Somebody')} asked to ${describeOperation(operation)}`;
+  const what = `${describeActor(by).replace(/^a(?=n? )/, 'A')} asked to ${describeOperation(operation)}`;
   switch (ended?.end.kind) {
     case 'done':
       return { what, why: 'done' };

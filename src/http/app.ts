@@ -465,7 +465,7 @@ function registerFileParser(app: FastifyInstance): void {
 }
 
 /**
- * Treats the body as JSON whatever its content type, as the legacy xcron did (`curl -d` declares a form). Browser
+ * Treats the body as JSON whatever its content type, as the original xcron did (`curl -d` declares a form). Browser
  * requests are excluded, because a page on another site can submit a form. Browsers always add `Origin` or
  * `Sec-Fetch-Site` to a POST.
  */

@@ -114,7 +114,7 @@ test('a completed task can be run again repeatedly, each time as a new execution
   assertProblem(await server.inject('DELETE', `/v1/tasks/${id}`), 'task_finished');
 });
 
-test('a string body is stored as text by /v1 and as verbatim JSON by the legacy API', async () => {
+test('a string body is stored as text by /v1 and as verbatim JSON by the createTask API', async () => {
   const server = createTestServer();
   const storedBody = (id: string) => {
     const { body, isText } = server.node.tasks.get(id as TaskId)?.definition.callback ?? {};

@@ -3,7 +3,7 @@ import type { ApiError } from '../responses/api-error.ts';
 import { findJsonSyntaxError, type JsonBody, parseJsonBody, rawJsonAt } from './json-body.ts';
 
 /**
- * Parses bodies of the legacy API as leniently as the legacy xcron, which was written in Go: field names are
+ * Parses bodies of the createTask API as leniently as the original xcron, which was written in Go: field names are
  * case-insensitive, and unknown fields and trailing text are ignored.
  */
 

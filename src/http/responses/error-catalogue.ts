@@ -122,7 +122,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1020,
     status: 400,
     title: 'The type is not valid',
-    meaning: 'In the legacy API, `type` is the number 1 (periodic) or 2 (once).',
+    meaning: 'In the createTask API, `type` is the number 1 (periodic) or 2 (once).',
     remedy: 'Send 1 or 2, as a number.',
   },
   schedule_refused: {

@@ -58,7 +58,7 @@ const createTask: ApiRoute = {
   id: 'originalCreateTask',
   method: 'POST',
   path: '/xcron/createTask',
-  summary: 'Create a task (legacy API)',
+  summary: 'Create a task (createTask API)',
   body: originalCreateBody,
   headers: [IDEMPOTENCY_HEADER],
   success: { status: 200, description: 'Created.', schema: envelopeSchema({ task_id: TASK_ID }) },
@@ -97,7 +97,7 @@ function toOriginalFieldNames(error: ApiError): ApiError {
 }
 
 /**
- * Returns the lookup key of a task that was migrated from the legacy xcron. The task has a new ID, and its old ID,
+ * Returns the lookup key of a task that was migrated from the original xcron. The task has a new ID, and its old ID,
  * which clients know, is its key.
  */
 const migratedTaskName = (taskId: TaskId) => ({ key: taskId });
@@ -106,7 +106,7 @@ const deleteTask: ApiRoute = {
   id: 'originalDeleteTask',
   method: 'POST',
   path: '/xcron/deleteTask',
-  summary: 'Delete a task (legacy API)',
+  summary: 'Delete a task (createTask API)',
   body: originalDeleteBody,
   success: { status: 200, description: 'Deleted.', schema: envelopeSchema({ task_id: TASK_ID }) },
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
@@ -142,7 +142,7 @@ const queryTask: ApiRoute = {
   id: 'originalQueryTask',
   method: 'GET',
   path: '/xcron/queryTask',
-  summary: 'Read a task (legacy API)',
+  summary: 'Read a task (createTask API)',
   query: Type.Object(
     { task_id: Type.String({ description: 'The id that createTask returned.' }) },
     { additionalProperties: false },

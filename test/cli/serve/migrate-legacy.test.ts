@@ -21,7 +21,7 @@ raft_dir = "./data/"
 peer_hosts = [] # host for cluster mode machines
 `;
 
-test('a node migrates the pending tasks of the legacy xcron after that process has exited, and keeps their ids', async (t) => {
+test('a node migrates the pending tasks of the original xcron after that process has exited, and keeps their ids', async (t) => {
   const directory = createTemporaryDirectory(t);
   const target = await startHttpTarget(t);
   writeFileSync(join(directory, 'xcron.toml'), ORIGINAL_CONFIG);

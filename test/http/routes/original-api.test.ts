@@ -51,7 +51,7 @@ test('createTask parses any content type as JSON, except in browser requests', a
   assert.equal(node.tasks.size, 2);
 });
 
-test('the legacy createTask derives the schedule kind from the format field and ignores the type field', async () => {
+test('createTask derives the schedule kind from the format field and ignores the type field', async () => {
   const { inject, node } = createTestServer();
   for (const type of [1, 2]) {
     assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type, format: '1893456000' } }), 0);
@@ -81,7 +81,7 @@ test('the original API ignores letter case, unknown fields and trailing text', a
     assert.notEqual(jsonBodyOf(await inject('POST', '/xcron/createTask', { text })).code, 0, text);
 });
 
-test('the lenient JSON parsing of the legacy API does not apply to /v1, even if the base path is /xcron', async () => {
+test('the lenient JSON parsing of the createTask API does not apply to /v1, even if the base path is /xcron', async () => {
   const { inject, node } = createTestServer({ basePath: '/xcron' });
   const task = { schedule: '@daily', name: 'a', callback: { url: 'https://example.com/', method: 'PUT' } };
   const response = await inject('POST', '/xcron/v1/tasks', { json: task });
@@ -199,7 +199,7 @@ for (const [name, text, number, message] of refusals) {
   });
 }
 
-test('the legacy createTask returns code 1004 when the node is unavailable, and 1005 for an unknown outcome', async () => {
+test('createTask returns code 1004 when the node is unavailable, and 1005 for an unknown outcome', async () => {
   const { inject, node } = createTestServer();
   node.stubOutcome({ outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 300 });
   const refused = await inject('POST', '/xcron/createTask', { json: TASK });
