@@ -1,12 +1,21 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { createTask, YEARLY_TASK } from '../../test/e2e/client.ts';
-import { extractShellBlocks, type ShellBlock } from '../../test/e2e/docs-commands.ts';
+import { type CodeBlock, extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
 import {
   COMPILE_CACHE_DIR,
   captureChildOutput,
@@ -17,8 +26,9 @@ import {
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
+import { SECRET } from './signed-callbacks.ts';
 
-/** Runs the commands in the docs verbatim against one node. Only the ports and the task id are substituted. */
+/** Runs the shell and TypeScript examples in the docs verbatim against one node. Only the ports and the task id are substituted. */
 const ROOT = join(import.meta.dirname, '..', '..');
 const PAGES = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));
 /** The task id in the docs, which is replaced with a real one. */
@@ -26,7 +36,7 @@ const TASK_ID = '117926962005016576';
 /** A block that takes this long is hanging: on an idle machine, each takes seconds. */
 const BLOCK_MS_MAX = 150_000;
 
-describe('the shell commands in the docs', () => {
+describe('the examples in the docs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-manual-'));
   let nats: NatsServer;
   let node: NodeProcess;
@@ -36,9 +46,26 @@ describe('the shell commands in the docs', () => {
     writeCommandStubs(join(folder, 'bin'));
     // By default, curl exits with 0 when the node responds with an error.
     writeFileSync(join(folder, '.curlrc'), 'fail-with-body\nsilent\nshow-error\n');
+    // The TypeScript examples import xcron as an installed package.
+    mkdirSync(join(folder, 'node_modules'));
+    symlinkSync(ROOT, join(folder, 'node_modules', 'xcron'));
+    // The node reads the secrets directory that docs/security.md writes to.
+    const secrets = join(folder, 'secrets');
+    mkdirSync(secrets);
+    writeFileSync(join(secrets, 'billing'), SECRET);
     nats = await startNatsServer();
     sink = await openSink(({ path }) => ({ status: path === '/fails' ? 404 : 200, delayMs: 0 }));
-    const flags = ['--node-id', 'n2', '--cluster', 'demo', '--nats-url', nats.url, '--nats-events'];
+    const flags = [
+      '--node-id',
+      'n2',
+      '--cluster',
+      'demo',
+      '--nats-url',
+      nats.url,
+      '--nats-events',
+      '--secrets-dir',
+      secrets,
+    ];
     node = await startNodeProcess(join(folder, 'node'), { flags });
     // Creates a failure, so that the commands that list failures have something to show.
     const now = new Date().toISOString();
@@ -51,9 +78,14 @@ describe('the shell commands in the docs', () => {
     removeOwn(folder);
   });
 
-  const start = (commands: string, taskId: string) =>
+  const prepareCommand = (language: CodeBlock['language'], source: string): readonly [string, string[]] => {
+    if (language === 'sh') return ['bash', ['--norc', '-euo', 'pipefail', '-c', source]];
+    writeFileSync(join(folder, 'example.mts'), source);
+    return [process.execPath, ['example.mts']];
+  };
+  const start = ({ language, source }: CodeBlock, taskId: string) =>
     captureChildOutput(
-      spawn('bash', ['--norc', '-euo', 'pipefail', '-c', localize(commands, taskId)], {
+      spawn(...prepareCommand(language, localize(source, taskId)), {
         cwd: folder,
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],
@@ -67,34 +99,35 @@ describe('the shell commands in the docs', () => {
         },
       }),
     );
-  const localize = (commands: string, taskId: string): string =>
-    commands
+  const localize = (source: string, taskId: string): string =>
+    source
       .replaceAll('http://127.0.0.1:8000', node.url)
       .replaceAll('http://127.0.0.1:9000', sink.url)
       .replaceAll('--port 9001', '--port 0')
       .replaceAll(TASK_ID, taskId);
 
-  async function runBlock({ commands, expected }: ShellBlock, taskId: string): Promise<void> {
+  async function runBlock(block: CodeBlock, taskId: string): Promise<void> {
+    const { source, expected } = block;
     if (expected.kind === 'elsewhere') {
       assert.ok(existsSync(join(ROOT, expected.file)), expected.file);
       return;
     }
-    const shell = start(commands, taskId);
-    const describeOutput = (): string => `${commands}\n${shell.output()}`;
+    const child = start(block, taskId);
+    const describeOutput = (): string => `${source}\n${child.output()}`;
     try {
       if (expected.kind === 'prints')
-        await until(() => shell.output().includes(expected.text), describeOutput, BLOCK_MS_MAX);
+        await until(() => child.output().includes(expected.text), describeOutput, BLOCK_MS_MAX);
       else {
-        await until(() => shell.process.exitCode !== null, describeOutput, BLOCK_MS_MAX);
-        assert.equal(shell.process.exitCode, expected.code, describeOutput());
+        await until(() => child.process.exitCode !== null, describeOutput, BLOCK_MS_MAX);
+        assert.equal(child.process.exitCode, expected.code, describeOutput());
       }
     } finally {
-      killProcessGroup(shell.process);
+      killProcessGroup(child.process);
     }
   }
 
   for (const page of PAGES) {
-    const blocks = extractShellBlocks(readFileSync(join(ROOT, 'docs', page), 'utf8'));
+    const blocks = extractCodeBlocks(readFileSync(join(ROOT, 'docs', page), 'utf8'));
     if (blocks.length === 0) continue;
     test(page, async () => {
       const { taskId } = await createTask(node.url, YEARLY_TASK);
@@ -103,7 +136,7 @@ describe('the shell commands in the docs', () => {
   }
 });
 
-/** Kills the shell and everything that it started. */
+/** Kills the process and everything that it started. */
 function killProcessGroup({ pid, exitCode }: ChildProcess): void {
   if (pid !== undefined && exitCode === null) process.kill(-pid, 'SIGKILL');
 }

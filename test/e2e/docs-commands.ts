@@ -1,6 +1,6 @@
 /**
- * The expected outcome of a `sh` block in a docs page. Each block is run and must succeed, unless a comment before it
- * says otherwise:
+ * The expected outcome of a `sh` or `ts` block in a docs page. Each block is run and must succeed, unless a comment
+ * before it says otherwise:
  *
  *   <!-- exit 1 -->            the block exits with this code
  *   <!-- until TEXT -->        the block runs forever, and is stopped once it has printed TEXT
@@ -11,15 +11,21 @@ export type ExpectedOutcome =
   | { readonly kind: 'prints'; readonly text: string }
   | { readonly kind: 'elsewhere'; readonly file: string };
 
-export interface ShellBlock {
-  readonly commands: string;
+export interface CodeBlock {
+  /** A `ts` block is a complete ES module. */
+  readonly language: 'sh' | 'ts';
+  readonly source: string;
   readonly expected: ExpectedOutcome;
 }
 
-const BLOCK = /(?:<!-- (.*?) -->\n)?```sh\n([\s\S]*?)```/g;
+const BLOCK = /(?:<!-- (.*?) -->\n)?```(sh|ts)\n([\s\S]*?)```/g;
 
-export const extractShellBlocks = (page: string): readonly ShellBlock[] =>
-  [...page.matchAll(BLOCK)].map(([, directive, commands = '']) => ({ commands, expected: parseDirective(directive) }));
+export const extractCodeBlocks = (page: string): readonly CodeBlock[] =>
+  [...page.matchAll(BLOCK)].map(([, directive, language, source = '']) => ({
+    language: language === 'ts' ? 'ts' : 'sh',
+    source,
+    expected: parseDirective(directive),
+  }));
 
 function parseDirective(directive: string | undefined): ExpectedOutcome {
   if (directive === undefined) return { kind: 'exits', code: 0 };
@@ -27,5 +33,5 @@ function parseDirective(directive: string | undefined): ExpectedOutcome {
   if (keyword === 'exit') return { kind: 'exits', code: Number(rest) };
   if (keyword === 'until') return { kind: 'prints', text: rest };
   if (keyword === 'run by') return { kind: 'elsewhere', file: rest };
-  throw new Error(`"${directive}" before commands says nothing; known are exit, until and run by`);
+  throw new Error(`unknown directive "${directive}" before a code block; use exit, until or run by`);
 }
