@@ -12,37 +12,48 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 import { hasGo } from './go.ts';
 import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
 
-/** Runs the receivers of docs/callbacks.md and docs/python-and-go.md unchanged, and sends them real callbacks. */
+/** Runs the example targets and workers in the docs, and sends them real callbacks. */
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+/** The node URL in the docs, which is replaced with that of the test's node. */
+const DOCS_URL = 'http://127.0.0.1:8000';
 
 interface Receiver {
   readonly language: string;
   readonly file: string;
   readonly command: readonly [string, ...string[]];
   readonly page: string;
+  /** Text that identifies the program among the code blocks of its page. */
+  readonly marker: string;
 }
 
 const TYPESCRIPT = {
   language: 'ts',
   file: 'target.ts',
   command: [process.execPath, 'target.ts'],
-  page: 'callbacks',
 } as const;
-const PYTHON = {
+const SIGNED_TARGET = { ...TYPESCRIPT, page: 'security', marker: 'verifyCallback' };
+const LONG_JOB_TARGET = { ...TYPESCRIPT, page: 'long-running-jobs', marker: 'xcron.report' };
+const TYPESCRIPT_WORKER = { ...TYPESCRIPT, page: 'workers', marker: 'received' };
+const PYTHON_WORKER = {
   language: 'python',
   file: 'worker.py',
   command: ['python3', 'worker.py'],
-  page: 'python-and-go',
+  page: 'python-sdk',
+  marker: '"received',
 } as const;
-const GO = { language: 'go', file: 'main.go', command: ['./worker'], page: 'python-and-go' } as const;
+const GO_WORKER = {
+  language: 'go',
+  file: 'main.go',
+  command: ['./worker'],
+  page: 'go-sdk',
+  marker: '"received',
+} as const;
 
-function findProgram({ language, page }: Receiver, section: string): string {
+function findProgram({ language, page, marker }: Receiver): string {
   const text = readFileSync(join(ROOT, 'docs', `${page}.md`), 'utf8');
-  const at = text.indexOf(`\n## ${section}\n`);
-  assert.ok(at >= 0, `${page}.md has no section ${section}`);
-  const after = text.slice(at);
-  const [, program] = new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``).exec(after) ?? [];
-  assert.ok(program !== undefined, `the page has no program in ${language}`);
+  const blocks = [...text.matchAll(new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``, 'g'))];
+  const program = blocks.map(([, source = '']) => source).find((source) => source.includes(marker));
+  assert.ok(program !== undefined, `${page}.md has no ${language} program that contains ${marker}`);
   return program;
 }
 
@@ -50,14 +61,14 @@ function findProgram({ language, page }: Receiver, section: string): string {
 async function launchProgram(
   t: TestContext,
   receiver: Receiver,
-  section: string,
   extraEnv: Readonly<Record<string, string>>,
   transform = (text: string) => text,
 ) {
   const { language, file, command } = receiver;
   const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
   t.after(() => removeOwn(directory));
-  writeFileSync(join(directory, file), transform(findProgram(receiver, section)));
+  const source = findProgram(receiver).replaceAll(DOCS_URL, extraEnv.XCRON_URL ?? DOCS_URL);
+  writeFileSync(join(directory, file), transform(source));
   writeFileSync(join(directory, 'package.json'), '{"type":"module"}');
   // Link xcron where an installed package would be.
   mkdirSync(join(directory, 'node_modules'));
@@ -87,15 +98,15 @@ async function launchProgram(
   return { output, child, ended };
 }
 
-async function startReceiver(t: TestContext, receiver: Receiver, section = 'Signatures', extraEnv = {}) {
-  const { output, child } = await launchProgram(t, receiver, section, extraEnv);
+async function startReceiver(t: TestContext, receiver: Receiver, extraEnv = {}) {
+  const { output, child } = await launchProgram(t, receiver, extraEnv);
   const port = (): string | undefined => /listening on .*?(\d{4,5})\D*\n/.exec(output())?.[1];
   await until(() => port() !== undefined || child.exitCode !== null, output);
   return { url: `http://127.0.0.1:${port()}/`, output, child };
 }
 
 test('the example receiver accepts signed callbacks and rejects unsigned or tampered ones', async (t) => {
-  const { url, output } = await startReceiver(t, TYPESCRIPT);
+  const { url, output } = await startReceiver(t, SIGNED_TARGET);
   await assertAcceptsOnlySigned(t, url, output);
 });
 
@@ -106,7 +117,7 @@ async function startLongJob(t: TestContext) {
     await node.kill('SIGKILL');
     removeOwn(directory);
   });
-  const { url, output, child } = await startReceiver(t, TYPESCRIPT, 'Long jobs', { XCRON_URL: node.url });
+  const { url, output, child } = await startReceiver(t, LONG_JOB_TARGET, { XCRON_URL: node.url });
   const schedule = new Date().toISOString();
   const { taskId } = await createTask(node.url, { schedule, callback: { url }, completion: 'report' });
   const runs = async () => {
@@ -136,10 +147,10 @@ test('the long job example reports its progress and its result', async (t) => {
 });
 
 describe('the connected worker examples', () => {
-  for (const [receiver, section, skip] of [
-    [TYPESCRIPT, 'Programs without an address', false],
-    [PYTHON, 'A program without an address', false],
-    [GO, 'A program without an address', !hasGo && 'go is not installed'],
+  for (const [receiver, skip] of [
+    [TYPESCRIPT_WORKER, false],
+    [PYTHON_WORKER, false],
+    [GO_WORKER, !hasGo && 'go is not installed'],
   ] as const) {
     test(`the ${receiver.language} worker receives each run once across worker replacements and a node restart`, {
       skip,
@@ -151,7 +162,7 @@ describe('the connected worker examples', () => {
         removeOwn(directory);
       });
       const { url } = node;
-      const start = () => launchProgram(t, receiver, section, { XCRON_URL: url });
+      const start = () => launchProgram(t, receiver, { XCRON_URL: url });
       const programs = [await start()];
       const output = () => programs.map((one) => one.output()).join('');
       const received = () => output().match(/received \/\d+/g) ?? [];
@@ -193,7 +204,7 @@ describe('the connected worker examples', () => {
       text
         .replace('import xcron\n', 'import time, xcron\nxcron._AT_WORK_SECONDS = 0.1\n')
         .replace(/( +)print\("received".*/, '$&\n$1time.sleep(7)');
-    const { output } = await launchProgram(t, PYTHON, 'A program without an address', { XCRON_URL: node.url }, slow);
+    const { output } = await launchProgram(t, PYTHON_WORKER, { XCRON_URL: node.url }, slow);
     const callback = { url: 'xcron://billing/long', body: {} };
     const { taskId } = await createTask(node.url, { schedule: new Date().toISOString(), timeout: '5s', callback });
     const path = `${node.url}/v1/tasks/${taskId}/executions`;

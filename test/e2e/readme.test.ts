@@ -9,9 +9,10 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { captureChildOutput, startNodeProcess, until } from './node-process.ts';
 
-/** Runs both variants of the README's first task exactly as printed, except for the ports. */
+/** Runs the README's examples exactly as printed, except for the ports. */
 const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
-const main = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const main = commandLine(root);
 
 function readmeBlock(name: string): string {
   const found = new RegExp(`<!-- readme:${name} -->\\n\`\`\`\\w*\\n([\\s\\S]*?)\`\`\``).exec(readme)?.[1];
@@ -28,7 +29,7 @@ const normalize = (text: string): string =>
     .replace(/ID-\d{13}/g, 'ID-MS')
     .replace(/[+-]\d+ ms/g, 'LATE');
 
-test('both README quickstart commands produce the documented response and callback', async () => {
+test('the README quick start produces the documented response and callback', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-readme-'));
   const listener = captureChildOutput(spawn(process.execPath, [main, 'listen', '--port', '0']));
   const node = await startNodeProcess(directory);
@@ -43,19 +44,36 @@ test('both README quickstart commands produce the documented response and callba
       assert.equal(await shell.ended, 0, shell.output());
       return shell.output().trim();
     };
-    assert.equal(normalize(await run('create')), normalize(readmeBlock('answer')));
-    assert.match(await run('words'), /^\{"id":"\d+"/);
+    assert.equal(normalize(await run('create')), normalize(readmeBlock('response')));
     const callbacks = (): readonly string[] =>
       listener
         .output()
         .split('\n')
         .filter((line) => line.includes('/hello'));
-    await until(() => callbacks().length === 2, listener.output, 20_000);
+    await until(() => callbacks().length === 1, listener.output, 20_000);
     for (const callback of callbacks()) assert.equal(normalize(callback), normalize(readmeBlock('callback')));
   } finally {
     await node.kill('SIGTERM');
     listener.process.kill('SIGTERM');
     await listener.ended;
+    removeOwn(directory);
+  }
+});
+
+test('the README program schedules a task and receives its run', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'xcron-readme-'));
+  const node = await startNodeProcess(directory);
+  const source = readmeBlock('program').replace('http://127.0.0.1:8000', node.url);
+  // The README runs the program in the clone, where the package can import itself by name.
+  const args = ['--input-type=module-typescript', '--eval', source];
+  const program = captureChildOutput(spawn(process.execPath, args, { cwd: root }));
+  try {
+    await until(() => program.output().includes("building report { region: 'emea' }"), program.output, 30_000);
+    program.process.kill('SIGTERM');
+    assert.equal(await program.ended, 0, program.output());
+  } finally {
+    program.process.kill('SIGKILL');
+    await node.kill('SIGTERM');
     removeOwn(directory);
   }
 });
