@@ -1,5 +1,5 @@
 // Package xcron is a client for xcron, and a receiver for its callbacks. Copy this file into a folder of your module. It needs
-// Go 1.19 or newer, and no other module. docs/python-and-go.md shows how to use it.
+// Go 1.19 or newer, and no other module. docs/go-sdk.md shows how to use it.
 package xcron
 
 import (

@@ -1,6 +1,6 @@
 """
 A client for xcron, and a receiver for its callbacks. Copy this file into your project. It needs Python 3.9 or newer,
-and no packages. docs/python-and-go.md shows how to use it.
+and no packages. docs/python-sdk.md shows how to use it.
 """
 
 from __future__ import annotations

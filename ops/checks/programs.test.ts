@@ -8,11 +8,11 @@ import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../../test/e2e/nod
 import { removeOwn } from '../scripts/remove-own.mjs';
 
 /**
- * Runs the programs in docs/programs.md unchanged against the package as npm installs it, and type-checks the other
+ * Runs the programs in the TypeScript guides unchanged against the package as npm installs it, and type-checks the other
  * examples.
  */
 const ROOT = join(import.meta.dirname, '..', '..');
-const PROGRAMS = ['programs', 'callbacks'].flatMap((name) => {
+const PROGRAMS = ['typescript-sdk', 'embedding', 'testing', 'callbacks'].flatMap((name) => {
   const page = readFileSync(join(ROOT, 'docs', `${name}.md`), 'utf8');
   return [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map(([, program = '']) => program);
 });

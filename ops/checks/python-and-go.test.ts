@@ -12,11 +12,11 @@ import { hasGo } from './go.ts';
 import { hasVenv } from './python.ts';
 
 /**
- * Runs the Go client's tests, type-checks the Python client, and runs the application of docs/python-and-go.md in an
+ * Runs the Go client's tests, type-checks the Python client, and runs the application of each SDK guide in an
  * empty directory.
  */
 const ROOT = join(import.meta.dirname, '..', '..');
-const PAGE = readFileSync(join(ROOT, 'docs', 'python-and-go.md'), 'utf8');
+const PAGE = ['python-sdk.md', 'go-sdk.md'].map((name) => readFileSync(join(ROOT, 'docs', name), 'utf8')).join('\n');
 const DAY_MS = 86_400_000;
 const skipWithoutGo = !hasGo && 'go is not installed';
 const skipWithoutVenv = !hasVenv && 'python3-venv is not installed';
@@ -57,7 +57,7 @@ describe('the reminders example in the docs', () => {
     t.after(() => removeOwn(folder));
     const port = String(await reservePort());
     const localize = (text: string) => text.replaceAll('9000', port);
-    const [makeSecret = ''] = findCodeBlock('## An application with reminders', 'sh').split('\n');
+    const [makeSecret = ''] = findCodeBlock('## Example: appointment reminders', 'sh').split('\n');
     const run = { cwd: folder, env: { ...process.env, CLONE: ROOT } };
     assert.equal(spawnSync('bash', ['-c', makeSecret], run).status, 0);
     const node = await startNodeProcess(join(folder, 'node'), { flags: ['--secrets-dir', join(folder, 'secrets')] });

@@ -19,7 +19,7 @@ import { BLOCK_FIRST_LINES, createDocsReader, type DocsReader, PROGRAM_NAMES } f
 import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
 
 /**
- * Runs the programs and commands of docs/recipes.md and docs/moving.md against a real node, copied verbatim from the
+ * Runs the programs and commands of docs/recipes.md and the migration guides against a real node, copied verbatim from the
  * pages.
  */
 

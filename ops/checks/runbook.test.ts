@@ -11,7 +11,11 @@ import { parseRunbookSections, type RunbookSection } from './runbook/sections.ts
 
 /** Runs the runbook's commands verbatim on a fake machine that lives in one folder (runbook/machine.ts). */
 
-const runbook = readFileSync(pathOf(import.meta.dirname, '..', 'runbook.md'), 'utf8');
+const GUIDES = ['systemd', 'docker', 'kubernetes', 'upgrades', 'backups'].map((name) => `../docs/${name}.md`);
+const runbook = ['runbook.md', ...GUIDES]
+  .map((page) => readFileSync(pathOf(import.meta.dirname, '..', page), 'utf8'))
+  .join('\n')
+  .replaceAll('<!-- run by ops/checks/runbook.test.ts -->', '<!-- run -->');
 const sections = new Map(parseRunbookSections(runbook).map((section) => [section.title, section]));
 const { version } = JSON.parse(readFileSync(pathOf(import.meta.dirname, '..', '..', 'package.json'), 'utf8'));
 

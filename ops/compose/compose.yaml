@@ -1,5 +1,5 @@
 # Three nodes and the three routed NATS servers between them, on one machine: to try, and to read for three machines.
-#   cp env.example .env, fill it, docker compose up --detach     (ops/runbook.md)
+#   cp env.example .env, fill it, docker compose up --detach     (docs/docker.md)
 name: xcron
 
 x-nats: &nats

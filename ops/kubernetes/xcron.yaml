@@ -1,4 +1,4 @@
-# Three nodes of xcron. ops/runbook.md says how to build the image and make the secret.
+# Three nodes of xcron. docs/kubernetes.md says how to build the image and make the secret.
 # Clients use the service "xcron", which any node answers.
 apiVersion: v1
 kind: Service

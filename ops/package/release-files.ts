@@ -15,7 +15,8 @@ const VERSION_LOCATIONS: readonly (readonly [path: string, before: RegExp])[] = 
   ['package.json', /^ {2}"version": "/gm],
   // The second match is the project's own entry in the package list.
   ['package-lock.json', /^ {2}"version": "|^ {4}"": \{\n {6}"name": "[^"]*",\n {6}"version": "/gm],
-  ['ops/runbook.md', /^VERSION=/gm],
+  ['docs/systemd.md', /^VERSION=/gm],
+  ['docs/upgrades.md', /^VERSION=/gm],
   ['ops/kubernetes/xcron.yaml', /^ *image: xcron:/gm],
 ];
 const VERSION = /^\d+\.\d+\.\d+(?:-[0-9a-z]+(?:[.-][0-9a-z]+)*)?$/;

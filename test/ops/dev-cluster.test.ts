@@ -12,11 +12,11 @@ import { captureChildOutput, until } from '../e2e/node-process.ts';
 import { openSink } from '../e2e/sink.ts';
 
 /**
- * Runs `npm run cluster` and the three commands that docs/clusters.md asks users to paste. Only the ports and the
+ * Runs `npm run cluster` and the three commands that docs/high-availability.md asks users to paste. Only the ports and the
  * directory differ.
  */
 const script = fileURLToPath(new URL('../../ops/scripts/cluster.ts', import.meta.url));
-const page = readFileSync(new URL('../../docs/clusters.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/high-availability.md', import.meta.url), 'utf8');
 const DOCUMENTED_COMMANDS = /dev-cluster\.test\.ts -->\n```sh\n(curl [\s\S]*?)\n```/.exec(page)?.[1]?.split('\n') ?? [];
 
 const isFree = (port: number): Promise<boolean> =>

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, chmodSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -50,7 +50,9 @@ export interface DocsReaderOptions {
   readonly stubs?: Readonly<Record<string, string>>;
 }
 
-const PAGES = ['recipes', 'moving'].map((name) => readFileSync(join(ROOT, 'docs', `${name}.md`), 'utf8')).join('\n');
+const PAGES = globSync(['docs/recipes.md', 'docs/migrate-from-*.md'], { cwd: ROOT })
+  .map((page) => readFileSync(join(ROOT, page), 'utf8'))
+  .join('\n');
 
 /** In the docs, the line above a program ends with the program's file name. */
 const PROGRAM = /`([\w.-]+)`:\n\n```\w+\n([\s\S]*?)```/g;

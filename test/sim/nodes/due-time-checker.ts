@@ -36,7 +36,7 @@ interface TrackedTask {
   /** The ranges that the last clock correction recorded as sent. They exempt nothing while the schedule is the same. */
   sentEarly: readonly DueSpan[];
   /**
-   * Due times that the task may omit, because of two limits in ops/open-ends.md: the ranges in `sentEarly` after a
+   * Due times that the task may omit, because of two limits in docs/known-issues.md: the ranges in `sentEarly` after a
    * schedule change, and the time of a backfill run that was queued during a clock correction.
    */
   exempt: readonly DueSpan[];
