@@ -101,8 +101,8 @@ describe('the reminders example in the docs', () => {
   }
 
   test('the Python reminders example creates, moves, cancels and receives reminders', (t) =>
-    exerciseReminders(t, 'python', 'reminders.py', 'In a second terminal'));
+    exerciseReminders(t, 'python', 'reminders.py', '`reminders.py`:'));
   test('the Go reminders example creates, moves, cancels and receives reminders', { skip: skipWithoutGo }, (t) =>
-    exerciseReminders(t, 'go', 'main.go', 'The file of xcron has a folder'),
+    exerciseReminders(t, 'go', 'main.go', '`main.go`:'),
   );
 });

@@ -107,7 +107,7 @@ describe('the runbook', () => {
   // until the log is compacted.
   const situations: readonly (readonly [title: string, happens: () => Promise<void>, becomes?: () => Promise<void>])[] =
     [
-      ['Install on a machine with systemd', noop],
+      ['Install', noop],
       ['Upgrade a node', noop],
       [
         'The state is damaged',
@@ -119,10 +119,10 @@ describe('the runbook', () => {
       ['The disk is full', noop],
       ['An invariant is broken', noop],
       ['Back up', noop],
-      ['Rehearse a restore', noop],
+      ['Test a restore', noop],
       ['Restore', noop],
       [
-        'Save what is left',
+        'Salvage data',
         async () => {
           command('systemctl stop xcron');
           for (const file of identityPaths(machine.path('/var/lib/xcron'))) rmSync(file);
@@ -147,7 +147,7 @@ describe('the runbook', () => {
         },
       ],
       ['A node is lost', () => killNode('n3'), () => waitForVoters(['n1', 'n2'])],
-      ['Most nodes are lost', () => killNode('n2'), () => waitForVoters(['n1'])],
+      ['Quorum loss', () => killNode('n2'), () => waitForVoters(['n1'])],
     ];
   for (const [title, arrange, verify = noop] of situations) {
     test(title, async () => {
