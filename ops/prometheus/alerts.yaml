@@ -1,5 +1,5 @@
-# What somebody should be told of. "page" wants a person now, "ticket" one tomorrow. ops/prometheus/alerts.test.yaml shows each one going off;
-# ops/runbook.md says what to do. The job is the scrape job: one for each cluster.
+# Alerting rules for xcron. Severity "page" needs immediate attention; "ticket" can wait a day. Each description says what to do.
+# Use one scrape job per cluster. alerts.test.yaml tests every rule.
 groups:
   - name: xcron
     rules:
@@ -8,56 +8,56 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Its claims are sent by the other nodes, where there are any. A node that ended with exit code 70 or 74 is not started again by itself: its last log line says why."
+          summary: "{{ $labels.instance }} is down"
+          description: "Read the node's last log line, fix the cause and start it. After exit code 70 or 74, it is not restarted automatically. In a cluster, other nodes take over its runs."
 
       - alert: XcronNotReady
         expr: xcron_ready{job="xcron"} == 0
-        # A start that replays a long log is not ready for some seconds.
+        # Replaying a long log at startup takes a few seconds.
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} takes no work"
-          description: "GET /readyz on it says why."
+          summary: "{{ $labels.instance }} is not ready"
+          description: "Request `/readyz` on the node, and look up its `reason` in the runbook."
 
       - alert: XcronNoLeader
         expr: max by (job) (xcron_leader{job="xcron"}) == 0
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "no node of {{ $labels.job }} leads"
-          description: "Nothing fires and nothing is written until most voters reach each other. Look for nodes that are down, and at the network between them."
+          summary: "{{ $labels.job }} has no leader"
+          description: "Scheduling and writes have stopped. Restart nodes that are down, and check NATS and the network until a majority of voters is connected."
 
       - alert: XcronLeadershipMoves
         expr: sum by (job) (increase(xcron_elections_total{job="xcron"}[30m])) > 5
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | printf \"%.0f\" }} elections in half an hour"
-          description: "A slow disk, a busy processor or a bad network keeps leaders from being heard in time."
+          summary: "{{ $value | printf \"%.0f\" }} elections in 30 minutes"
+          description: "Run `xcron cluster history` for the causes. Check disk latency, CPU load and the network."
 
       - alert: XcronRestarts
         expr: changes(process_start_time_seconds{job="xcron"}[30m]) > 2
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} started {{ $value }} times in half an hour"
-          description: "Its log says what ended it."
+          summary: "{{ $labels.instance }} restarted {{ $value }} times in 30 minutes"
+          description: "Read the node's log for the cause of each exit."
 
       - alert: XcronFiresLate
         expr: histogram_quantile(0.99, sum by (job, le) (rate(xcron_lateness_seconds_bucket{job="xcron"}[5m]))) > 1
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "one callback in a hundred leaves {{ $value | humanizeDuration }} late or more"
-          description: "Parked work points to targets that are slow to answer; a slow log or a busy event loop, to the nodes themselves."
+          summary: "p99 callback lateness is {{ $value | humanizeDuration }}"
+          description: "If `xcron_parked` is high, find the slow targets with `xcron target list`. Otherwise, check `xcron_fsync_seconds` and `xcron_loop_lag_seconds`."
 
       - alert: XcronWorkWaitsForTargets
         expr: sum by (job) (xcron_parked{job="xcron"}) > 1000
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} due times wait for their targets"
-          description: "A target gets at most 64 requests at once; this much waits because targets answer slowly. If one can take more, `xcron target set` gives it more."
+          summary: "{{ $value }} due runs are waiting for their targets"
+          description: "Find slow targets with `xcron target list`. If one can handle more than the default of 64 concurrent requests, raise its concurrency with `xcron target set`."
 
       - alert: XcronQueueStarved
         # Neither the target nor a configured limit explains the delay. Runs that a circuit breaker releases are old by design.
@@ -66,7 +66,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "runs are {{ $value | humanizeDuration }} overdue because the cluster lacks capacity"
-          description: "`xcron target list` shows the queues. Raise `--max-in-flight` or add nodes."
+          description: "Inspect the queues with `xcron target list`. Raise `--max-in-flight` or add nodes."
 
       - alert: XcronQueueBehind
         # A configured limit and a pause delay runs on purpose. XcronTargetDown covers targets that are down, and their retry budgets.
@@ -78,15 +78,15 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the oldest queued run for {{ $labels.target }} is {{ $value | humanizeDuration }} overdue"
-          description: "`xcron target list` shows what blocks the queue. If the target can handle more requests, raise its concurrency with `xcron target set`."
+          description: "Run `xcron target list` to see what blocks the queue. If the target can handle more requests, raise its concurrency with `xcron target set`."
 
       - alert: XcronTargetDown
         expr: max by (job, target) (xcron_target_waiting_runs{job="xcron"}) >= 0
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.target }} is down, and {{ $value }} runs wait for it"
-          description: "`xcron target list` shows the reason. Once the target has recovered, `xcron target retry URL` sends the waiting runs at once."
+          summary: "{{ $labels.target }} is down, and {{ $value }} runs are waiting"
+          description: "Run `xcron target list` for the reason, and restore the target. Then `xcron target retry URL` sends the waiting runs immediately."
 
       - alert: XcronAttemptsFail
         expr: |
@@ -95,33 +95,33 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the callbacks fail"
-          description: "\"failed\" is an answer other than 2xx, \"error\" no answer. xcron_target_requests_total names the targets."
+          summary: "{{ $value | humanizePercentage }} of callbacks are failing"
+          description: "Find the targets in `xcron_target_requests_total` and check their logs. The result `failed` is a non-2xx response; `error` is no response."
 
       - alert: XcronDeadLetters
-        # Every node counts those of the whole cluster.
+        # Every node counts the dead letters of the whole cluster.
         expr: max by (job) (increase(xcron_dead_letters_total{job="xcron"}[15m])) >= 1
         labels: { severity: ticket }
         annotations:
-          summary: "about {{ $value | printf \"%.0f\" }} executions failed for good in a quarter of an hour"
-          description: "All their attempts are used up. They are kept 30 days, with the answers that they got."
+          summary: "about {{ $value | printf \"%.0f\" }} new dead letters in 15 minutes"
+          description: "Find the cause in the dashboard or at `/v1/dead-letters/causes`, fix it, and retry the runs. Dead letters are kept for 30 days."
 
       - alert: XcronLogSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(xcron_fsync_seconds_bucket{job="xcron"}[10m]))) > 0.1
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to reach the disk"
-          description: "Every acknowledged write waits for it, and a leader that is slow is deposed. `xcron doctor` measures the disk."
+          summary: "p99 fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Measure the disk with `xcron doctor`, and move the data directory to a faster one. Slow flushes delay every write and can cause elections."
 
       - alert: XcronLogNotCompacted
-        # Compacted at 64 MiB, or at half of what the state weighs.
+        # The log is normally compacted at 64 MiB, or at half the size of the state.
         expr: xcron_log_bytes{job="xcron"} > 1e9
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: "the log of {{ $labels.instance }} has {{ $value | humanize1024 }}B"
-          description: "A compaction needs space for a copy of the state; the log says when it is postponed."
+          summary: "the Raft log of {{ $labels.instance }} has grown to {{ $value | humanize1024 }}B"
+          description: "Check the node's log for postponed compactions. Free enough disk space for a copy of the state."
 
       - alert: XcronDiskFillsUp
         expr: |
@@ -130,8 +130,8 @@ groups:
         for: 15m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left, or will have none tomorrow"
-          description: "A full disk stops its writes; what was acknowledged is kept."
+          summary: "the disk of {{ $labels.instance }} is nearly full, or will be full within 24 hours"
+          description: "Free disk space or enlarge the volume. A full disk stops writes; acknowledged writes are safe."
 
       - alert: XcronCertificateExpires
         expr: xcron_certificate_expires_timestamp_seconds{job="xcron"} - time() < 7 * 86400
@@ -139,7 +139,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Renew the files of `--tls-cert` and `--tls-key`. The node reads them again by itself; if they cannot be used, its log says why."
+          description: "Replace the files of `--tls-cert` and `--tls-key`. The node reloads them automatically, and logs the reason if it cannot."
 
       - alert: XcronBehind
         expr: |
@@ -149,15 +149,15 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} is more than 50,000 entries behind"
-          description: "It takes part, and its own reads are old. It catches up by itself unless its disk or its link is too slow."
+          description: "Check the node's disk and network if it does not catch up. Until then, its stale reads return old data."
 
       - alert: XcronEventLoopLags
         expr: histogram_quantile(0.99, sum by (instance, job, le) (rate(xcron_loop_lag_seconds_bucket{job="xcron"}[5m]))) > 0.2
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the event loop of {{ $labels.instance }} is {{ $value | humanizeDuration }} late"
-          description: "More work than one core does, a disk that stalls, or a machine that swaps. Leaders are deposed from 0.4 s on."
+          summary: "p99 event loop lag on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Check for a saturated CPU core, a stalling disk or swapping. A lag of 0.4 s or more causes elections."
 
       - alert: XcronMemoryGrows
         expr: process_resident_memory_bytes{job="xcron"} > 1e9
@@ -165,4 +165,4 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory"
-          description: "A node with a million tasks stays near 300 MB."
+          description: "Restart the node if memory keeps growing, and report it as a bug. A node with a million tasks needs about 300 MB."
