@@ -48,9 +48,10 @@ const EXPORTS = {
   './webhook': { types: './dist/types/webhook/webhook.d.ts', default: './dist/src/webhook/webhook.js' },
 } as const;
 
-export function createPublishedManifest(manifest: ProjectManifest) {
+/** `linkedFiles` lists the additional files that the docs link to. */
+export function createPublishedManifest(manifest: ProjectManifest, linkedFiles: readonly string[] = []) {
   const { name, version, description, license, type, bin, engines, dependencies } = manifest;
-  const files = [...COPIED_FILES, ...GENERATED_FILES];
+  const files = [...COPIED_FILES, ...linkedFiles, ...GENERATED_FILES];
   return { name, version, description, license, type, bin, exports: EXPORTS, engines, files, dependencies };
 }
 

@@ -9,6 +9,7 @@ import { ensureBuilt, PAGES, STAMP_FILE } from '../../src/cli/launch/build.mjs';
 import { runChild } from '../../src/cli/launch/child.mjs';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import './client-types.ts';
+import { findLinkedFiles } from './linked-files.ts';
 import {
   COPIED_FILES,
   createPublishedManifest,
@@ -59,7 +60,8 @@ export async function stagePackage(): Promise<number> {
     // The build stamp lists files that only a clone has.
     filter: (path) => basename(path) !== STAMP_FILE,
   });
-  for (const path of COPIED_FILES) {
+  const linkedFiles = findLinkedFiles(ROOT, COPIED_FILES);
+  for (const path of [...COPIED_FILES, ...linkedFiles]) {
     mkdirSync(dirname(join(STAGE_DIR, path)), { recursive: true });
     cpSync(join(ROOT, path), join(STAGE_DIR, path), { recursive: true });
   }
@@ -67,7 +69,7 @@ export async function stagePackage(): Promise<number> {
   const { optionalDependencies } = readJson('ops/node/package.json') as {
     readonly optionalDependencies: Readonly<Record<string, string>>;
   };
-  write('package.json', createPublishedManifest(manifest));
+  write('package.json', createPublishedManifest(manifest, linkedFiles));
   write(
     'npm-shrinkwrap.json',
     createShrinkwrap(readJson('package-lock.json') as Lockfile, manifest, optionalDependencies),
