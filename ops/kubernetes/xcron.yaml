@@ -66,7 +66,7 @@ spec:
       containers:
         - name: xcron
           # Name the image in your own registry.
-          image: xcron:0.1.0
+          image: xcron:0.2.0
           env:
             - { name: SCHEME, value: http }
             - name: XCRON_NODE_ID

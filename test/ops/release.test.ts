@@ -4,7 +4,10 @@ import { planRelease } from '../../ops/package/release-files.ts';
 import { readProjectFile } from '../lint/project-files.ts';
 
 const { version: currentVersion } = JSON.parse(readProjectFile('package.json'));
-const prepareRelease = (version: string, read = readProjectFile) => {
+/** Reads the project's files, with one more unreleased entry in the changelog. */
+const readWithEntry = (path: string): string =>
+  readProjectFile(path).replace('\n## Unreleased\n', '\n## Unreleased\n\n### Added\n\n- A feature.\n');
+const prepareRelease = (version: string, read = readWithEntry) => {
   const release = planRelease(version, '2027-01-02', read);
   assert.ok(release.ok, release.ok ? '' : release.error);
   return release.value;
