@@ -34,7 +34,7 @@ function nameOf(guard: unknown): string | null {
   return null;
 }
 
-/** Renders `docs/machines.md`: a diagram and a table of state descriptions for each machine. */
+/** Renders `docs/contributing/state-machines.md`: a diagram and a table of state descriptions for each machine. */
 export function renderMachinesPage(machines: Readonly<Record<string, AnyStateMachine>>): string {
   const sections = [
     '# State machines',

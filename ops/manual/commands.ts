@@ -29,7 +29,7 @@ function sectionsOf(command: Command, path: string): readonly string[] {
     toSentence(one.description()),
   ]);
   return [
-    `## ${path}\n\n${toSentence(command.description())}\n\n${markdownTable(['command', 'what it does'], rows)}`,
+    `## ${path}\n\n${toSentence(command.description())}\n\n${markdownTable(['command', 'description'], rows)}`,
     ...subcommands.filter(needsSection).map((one) => sectionOf(one, `${path} ${one.name()}`, '###')),
   ];
 }
@@ -65,9 +65,12 @@ function sectionOf(command: Command, path: string, level: '##' | '###'): string 
     ...(takesSettings(command) ? [['every [setting](settings.md)', 'as a flag']] : []),
   ];
   const usage = `\`\`\`\n${usageOf(command, path)}\n\`\`\``;
-  return [`${level} ${path}`, toSentence(command.description()), usage, markdownTable(['', 'meaning'], rows)].join(
-    '\n\n',
-  );
+  return [
+    `${level} ${path}`,
+    toSentence(command.description()),
+    usage,
+    markdownTable(['argument or option', 'description'], rows),
+  ].join('\n\n');
 }
 
 const defaultOf = ({ defaultValue, envVar }: Option): string => {

@@ -42,7 +42,7 @@ export function fieldRows(schema: JsonSchema, options: FieldRowOptions, prefix =
     const isRequired = options.isRequest && required.includes(name);
     const meaning = [
       ...(field.description === undefined ? [] : [toSentence(field.description)]),
-      ...(reference === undefined ? [] : [`${inner === field ? 'See' : 'Each is'} ${reference.link}.`]),
+      ...(reference === undefined ? [] : [`${inner === field ? 'See' : 'For each item, see'} ${reference.link}.`]),
       ...describeConstraints(field),
       ...(isRequired ? ['Required.'] : []),
     ].join(' ');

@@ -6,10 +6,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { generatePages, pathOf } from './pages.ts';
 
 const isCheck = process.argv.includes('--check');
-for (const [page, text] of generatePages()) {
+for (const [page, text] of await generatePages()) {
   if (readFileSync(pathOf(page), 'utf8') === text) continue;
   if (isCheck) {
-    console.error(`${page} is not what the code says: run npm run manual`);
+    console.error(`${page} is out of date: run npm run manual`);
     process.exitCode = 1;
   } else {
     writeFileSync(pathOf(page), text);

@@ -11,22 +11,22 @@ import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
 /** Response schemas that several routes share. Each is documented once. */
 const SHARED_RESPONSES: readonly (readonly [title: string, schema: JsonSchema])[] = [
-  ['A task', answers.taskSchema],
-  ['A task in short', answers.taskReferenceSchema],
-  ['A run', answers.executionSchema],
-  ['A run in short', answers.lastRunSchema],
-  ['A run and its task', answers.deadLetterSchema],
-  ['A range of missed due times', answers.missedRunsSchema],
-  ['An entry of a task’s history', answers.taskRecordSchema],
-  ['A member of the cluster', memberSchema],
-  ['A summary of runs', statisticsCountsSchema],
-  ['An error', answers.problemSchema],
+  ['Task', answers.taskSchema],
+  ['Task reference', answers.taskReferenceSchema],
+  ['Run', answers.executionSchema],
+  ['Run summary', answers.lastRunSchema],
+  ['Run with task', answers.deadLetterSchema],
+  ['Missed runs', answers.missedRunsSchema],
+  ['Task history entry', answers.taskRecordSchema],
+  ['Cluster member', memberSchema],
+  ['Run statistics', statisticsCountsSchema],
+  ['Error', answers.problemSchema],
 ];
 
-/** Renders the Markdown reference of all routes and their responses. */
-export function renderRequestSections(): string {
+/** Renders the Markdown reference of all routes and their responses. `examples` has the Markdown for each route ID. */
+export function renderRequestSections(examples: ReadonlyMap<string, string>): string {
   const index = markdownTable(
-    ['request', 'what it does', 'role'],
+    ['endpoint', 'description', 'role'],
     BASE_ROUTES.map((operation) => [
       `[${inlineCode(nameOf(operation))}](#${anchorOf(nameOf(operation))})`,
       operation.summary,
@@ -38,20 +38,20 @@ export function renderRequestSections(): string {
   const responseSections = SHARED_RESPONSES.map(([title, schema]) => {
     if (schema !== answers.taskSchema) return `### ${title}\n\n${fieldTable(schema, false)}`;
     const others = rowsOf(schema, false).filter(([name]) => !FIELD_DESCRIPTIONS.has(name));
-    return `### ${title}\n\n${TASK_RESPONSE_INTRO}\n\n${markdownTable(['field', 'meaning'], others)}`;
+    return `### ${title}\n\n${TASK_RESPONSE_INTRO}\n\n${markdownTable(['field', 'description'], others)}`;
   });
   return [
     index,
     `## ${FIELDS_TITLE}`,
     fieldTable(createTaskBody, true),
-    '## Requests',
-    ...BASE_ROUTES.map(renderSection),
-    '## Answers',
+    '## Endpoints',
+    ...BASE_ROUTES.map((route) => renderSection(route, examples.get(route.id))),
+    '## Response objects',
     ...responseSections,
   ].join('\n\n');
 }
 
-const FIELDS_TITLE = 'Fields of a task';
+const FIELDS_TITLE = 'Task fields';
 
 const linkTo = (title: string): string => `[${title.toLowerCase()}](#${anchorOf(title)})`;
 
@@ -77,7 +77,9 @@ const anchorOf = (title: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
 
-function renderSection(operation: ApiRoute): string {
+function renderSection(operation: ApiRoute, example: string | undefined): string {
+  if (example === undefined)
+    throw new Error(`${nameOf(operation)} (${operation.id}) has no example: add one to ops/manual/example-requests.ts`);
   const { query, headers = [], success, errors, summary } = operation;
   const inputs = [
     ...rowsOf(query ?? {}, true).map(([name, meaning]) => [name, 'query', meaning]),
@@ -91,8 +93,9 @@ function renderSection(operation: ApiRoute): string {
   return [
     `### ${nameOf(operation)}`,
     toSentence(summary),
-    ...(inputs.length === 0 ? [] : [markdownTable(['field', 'in', 'meaning'], inputs)]),
-    `Answers ${success.status}${suffix}`,
+    example,
+    ...(inputs.length === 0 ? [] : [markdownTable(['field', 'in', 'description'], inputs)]),
+    `Returns ${success.status}${suffix}`,
     ...(fields === null ? [] : [fields]),
     ...(errors.length === 0 ? [] : [`Errors: ${errors.map(inlineCode).join(', ')}.`]),
   ].join('\n\n');
@@ -112,7 +115,7 @@ function linkToFirstUse(operation: ApiRoute, part: unknown): string | null {
 function describeResponse(operation: ApiRoute): { readonly suffix: string; readonly fields: string | null } {
   const { schema, description } = operation.success;
   const [title] = SHARED_RESPONSES.find(([, one]) => one === schema) ?? [];
-  if (title !== undefined) return { suffix: ` with ${linkTo(title)}.`, fields: null };
+  if (title !== undefined) return { suffix: `. See ${linkTo(title)}.`, fields: null };
   if (rowsOf(schema, false).length === 0) return { suffix: `. ${toSentence(description)}`, fields: null };
   const link = linkToFirstUse(operation, schema);
   return link === null
@@ -128,16 +131,16 @@ function bodyRows(operation: ApiRoute): readonly FieldRow[] {
   };
   if (type === 'array')
     return [
-      [inlineCode('application/json'), `A list. ${description}`],
+      [inlineCode('application/json'), `An array. ${description}`],
       ...Object.entries(operation.file ?? {}).map(([kind, meaning]): FieldRow => [inlineCode(kind), meaning]),
     ];
   const rows = rowsOf(operation.body ?? {}, true);
   const link = rows.length === 0 ? null : linkToFirstUse(operation, operation.body);
   const others = rows.filter(([name, meaning]) => FIELD_DESCRIPTIONS.get(name) !== stripRequired(meaning));
   if (rows.length - others.length < FIELD_DESCRIPTIONS.size / 2)
-    return link === null ? rows : [[link, 'The same fields as there.']];
+    return link === null ? rows : [[link, 'The same fields.']];
   return [
-    [linkTo(FIELDS_TITLE), others.length === 0 ? 'All of them.' : 'All of them, with these differences:'],
+    [linkTo(FIELDS_TITLE), others.length === 0 ? 'All task fields.' : 'All task fields, with these differences:'],
     ...others,
   ];
 }
@@ -148,10 +151,10 @@ const rowsOf = (schema: unknown, isRequest: boolean) =>
   fieldRows(schema as JsonSchema, { isRequest, findReference: findSharedSchema });
 
 const fieldTable = (schema: unknown, isRequest: boolean): string =>
-  markdownTable(['field', 'meaning'], rowsOf(schema, isRequest));
+  markdownTable(['field', 'description'], rowsOf(schema, isRequest));
 
 /** The description of each task field, by name. */
 const FIELD_DESCRIPTIONS: ReadonlyMap<string, string> = new Map(
   rowsOf(createTaskBody, true).map(([name, meaning]) => [name, stripRequired(meaning)]),
 );
-const TASK_RESPONSE_INTRO = `It has all [fields of a task](#${anchorOf(FIELDS_TITLE)}), with the defaults of those that were left out. \`timezone\` and \`dst\` are null if the schedule is not a crontab line, and \`callback.body\` is absent if there is none. Beside them:`;
+const TASK_RESPONSE_INTRO = `A task has all [task fields](#${anchorOf(FIELDS_TITLE)}), with defaults filled in. \`timezone\` and \`dst\` are null if the schedule is not a cron expression, and \`callback.body\` is absent if there is none. It also has these fields:`;

@@ -21,5 +21,5 @@ export function renderSettingsTable(): string {
     const defaultValue = /^\(.*\)$/.test(formatted) ? '' : inlineCode(formatted);
     return [names.map(inlineCode).join(' '), `${toSentence(help)}${allowedNote}`, defaultValue];
   });
-  return markdownTable(['setting', 'meaning', 'default'], rows);
+  return markdownTable(['setting', 'description', 'default'], rows);
 }

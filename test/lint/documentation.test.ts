@@ -76,8 +76,51 @@ test('every docs page is reachable from the README within two links', () => {
   const readme = readProjectFile('README.md');
   const reached = new Set([...readme.matchAll(/\]\((docs\/[\w/-]+\.md)/g)].map(([, path]) => path));
   const deeper = [...reached].flatMap((page = '') =>
-    [...readProjectFile(page).matchAll(/\]\(([\w-]+\.md)/g)].map(([, path]) => `docs/${path}`),
+    [...readProjectFile(page).matchAll(/\]\(([\w/-]+\.md)/g)].map(([, path]) => `docs/${path}`),
   );
   const unreachable = pages.filter((path) => path.startsWith('docs/') && !reached.has(path) && !deeper.includes(path));
   assert.deepEqual(unreachable, [], 'these pages are unreachable from the README');
+});
+
+/** Terms that evaluators and on-call engineers search for, each with the page that it must lead to. */
+const SEARCH_TERMS = {
+  'rate limit': 'rate-limits',
+  'circuit breaker': 'circuit-breaker',
+  'high availability': 'high-availability',
+  failover: 'high-availability',
+  authentication: 'authentication',
+  notification: 'alerts',
+  SDK: 'typescript-sdk',
+  'daylight saving': 'time-zones',
+  latency: 'performance',
+  SSRF: 'security',
+  throughput: 'performance',
+  'cron expression': 'cron-expressions',
+  'delayed job': 'cron-expressions',
+  'holiday calendar': 'holiday-calendars',
+  backfill: 'backfills',
+  'dead letter': 'retries',
+  idempotency: 'delivery-guarantees',
+  concurrency: 'rate-limits',
+  'health check': 'circuit-breaker',
+  webhook: 'http-callbacks',
+  worker: 'workers',
+  'multi-tenancy': 'authentication',
+  TLS: 'authentication',
+  Prometheus: 'metrics',
+  configuration: 'settings',
+  Docker: 'docker',
+  Kubernetes: 'kubernetes',
+  restore: 'backups',
+  upgrade: 'upgrades',
+  BullMQ: 'migrate-from-bullmq',
+};
+
+test('each common search term occurs in a title or heading of its page', () => {
+  const missing = Object.entries(SEARCH_TERMS).filter(([term, name]) => {
+    const page = `docs/${name}.md`;
+    const prose = pages.includes(page) ? readProjectFile(page).replace(/^```[\s\S]*?^```/gm, '') : '';
+    return !new RegExp(`^#+ .*${term}`, 'im').test(prose);
+  });
+  assert.deepEqual(missing, []);
 });

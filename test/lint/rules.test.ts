@@ -38,9 +38,9 @@ describe('lint rules', () => {
     }
   });
   test('file names are descriptive and in kebab-case', () => assertNoProblems(files.flatMap(checkFileName)));
-  test('the generated docs pages and response types are up to date', () =>
+  test('the generated docs pages and response types are up to date', async () =>
     assertNoProblems(
-      [...generatePages()].flatMap(([page, generated]) =>
+      [...(await generatePages())].flatMap(([page, generated]) =>
         read(page) === generated ? [] : [`${page}: run "npm run manual"`],
       ),
     ));
