@@ -134,7 +134,7 @@ function describeDifferenceAt(
   }
   const [ran, runs] = [onlyOther, onlyXcron].map(([first]) => (first === undefined ? null : clock(first)));
   const jump = `${clock(atSec, beforeSec)} to ${clock(atSec, afterSec)}`;
-  return `on ${day}, when the clock jumps from ${jump}, it ${ran === null ? 'did not run' : `ran at ${ran}`}  in the source scheduler, and ${runs === null ? 'does not run' : `runs at ${runs}`}  in xcron`;
+  return `on ${day}, when the clock jumps from ${jump}, it ${ran === null ? 'did not run' : `ran at ${ran}`} in the source scheduler, and ${runs === null ? 'does not run' : `runs at ${runs}`} in xcron`;
 }
 
 const difference = (some: readonly number[], others: readonly number[]): readonly number[] => {

@@ -71,7 +71,7 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
   const counts = [
     `${created} created`,
     `${changed} changed`,
-    `${unchanged} unchanged${over.length > 0 ? ` (${over.length}  finished long ago)` : ''}`,
+    `${unchanged} unchanged${over.length > 0 ? ` (${over.length} finished long ago)` : ''}`,
     `${cancelled.length} cancelled`,
   ];
   if (taken > 0) counts.push(`${taken} taken over`);

@@ -93,7 +93,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
   if (existingCount > 0) counts.push(`${existingCount} already created by an earlier import`);
   if (cancelled.length > 0) counts.push(`${cancelled.length} cancelled since then`);
   if (ended > 0) counts.push(`${ended} no longer in the file ${isDryRun ? 'would be pruned' : 'pruned'}`);
-  counts.push(`${outcome.refused.length}  rejected`);
+  counts.push(`${outcome.refused.length} rejected`);
   if (outcome.unknown.length > 0) counts.push(`${outcome.unknown.length} unknown`);
   if (outcome.notAttempted > 0) counts.push(`${outcome.notAttempted} not attempted`);
   terminal.out(counts.join(' · '));
@@ -181,7 +181,7 @@ function printRemovedTasks(
     exclusiveIds.length === removedTasks.length ? `--tag '${toPrintable(tagOfSet(set))}'` : exclusiveIds.join(' ');
   const advice = isEmpty
     ? `"xcron task cancel ${selector}${formatNamespaceFlag(options)}" cancels those that are not in another crontab`
-    : `--prune${setFlag} cancels them${prune === true ? '  once all lines are accepted' : ''}`;
+    : `--prune${setFlag} cancels them${prune === true ? ' once all lines are accepted' : ''}`;
   terminal.err(`xcron: tasks from earlier imports that are no longer in the file keep running. ${advice}`);
 }
 

@@ -233,7 +233,7 @@ function formatInvalidValue(name: SettingName, { from, text }: RawSetting): stri
   const invalidItem = splitList(text).find((one) => item?.read(one) === null) ?? text;
   // A comma splits a password, and its first half would be printed like any other list item.
   const isPartOfPassword = text.includes('@') && !invalidItem.includes('@');
-  const part = invalidItem === text || isPartOfPassword ? '' : `, of which ${quoteRedacted(invalidItem)}  is invalid`;
+  const part = invalidItem === text || isPartOfPassword ? '' : `, of which ${quoteRedacted(invalidItem)} is invalid`;
   // A Kubernetes service named xcron-http injects XCRON_HTTP_PORT=tcp://… into every pod of its namespace.
   const injected = from === envVariableOf(name) && text.startsWith('tcp://');
   const stray = findStrayText(text);

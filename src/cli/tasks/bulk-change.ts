@@ -99,7 +99,7 @@ export async function runBulkAction(
       if (!response.ok) {
         const exit = printFailure(terminal, response);
         // If the first request failed, possibly because of the options, there is nothing to resume.
-        if (cursor !== null) terminal.err(`${formatSummary()}  before the error. ${formatResumeHint(action, cursor)}`);
+        if (cursor !== null) terminal.err(`${formatSummary()} before the error. ${formatResumeHint(action, cursor)}`);
         return exit;
       }
       matched += getCount(response.json, 'matched');

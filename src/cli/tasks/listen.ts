@@ -155,7 +155,7 @@ async function listenAsReceiver(
     listener,
   );
   void receiver.ready.then(() => {
-    const to = forward === undefined ? '' : ` , forwarding to ${toPrintable(forward)}`;
+    const to = forward === undefined ? '' : `, forwarding to ${toPrintable(forward)}`;
     terminal.err(`receiving callbacks for xcron://${name}/ from ${server}${to} · Ctrl-C to stop`);
   });
   const stopped = waitForStopOrClosedPipe(terminal, () => exitImmediately(EXIT.unknown)).then(() => EXIT.done);
