@@ -41,10 +41,10 @@ test('the history merges operations and their effects by time, with outcomes, an
   assert.deepEqual(
     items.map(({ what, why }) => `${what}: ${why}`),
     [
-      'ann asked to pause all scheduling: what came of it is not known',
-      'n4 was removed, and voted no more: somebody asked for it',
-      'Somebody asked to remove n4: done',
-      'Somebody asked to remove n4: refused: not now',
+      'ann asked to pause all scheduling: the outcome is unknown',
+      'n4 was removed as a voter: an anonymous client requested it',
+      'An anonymous client asked to remove n4: done',
+      'An anonymous client asked to remove n4: refused: not now',
       'n4 was started: null',
     ],
   );

@@ -112,7 +112,7 @@ export async function connectOperator(server: NatsServer): Promise<OperatorClien
       connection.publish(subject, serializeBody(body), { reply: inbox });
       await until(
         () => responses.length >= expectedCount,
-        () => `${responses.length} of ${expectedCount} answered ${subject}`,
+        () => `${responses.length} of ${expectedCount} responded to ${subject}`,
       );
       subscription.unsubscribe();
       return responses;

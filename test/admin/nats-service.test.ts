@@ -80,7 +80,7 @@ test('an invalid admin request over NATS is rejected with the reason and changes
       ['pause', { force: true }, /force|additional/],
       ['drain', {}, /node_id/],
       ['pause', `{"request_id":"${'x'.repeat(70_000)}"}`, /at most 65536 bytes/],
-      ['explode', {}, /no such verb/],
+      ['explode', {}, /unknown operation/],
     ] as const) {
       const { ok, error, header } = await request(subject + operation, body);
       assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400'], operation);
@@ -122,7 +122,7 @@ test('a response that exceeds the NATS message size becomes an error, and the no
     const subject = 'xcron.large.ops.read.node.n1.read-trace';
     const { ok, error, header } = await request(subject);
     assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400']);
-    assert.match(error?.detail ?? '', /in a message: ask for less/);
+    assert.match(error?.detail ?? '', /in a message: request less data/);
     assert.equal((await request(subject, { limit: 100 })).ok, true);
   }));
 

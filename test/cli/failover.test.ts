@@ -25,12 +25,14 @@ test('the CLI fails over to the next node if one is unreachable, and exits with 
     `${UNREACHABLE_URL},http://127.0.0.1:2`,
   ]);
   assert.equal(code, 3);
-  assert.match(err, /no node answers at http:\/\/127\.0\.0\.1:1 or http:\/\/127\.0\.0\.1:2 \(/);
+  assert.match(err, /no node is reachable at http:\/\/127\.0\.0\.1:1 or http:\/\/127\.0\.0\.1:2 \(/);
 });
 
 test('the CLI retries while one node is unreachable and the other has no leader', async (t) => {
   const node = await startFakeNode(t, ({ url }) =>
-    url !== '/livez' && node.requests.length < 3 ? problemResponse(503, 'no_leader', 'nobody leads') : taskResponse(),
+    url !== '/livez' && node.requests.length < 3
+      ? problemResponse(503, 'no_leader', 'there is no leader')
+      : taskResponse(),
   );
   const { code, err } = await runCliInProcess(['task', 'skip', '1', '--server', `${node.url},${UNREACHABLE_URL}`]);
   assert.deepEqual([code, err], [0, '']);

@@ -55,10 +55,10 @@ test('task commands reject an invalid namespace before sending, and cluster-wide
   const server = ['--server', node.url];
   for (const name of ['', '.', '..', 'a/b', 'bär', 'a'.repeat(65)]) {
     const { code, err } = await runCliInProcess(['task', 'cancel', '--all', '--namespace', name, ...server]);
-    assert.deepEqual([code, /--namespace is ".*", and must have 1 to 64/.test(err)], [2, true], err);
+    assert.deepEqual([code, /--namespace is ".*", but must have 1 to 64/.test(err)], [2, true], err);
   }
   const wrong = { XCRON_NAMESPACE: '../..' };
-  assert.match((await runCliInProcess(['events', ...server], wrong)).err, /XCRON_NAMESPACE is "\.\.\/\.\.", and must/);
+  assert.match((await runCliInProcess(['events', ...server], wrong)).err, /XCRON_NAMESPACE is "\.\.\/\.\.", but must/);
   assert.deepEqual(node.requests, []);
   assert.equal((await runCliInProcess(['target', 'list', ...server], wrong)).code, 0);
   assert.equal((await runCliInProcess(['target', 'list', ...server, ...MAIL])).code, 2);
@@ -72,7 +72,7 @@ test('task list and events use namespaced paths, and report a node that is too o
   const node = await startFakeNode(t, () => problemResponse(404, 'route_not_found', 'this path does not exist'));
   for (const command of [['task', 'list'], ['events']]) {
     const { code, err } = await runCliInProcess([...command, ...MAIL, '--server', node.url]);
-    assert.deepEqual([code, /knows no namespaces/.test(err)], [1, true], err);
+    assert.deepEqual([code, /does not support namespaces/.test(err)], [1, true], err);
   }
   assert.match(
     node.requests.map(({ url }) => url).join(' '),
@@ -97,7 +97,7 @@ test('apply --prune cancels only the tasks that are in both the file’s task se
   assert.match((await run(['apply', plain])).out, /^2 created · 0 changed · 0 unchanged/m);
   const applied = await run(['apply', mail]);
   assert.match(applied.out, /^2 created · 0 changed · 0 unchanged/m);
-  assert.match(applied.err, /the node is http\S+, and the namespace mail$/m);
+  assert.match(applied.err, /using node http\S+, namespace mail$/m);
   // The namespace in the file is equivalent to the option, and overrides the variable.
   for (const [args, environment] of [
     [[mail, ...MAIL], {}],
@@ -117,14 +117,14 @@ test('apply --prune cancels only the tasks that are in both the file’s task se
 
 test('apply warns about tasks left in the old namespace when a task file moves to another namespace', async (t) => {
   const { run, file } = await setUpCli(t);
-  const expected = /go on running: cleanup \(\d+\), report \(\d+\)\. If the tasks have moved/;
+  const expected = /keep running: cleanup \(\d+\), report \(\d+\)\. If the tasks have moved/;
   const texts = [FILE, `namespace: mail\n${FILE}`, `namespace: post\n${FILE}`];
   for (const [at, text] of texts.entries()) {
     const path = file('tasks.yaml', text);
     for (const args of [['--dry-run'], []]) {
       const { err } = await run(['apply', path, ...args]);
       // The third file also reports the tasks of the first.
-      assert.equal(err.includes('under another namespace or none'), at > 0, err);
+      assert.equal(err.includes('in another namespace or in none'), at > 0, err);
       if (at === 1) assert.match(err, expected);
     }
     assert.doesNotMatch((await run(['apply', path])).err, /another namespace/);
@@ -148,7 +148,7 @@ test('apply rejects conflicting or invalid namespaces and changes nothing', asyn
     [[file('wrong.yaml', `namespace: bär\n${FILE}`)], /wrong\.yaml: "namespace" must have 1 to 64/],
     [
       [file('both.yaml', `${FILE}---\nnamespace: mail\n${SHORTER}`)],
-      /both\.yaml:10: what stands next to "tasks" differs/,
+      /both\.yaml:10: the top-level fields other than "tasks" differ/,
     ],
   ] as const) {
     const { code, err } = await run(['apply', ...args]);
@@ -165,7 +165,7 @@ test('export covers only one namespace, and applying its output changes nothing'
     for (const [args, count, expectedWarning] of [
       [MAIL, 2, ''],
       [[...MAIL, '--set', 'night'], 2, ''],
-      [[], 1, 'the tasks of these namespaces were left out: mail. "xcron export --namespace NAME" prints those of one'],
+      [[], 1, 'tasks in these namespaces were skipped: mail. "xcron export --namespace NAME" exports one namespace'],
     ] as const) {
       const exported = await run(['export', '--format', format, ...args]);
       assert.equal(exported.err, expectedWarning);
@@ -179,11 +179,11 @@ test('task import creates a crontab’s tasks once per namespace, and --prune af
   const both = file('crontab', '0 3 * * * one\n0 4 * * * two\n');
   const options = ['--url', 'http://127.0.0.1:9000/', '--timezone', 'UTC'];
   for (const args of [[], MAIL]) {
-    assert.match((await run(['task', 'import', both, ...options, ...args])).out, /^2 created · 0 refused$/m);
+    assert.match((await run(['task', 'import', both, ...options, ...args])).out, /^2 created · 0 rejected$/m);
     assert.match((await run(['task', 'import', both, ...options, ...args])).out, /^0 created · 2 already created/m);
   }
   const shorter = await run(['task', 'import', file('crontab', '0 3 * * * one\n'), ...options, '--prune']);
-  assert.match(shorter.out, /1 without a line ended/);
+  assert.match(shorter.out, /1 no longer in the file pruned/);
   assert.equal(tasks().filter((task) => /^null .*cancelled/.test(task)).length, 1);
   assert.equal(tasks().filter((task) => /^mail .*scheduled/.test(task)).length, 2);
 });

@@ -28,7 +28,7 @@ test('xcron token creates, lists and revokes a token, and the node enforces its 
   assert.match((await admin('list')).out, /^NAME .*\nci +editor +post +mail +none +20\d\d-\S+ +\S+ +token$/);
   assert.match((await run(created.out, 'token', 'whoami')).out, /\ntoken:ci +editor +post +mail +none +20/);
   const refused = await run(created.out, 'cluster', 'pause');
-  assert.deepEqual([refused.code, /needs the role operator/.test(refused.err)], [1, true], refused.err);
+  assert.deepEqual([refused.code, /requires the role operator/.test(refused.err)], [1, true], refused.err);
 
   assert.equal((await admin('revoke', 'ci')).out, 'revoked ci');
   const revoked = await run(created.out, 'task', 'list');
@@ -59,5 +59,5 @@ test('xcron token create warns that the token restricts nothing if the node has 
   const args = ['token', 'create', 'ci', '--role', 'viewer', '--server', `http://127.0.0.1:${port}`];
   const created = await runCliInProcess(args);
   assert.match(created.out, /^xcron_/);
-  assert.match(created.err, /restricts nobody yet/);
+  assert.match(created.err, /does not restrict access yet/);
 });

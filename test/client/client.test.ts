@@ -19,7 +19,7 @@ test('the client upserts, reschedules, pauses, resumes and cancels a task by its
   assert.equal((await xcron.pause({ key: 'order 7/ä' })).state, 'paused');
   assert.equal((await xcron.resume(moved.task.id)).state, 'scheduled');
   assert.equal((await xcron.cancel({ key: 'order 7/ä' })).state, 'cancelled');
-  assert.equal(await xcron.get({ key: 'nobody' }), null);
+  assert.equal(await xcron.get({ key: 'missing' }), null);
 });
 
 test('task keys are scoped to the client’s namespace, and a client without a namespace lists all tasks', async (t) => {
@@ -39,7 +39,7 @@ test('task keys are scoped to the client’s namespace, and a client without a n
 test('connect rejects an invalid namespace, and the client reports a node without namespace support', async (t) => {
   for (const namespace of ['', '..', 'a/b', 'bär']) assert.throws(() => connect({ namespace }), /is not a namespace/);
   const old = await startFakeNode(t, () => problemResponse(404, 'route_not_found', 'this path does not exist'));
-  await assert.rejects(connect({ url: old.url, namespace: 'mail' }).get({ key: 'a' }), /knows no namespaces/);
+  await assert.rejects(connect({ url: old.url, namespace: 'mail' }).get({ key: 'a' }), /does not support namespaces/);
 });
 
 test('cancel is idempotent and returns a finished task unchanged', async (t) => {
@@ -53,7 +53,7 @@ test('cancel is idempotent and returns a finished task unchanged', async (t) => 
   api.node.fire(next.id as TaskId, responseOutcome(200));
   assert.deepEqual(idAndState(await xcron.cancel({ key })), [next.id, 'completed']);
   const isUnknown = (error: unknown) => error instanceof XcronError && error.code === 'task_not_found';
-  await assert.rejects(xcron.cancel({ key: 'nobody' }), isUnknown);
+  await assert.rejects(xcron.cancel({ key: 'missing' }), isUnknown);
 });
 
 test('the client rejects an invalid Date by field name before it sends a request', async (t) => {

@@ -72,7 +72,7 @@ test('a slow node’s response is still used after the request was hedged to the
 test('the client retries a node that has no leader while its request to an unresponsive node is still pending', async (t) => {
   const frozen = await startFrozenNode(t);
   const voting = await startFakeNode(t, () =>
-    voting.requests.length < 3 ? problemResponse(503, 'no_leader', 'nobody leads') : taskResponse(),
+    voting.requests.length < 3 ? problemResponse(503, 'no_leader', 'there is no leader') : taskResponse(),
   );
   speedUpTimers(t);
   assert.equal((await connect({ url: [frozen.url, voting.url] }).get('1'))?.id, '1');

@@ -10,7 +10,7 @@ export async function connectTestClient(t: TestContext, failuresFirst = 0) {
   const node = await startFakeNode(t, async ({ method, url, headers, body }) => {
     if (refused < failuresFirst) {
       refused += 1;
-      return { status: 503, body: '{"code":"no_leader","status":503,"detail":"nobody leads"}' };
+      return { status: 503, body: '{"code":"no_leader","status":503,"detail":"there is no leader"}' };
     }
     const forwarded = ['authorization', 'content-type', 'idempotency-key', 'if-match'].filter(
       (name) => headers[name] !== undefined,

@@ -91,7 +91,10 @@ export function adminParityTests(getCluster: () => NatsCluster): void {
     operator = await connectOperator(cluster.nats);
     // A node opens a second connection for admin operations shortly after it becomes ready.
     await until(
-      () => [...cluster.nodes.values()].every(({ output }) => output().includes('operations are offered over NATS')),
+      () =>
+        [...cluster.nodes.values()].every(({ output }) =>
+          output().includes('admin operations are available over NATS'),
+        ),
       () => 'a node does not offer its operations',
     );
   });

@@ -37,7 +37,10 @@ describe('a copy of the data directory of a member', () => {
     const copy = join(folder, 'clone');
     cpSync(cluster.directoryOf('n2'), copy, { recursive: true });
     const settings = { node_id: 'n2', cluster: 'demo', nats_url: cluster.nats.url };
-    await assert.rejects(serveInProcess(copy, settings), /another process runs as node n2.*--node-id.*of its own/s);
+    await assert.rejects(
+      serveInProcess(copy, settings),
+      /another process is running as node n2.*its own --node-id and data directory/s,
+    );
     assert.match(cluster.node('n2').output(), /another process was started as this node/);
     await waitUntilHealthy(cluster.node('n2'));
   });

@@ -107,7 +107,7 @@ export function eventStreamTests(getCluster: () => NatsCluster): void {
       receivedEvents().map(({ task_id }) => task_id),
       created.slice(first),
     );
-    assert.match(subscriber.err(), /continuing at http/);
+    assert.match(subscriber.err(), /resuming at http/);
 
     // Only the leader publishes, so each event arrives at most once. An event may be missing after a leader change. The
     // ids are the same as in the feed.
@@ -142,8 +142,8 @@ export function eventStreamTests(getCluster: () => NatsCluster): void {
     const server = cluster.node(await cluster.leader()).url;
     for (const [args, code, expectedError] of [
       [['--kind', 'Nothing', '--server', server], 1, /There are TaskCreated/],
-      [['--after', 'nonsense', '--server', server], 1, /does not come from this API/],
-      [['--server', 'http://127.0.0.1:9'], 3, /no node answers/],
+      [['--after', 'nonsense', '--server', server], 1, /was not issued by this API/],
+      [['--server', 'http://127.0.0.1:9'], 3, /no node is reachable/],
       [['--after', 'x', '--oldest'], 2, /give only one of them/],
     ] as const) {
       const result = await runCliInProcess(['events', ...args]);

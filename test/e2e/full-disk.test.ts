@@ -35,7 +35,7 @@ for (const mode of ['alone', 'inside']) {
         return status !== 201;
       }, output);
       await until(() => readyCount() === 2, output);
-      assert.match(output(), /the disk has room again/);
+      assert.match(output(), /the disk has free space again/);
       assert.ok(acknowledged.length > 0);
       for (const id of acknowledged) assert.equal((await fetch(`${url}/v1/tasks/${id}`)).status, 200);
       assert.equal((await createTask(url, YEARLY_TASK)).status, 201);

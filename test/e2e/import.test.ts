@@ -29,7 +29,7 @@ for (const { timezone, from, next } of expected.tables) {
       const { code, out, err } = await runCliInProcess(['task', 'import', crontab, ...flags]);
       assert.equal(code, 1, out + err);
       assert.match(out + err, /@reboot/);
-      assert.match(out + err, /not a time|no time/);
+      assert.match(out + err, /@reboot is not supported/);
 
       const { value } = await readJson<{ items: ListedTask[] }>(`${node.url}/v1/tasks?limit=100`);
       const lines = readFileSync(crontab, 'utf8')

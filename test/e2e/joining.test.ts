@@ -115,14 +115,14 @@ test('a node that waits to bootstrap names the missing peers, rejects requests, 
     const first = await cluster.startUntilListening('n1', peers);
     const reason = async (): Promise<string> =>
       (await readJson<{ reason: string }>(`${first.url}/readyz`)).value.reason;
-    await until(async () => (await reason()) === 'waiting for n2, n3, to found cluster demo together', reason);
+    await until(async () => (await reason()) === 'waiting for n2, n3, to bootstrap cluster demo', reason);
     assert.equal((await readJson(`${first.url}/livez`)).status, 200);
     assert.equal((await createTask(first.url, YEARLY_TASK)).status, 503);
     assert.equal((await readJson(`${first.url}/v1/tasks`)).status, 503);
     assert.deepEqual((await fetchClusterStatus(first)).members, []);
     assert.equal((await fetch(`${first.url}/metrics`)).status, 200);
     await cluster.startUntilListening('n2', peers);
-    await until(async () => (await reason()) === 'waiting for n3, to found cluster demo together', reason);
+    await until(async () => (await reason()) === 'waiting for n3, to bootstrap cluster demo', reason);
     assert.equal(await first.kill('SIGTERM'), 0);
 
     // No cluster was bootstrapped. The node restarts in the same state, with the same instance id.

@@ -19,7 +19,7 @@ else if (subcommand === 'sub') {
   console.log(`Subscribing on ${rest[0]}`);
   for await (const message of subscription) console.log(`Received on "${message.subject}"\n${message.string()}`);
 } else {
-  console.error(`the manual's nats knows no ${subcommand}`);
+  console.error(`the nats stub for the docs does not support ${subcommand}`);
   process.exitCode = 2;
 }
 await connection.close();

@@ -30,8 +30,8 @@ test('until() pauses between polls for at least as long as each poll took', asyn
 test('until() includes the failure description when it times out', async () => {
   const timedOut = until(
     () => false,
-    async () => 'nothing came',
+    async () => 'no response',
     1,
   );
-  await assert.rejects(timedOut, /^Error: waited 1 ms in vain: nothing came$/);
+  await assert.rejects(timedOut, /^Error: timed out after 1 ms: no response$/);
 });

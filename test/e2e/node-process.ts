@@ -101,7 +101,7 @@ export async function until(
     // For an asynchronous check, only the time until its first await counts.
     const tookMs = performance.now() - startedAtMs;
     if (await result) return;
-    if (Date.now() > deadline) throw new Error(`waited ${timeoutMs} ms in vain: ${await describeFailure()}`);
+    if (Date.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
     await new Promise((resolve) => setTimeout(resolve, Math.max(POLL_INTERVAL_MS, Math.ceil(tookMs))));
   }
 }

@@ -78,7 +78,7 @@ async function describePendingWork(node: NodeProcess): Promise<string> {
     const held = /^xcron_(?:claims_in_hand|requests_in_flight|parked|due_in_memory) .*$/gm;
     return `the node has ${(await response.text()).match(held)?.join(', ')}`;
   } catch (error) {
-    return `the node did not say what it has (${error}), and wrote:\n${node.output()}`;
+    return `the node did not report its state (${error}), and wrote:\n${node.output()}`;
   }
 }
 
@@ -201,7 +201,7 @@ export async function killAtRandom(t: TestContext, rounds: number): Promise<void
     }
     assert.ok(acknowledged.length > rounds, 'too few tasks were acknowledged to show anything');
     t.diagnostic(
-      `${rounds} kills, ${acknowledged.length} tasks acknowledged, 0 lost; ${once.length} one-shots and ${seconds} seconds of cron lines due, 0 missing (${skipped} passed over after more than 10 s without a node, and said so); ${sink.received.length} callbacks, ${repeated} sent again under the same id with a higher attempt`,
+      `${rounds} kills, ${acknowledged.length} tasks acknowledged, 0 lost; ${once.length} one-shots and ${seconds} seconds of cron lines due, 0 missing (${skipped} reported as skipped after more than 10 s without a node); ${sink.received.length} callbacks, ${repeated} sent again under the same id with a higher attempt`,
     );
   } finally {
     if (node !== null) await node.kill('SIGKILL');

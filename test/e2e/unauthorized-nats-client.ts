@@ -22,7 +22,7 @@ async function readDropCounts({ url }: NodeProcess): Promise<Readonly<Record<str
 
 function instanceOf(nodeId: string, captured: readonly Msg[]): string {
   const message = captured.find(({ subject }) => subject.endsWith(`.${nodeId}`));
-  assert.ok(message !== undefined, `${nodeId} says nothing`);
+  assert.ok(message !== undefined, `${nodeId} sent no message`);
   const frame = unpackFrame(message.subject, message.data, createFrameSigner(CLUSTER_SECRET));
   const origin = frame.ok ? parseOrigin(frame.parts.head) : null;
   assert.ok(origin !== null);

@@ -117,7 +117,7 @@ describe('upgrading the data of an earlier version', () => {
       }
       // Right after a restore, there is nothing to compare the state with.
       const { out } = await runCliInProcess(['verify-state', '--data-dir', dataDirectory]);
-      assert.match(out, /: the same\.|every row of the state is as it was written/);
+      assert.match(out, /: identical\.|every row of the state is intact/);
     });
   }
 

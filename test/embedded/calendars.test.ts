@@ -29,7 +29,7 @@ test('changing a calendar moves the next runs of its tasks, and re-evaluates pos
   assert.equal(await nextAt(), '2027-03-02T09:00:00.000Z');
   await calendar('set', 'off', '2027-03-02\n2027-03-03\n');
   assert.equal(await nextAt(), '2027-03-04T09:00:00.000Z');
-  assert.match(String(await calendar('remove', 'off')), /names this calendar in "except"/);
+  assert.match(String(await calendar('remove', 'off')), /references this calendar in "except"/);
   // Thursday's run is missed, and Friday to Sunday are excluded.
   await calendar('set', 'off', '2027-03-05/2027-03-07');
   await clock.advance('2027-03-04T08:00:00Z');

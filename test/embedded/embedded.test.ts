@@ -166,13 +166,13 @@ test('the recovery notification is sent as soon as a target recovers, not at the
   const clock = movableClock();
   const target = await startCallbackTarget();
   t.after(() => target.close());
-  const node = await startNode({ clock, settings: { on_target_url: `${target.url}/told` } });
+  const node = await startNode({ clock, settings: { on_target_url: `${target.url}/notify` } });
   t.after(() => node.stop());
   let isDown = true;
   const deliveredAtMs: number[] = [];
   const notifiedAtMs: number[] = [];
   target.respond = ({ path }) => {
-    if (path === '/told') notifiedAtMs.push(clock.now().getTime());
+    if (path === '/notify') notifiedAtMs.push(clock.now().getTime());
     else if (!isDown) deliveredAtMs.push(clock.now().getTime());
     return isDown && path === '/app' ? 502 : 204;
   };
@@ -207,7 +207,10 @@ test('an embedded node stops on an invariant violation and calls onFailed, witho
     () => JSON.stringify(logEntries),
   );
   assert.match(String(failure), /I4 broken: two states differ/);
-  assert.match(logEntries.find(({ level }) => level === 'error')?.message ?? '', /noticed a bug in itself and stops/);
+  assert.match(
+    logEntries.find(({ level }) => level === 'error')?.message ?? '',
+    /detected an internal error and is shutting down/,
+  );
   await assert.rejects(fetch(node.url));
   await clock.advance('1h');
   await node.stop();
@@ -223,10 +226,10 @@ test('startNode reports all invalid options in one error', async () => {
   };
   await assert.rejects(startNode(wrong), (error: Error) => {
     assert.match(error.message, /http_port = "99999"; allowed: a whole number from 0 to 65535/);
-    assert.match(error.message, /there is no option tokn \(did you mean token\?\)/);
+    assert.match(error.message, /unknown option tokn \(did you mean token\?\)/);
     assert.match(error.message, /token is empty/);
     assert.match(error.message, /namespace must have 1 to 64/);
-    assert.match(error.message, /there is no setting nats_ulr \(did you mean nats_url\?\)/);
+    assert.match(error.message, /unknown setting nats_ulr \(did you mean nats_url\?\)/);
     return true;
   });
   await assert.rejects(startNode({ host: '0.0.0.0' }), /no API token is set/);
@@ -238,7 +241,7 @@ test('startNode reports all invalid options in one error', async () => {
 });
 
 test('a node whose identity file was restored from an older copy restarts with a higher incarnation', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'xcron-outrun-'));
+  const folder = mkdtempSync(join(tmpdir(), 'xcron-fenced-'));
   const dataDir = join(folder, 'data');
   const files = ['identity', 'identity.copy'] as const;
   const log = (): void => {};
@@ -267,7 +270,7 @@ test('waitForDataDir lets a new node wait until the old one releases the data di
     await assert.rejects(startNode({ dataDir, waitForDataDir: '10' }), /write a duration such as 60s/);
     const starting = startNode({ dataDir, log, waitForDataDir: '10m' });
     await until(
-      () => messages.includes('another process uses the data directory: waiting until it has ended'),
+      () => messages.includes('another process is using the data directory: waiting for it to exit'),
       () => messages.join('\n'),
     );
     await old.stop();

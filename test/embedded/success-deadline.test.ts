@@ -12,7 +12,7 @@ describe('success deadlines (expect)', () => {
     let statusByTask: Readonly<Record<string, number>> = { fails: 500 };
     target.respond = async ({ path, body }) => {
       const name = path.slice(1);
-      if (name !== 'told') return statusByTask[name] ?? 204;
+      if (name !== 'notify') return statusByTask[name] ?? 204;
       const { type, task, execution, reason } = JSON.parse(body);
       const [, kind = ''] = type.split('.');
       const run = `${formatShortTime(execution.scheduled_at)}, ${execution.attempts} attempts`;
@@ -22,7 +22,7 @@ describe('success deadlines (expect)', () => {
     const nightly = {
       schedule: '0 3 * * *',
       expect: { succeeded_by: '07:00' },
-      on_failure: { url: `${target.url}/told`, recovered: true },
+      on_failure: { url: `${target.url}/notify`, recovered: true },
     };
     await put('works', nightly);
     await put('fails', { ...nightly, retry: { attempts: 1 } });
@@ -38,7 +38,7 @@ describe('success deadlines (expect)', () => {
     // The missed runs are sent now.
     await clock.advance('2027-03-02T12:00:00Z');
     assert.deepEqual(notifications.splice(0).sort(), [
-      '03-02 06:55 fails failed: the target answered 500 (03-02 03:00, 1 attempts)',
+      '03-02 06:55 fails failed: the target responded with 500 (03-02 03:00, 1 attempts)',
       '03-02 07:00 hangs failed: not_in_time (03-02 03:00, 1 attempts)',
       '03-02 07:00 paused failed: not_in_time (03-02 03:00, 0 attempts)',
     ]);
@@ -62,14 +62,14 @@ describe('success deadlines (expect)', () => {
     const notifications: string[] = [];
     let status = 204;
     target.respond = ({ path, body }) => {
-      if (path !== '/told') return status;
+      if (path !== '/notify') return status;
       const { reason, execution } = JSON.parse(body);
       notifications.push(
         `${formatShortTime(clock.now().toISOString())} ${reason} for ${formatShortTime(execution.scheduled_at)}`,
       );
       return 204;
     };
-    const deadlineFields = { expect: { within: '20m' }, on_failure: { url: `${target.url}/told` } };
+    const deadlineFields = { expect: { within: '20m' }, on_failure: { url: `${target.url}/notify` } };
     await put('often', { ...deadlineFields, schedule: '*/5 * * * *' });
     await put('once', { ...deadlineFields, schedule: '2027-03-01T13:00:00Z' });
     await clock.advance('2027-03-01T14:01:00Z');
@@ -90,12 +90,12 @@ describe('success deadlines (expect)', () => {
     const notifications: string[] = [];
     let failing = ['/deleted'];
     target.respond = ({ path, body }) => {
-      if (path !== '/told') return failing.includes(path) ? 500 : 204;
+      if (path !== '/notify') return failing.includes(path) ? 500 : 204;
       notifications.push(`${formatShortTime(clock.now().toISOString())} ${JSON.parse(body).task.key}`);
       return 204;
     };
     const more = {
-      on_failure: { url: `${target.url}/told` },
+      on_failure: { url: `${target.url}/notify` },
       retry: { attempts: 50, backoff: '10h', backoff_max: '10h' },
     };
     const within = { ...more, schedule: '0 9 * * *', expect: { within: '1h' } };
@@ -120,11 +120,11 @@ describe('success deadlines (expect)', () => {
     const { clock, target, client, put } = await startRestartableNode(t, '2027-03-02T05:00:00Z');
     const notifications: string[] = [];
     target.respond = ({ path, body }) => {
-      if (path !== '/told') return path === '/away' ? 503 : 204;
+      if (path !== '/notify') return path === '/down' ? 503 : 204;
       notifications.push(JSON.parse(body).text ?? JSON.parse(body).type);
       return 204;
     };
-    const notifyFields = { on_failure: { url: `${target.url}/told`, recovered: true, format: 'chat' } } as const;
+    const notifyFields = { on_failure: { url: `${target.url}/notify`, recovered: true, format: 'chat' } } as const;
     await put('away', { schedule: '0 */6 * * *' });
     await put('paused', { ...notifyFields, schedule: '0 6 * * *', expect: { succeeded_by: '07:00' } });
     await client().pause({ key: 'paused' });
@@ -133,17 +133,17 @@ describe('success deadlines (expect)', () => {
     await client().update({ key: 'paused' }, { name: 'repaired' });
     await client().resume({ key: 'paused' });
     await clock.advance('2027-03-03T08:00:00Z');
-    assert.deepEqual(notifications, ['Task repaired works again']);
+    assert.deepEqual(notifications, ['Task repaired has recovered']);
   });
 
   test('after weeks of downtime, a missed success deadline is notified and recorded only once', async (t) => {
     const { clock, target, put, stopUntil, url } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
     const notifications: string[] = [];
     target.respond = ({ path, body }) => {
-      if (path === '/told') notifications.push(JSON.parse(body).type);
+      if (path === '/notify') notifications.push(JSON.parse(body).type);
       return 204;
     };
-    const notifyFields = { on_failure: { url: `${target.url}/told`, recovered: true } };
+    const notifyFields = { on_failure: { url: `${target.url}/notify`, recovered: true } };
     await put('daily', { ...notifyFields, schedule: '0 3 * * *', expect: { succeeded_by: '07:00' } });
     await stopUntil('2027-04-30T12:00:00Z');
     await clock.advance('1h');

@@ -56,7 +56,7 @@ describe('the original xcron’s data directory', () => {
     const [, newest = ''] = readdirSync(join(directory, 'snapshots')).sort();
     truncateSync(join(directory, 'snapshots', newest, 'state.bin'), 2_000);
     const { corruption, fates: found } = classifyTasks(directory, STOPPED);
-    assert.equal(corruption, 'the newest snapshot is not whole');
+    assert.equal(corruption, 'the newest snapshot is incomplete');
     // The missing data may have recorded that the task already ran.
     assert.deepEqual([found.last, found.missed], ['waits', 'missed']);
   });

@@ -145,7 +145,7 @@ test('the migration reports a corrupt log, and reads it again only on request', 
     assert.equal(await migrate(node, directory), null);
     resetReport(directory);
     truncateSync(path, 50);
-    assert.match(String(await migrate(node, directory)), /no valid header/);
+    assert.match(String(await migrate(node, directory)), /no valid BoltDB header/);
   });
 });
 

@@ -23,7 +23,7 @@ async function setUpApply(t: TestContext) {
     const { err, ...result } = await runCliInProcess([...args, '--server', url]);
     return {
       ...result,
-      err: err.replace(/^xcron: the node is http\S+\n?/, ''),
+      err: err.replace(/^xcron: using node http\S+\n?/, ''),
       isNodeNamed: err.includes(url),
     };
   };
@@ -34,7 +34,7 @@ async function setUpApply(t: TestContext) {
 test('apply creates the tasks of a file, and applying it again changes nothing', async (t) => {
   const { run, file, states } = await setUpApply(t);
   const dryRun = await run(['apply', file, '--dry-run']);
-  assert.match(dryRun.out, /^2 created · 0 changed · 0 unchanged · 0 cancelled \(nothing was done: --dry-run\)$/m);
+  assert.match(dryRun.out, /^2 created · 0 changed · 0 unchanged · 0 cancelled \(dry run: nothing was changed\)$/m);
   assert.deepEqual(states(), []);
   const first = await run(['apply', file]);
   assert.ok(first.isNodeNamed);
@@ -54,7 +54,7 @@ test('apply reports changed fields, and cancels tasks missing from the file only
   const shorter = FILE.slice(0, FILE.indexOf('  - key: often')).replace('0 3', '0 4');
   const kept = await run(['apply', file], shorter);
   assert.match(kept.out, /^changed {4}nightly {2}schedule$/m);
-  assert.match(kept.err, /not in the files, and they go on running: often\. --prune cancels them/);
+  assert.match(kept.err, /not in the files, and they keep running: often\. --prune cancels them/);
   assert.deepEqual(states(), ['nightly scheduled', 'often scheduled']);
   const pruned = await run(['apply', file, '--prune'], shorter);
   assert.match(pruned.out, /^cancelled {2}often$/m);
@@ -82,7 +82,7 @@ test('apply treats a changed key as a rename with --prune, and as a new task wit
   assert.deepEqual([...api.node.tasks.keys()], ids);
   const other = await run(['apply', file], text.replace('key: very-often', 'key: hourly'));
   assert.match(other.out, /^created {4}hourly$/m);
-  assert.match(other.err, /go on running: very-often/);
+  assert.match(other.err, /keep running: very-often/);
 });
 
 test('apply changes nothing if one task is invalid, and reports its line', async (t) => {
@@ -115,7 +115,7 @@ tasks:
     callback: {url: "http://127.0.0.1:9000/mail"}
 `;
 
-test('apply reports tasks that belonged to another task set or to none, and --keep-foreign leaves them unchanged', async (t) => {
+test('apply reports tasks that belonged to another task set or to none, and --keep-foreign skips them unchanged', async (t) => {
   const { run, file, api } = await setUpApply(t);
   const [first = ''] = MAIL.split('  - key: often');
   await run(['apply', file], first);
@@ -126,14 +126,14 @@ test('apply reports tasks that belonged to another task set or to none, and --ke
   const kept = await run(['apply', file, '--keep-foreign']);
   assert.equal(
     kept.out,
-    'kept       nightly  (of the set "mail")\nkept       often  (of no set)\n0 created · 0 changed · 0 unchanged · 0 cancelled · 2 left to others',
+    'kept       nightly  (from the set "mail")\nkept       often  (from no set)\n0 created · 0 changed · 0 unchanged · 0 cancelled · 2 skipped (other owner)',
   );
   assert.deepEqual([...api.node.tasks.values()], before);
   const taken = await run(['apply', file]);
-  assert.match(taken.out, /^changed {4}nightly {2}.*tags.* {2}\(of the set "mail"\)$/m);
+  assert.match(taken.out, /^changed {4}nightly {2}.*tags.* {2}\(from the set "mail"\)$/m);
   assert.match(taken.out, / · 2 taken over$/);
-  assert.match(taken.err, /belonged to the set "mail": nightly\. --keep-foreign leaves/);
-  assert.match(taken.err, /belonged to no set, .*: often\. --keep-foreign leaves/);
+  assert.match(taken.err, /belonged to the set "mail": nightly\. --keep-foreign skips/);
+  assert.match(taken.err, /belonged to no set, .*: often\. --keep-foreign skips/);
   assert.equal((await run(['apply', file, '--keep-foreign'])).out, '0 created · 0 changed · 2 unchanged · 0 cancelled');
 });
 
@@ -148,7 +148,7 @@ test('apply --dry-run shows old and new values, truncates long bodies and redact
     '             callback.body                   …a a a a a a a a a a b"}  →  …a a a a a a a a a a cd"}',
     'changed    often  schedule',
     '             schedule  @hourly  →  @daily',
-    '0 created · 2 changed · 0 unchanged · 0 cancelled (nothing was done: --dry-run)',
+    '0 created · 2 changed · 0 unchanged · 0 cancelled (dry run: nothing was changed)',
   ]);
 });
 
@@ -202,7 +202,7 @@ test('apply shows the end date of tasks that finished long ago, which reveals a 
     'over       typo  2016-12-24T08:00:00.000Z',
     'over       seconds  2016-12-24T09:00:00.000Z',
     'over       season  2017-01-31T08:00:00.000Z',
-    '1 created · 0 changed · 3 unchanged (3 over long ago) · 0 cancelled',
+    '1 created · 0 changed · 3 unchanged (3 finished long ago) · 0 cancelled',
   ]);
   assert.deepEqual(states(), ['nightly scheduled']);
   const { over } = JSON.parse((await run(['apply', file, '--json'], JSON.stringify(tasks))).out);

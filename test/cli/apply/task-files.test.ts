@@ -133,8 +133,14 @@ describe('parseTaskFile with pasted YAML', () => {
       parseErrors('-', `\`\`\`\n${json.replace('5', '5 // a')}\n\`\`\``)[0] ?? '',
       /:2:\d+: this is not JSON: a comment/,
     );
-    assert.match(parseErrors('a.yaml', `Here it is:\n\`\`\`\n${clean}`)[0] ?? '', /^a\.yaml:2: a line of backticks/);
-    assert.match(parseErrors('a.yaml', clean.replace('key: a', 'key: `a`'))[0] ?? '', /^a\.yaml:1: a backtick/);
+    assert.match(
+      parseErrors('a.yaml', `Here it is:\n\`\`\`\n${clean}`)[0] ?? '',
+      /^a\.yaml:2: this line is a Markdown code fence/,
+    );
+    assert.match(
+      parseErrors('a.yaml', clean.replace('key: a', 'key: `a`'))[0] ?? '',
+      /^a\.yaml:1: unexpected backtick/,
+    );
   });
   test('a code fence inside a YAML string is preserved', () => {
     const text = clean.replace('kind: x y', 'kind: |\n        ```\n        x:\u00a0y\n        ```');
@@ -180,10 +186,10 @@ describe('parseTaskFile reports each error with its line number', () => {
     ['- key: a\n- 5\n', /^a\.yaml:2: a task must be an object with fields/],
     ['- key: a\n  schedule: b: c\n', /^a\.yaml:2: /],
     ['- key: a\n\tschedule: "@daily"\n', /^a\.yaml:2: the line begins with a tab/],
-    ['task: []\ntasks: []\n', /"task" is not known next to "tasks"; allowed: namespace, set, defaults, tasks/],
+    ['task: []\ntasks: []\n', /"task" is not a known top-level field; allowed: namespace, set, defaults, tasks/],
     ['tasks: 5\n', /^a\.yaml:1: "tasks" must be a list/],
     [`- key: a\n  name: caf${UNDECODABLE_MARKER}\n`, /^a\.yaml:2: this is not UTF-8/],
-    ['- key:a\n  schedule: "@daily"\n', /^a\.yaml:1: .* lacks the blank behind the colon/],
+    ['- key:a\n  schedule: "@daily"\n', /^a\.yaml:1: .* no space after the colon/],
     ['- &a [x, x, x]\n- *b\n', /^a\.yaml: .*b$/],
   ];
   for (const [text, problem] of invalidCases)
@@ -195,10 +201,10 @@ describe('parseTaskFile reports each error with its line number', () => {
 test('a Kubernetes manifest in a task file is rejected by kind, and a CronJob suggests task import', () => {
   const cronJob = 'apiVersion: batch/v1\nkind: CronJob\nmetadata:\n  name: a\nspec:\n  schedule: */5 * * * *\n';
   const problems = parseErrors('a.yaml', `${cronJob}---\napiVersion: v1\nkind: ConfigMap\n`);
-  assert.match(problems[0] ?? '', /^a\.yaml:1: this is a CronJob of Kubernetes: "xcron task import"/);
-  assert.match(problems[1] ?? '', /^a\.yaml:8: this is a ConfigMap of Kubernetes, and no task/);
+  assert.match(problems[0] ?? '', /^a\.yaml:1: this is a Kubernetes CronJob: "xcron task import"/);
+  assert.match(problems[1] ?? '', /^a\.yaml:8: this is a Kubernetes ConfigMap, not a task/);
   const list = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [{ apiVersion: 'batch/v1', kind: 'CronJob' }] });
-  assert.match(parseErrors('a.json', list)[0] ?? '', /^a\.json:1: this is a CronJob/);
+  assert.match(parseErrors('a.json', list)[0] ?? '', /^a\.json:1: this is a Kubernetes CronJob/);
 });
 
 test('a task file with almost-valid JSON is rejected instead of being parsed as YAML', () => {

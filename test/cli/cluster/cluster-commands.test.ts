@@ -47,9 +47,9 @@ test('xcron cluster commands send the matching API request and print the result'
 });
 
 test('xcron cluster prints a warning from the response to stderr', async (t) => {
-  const node = await startFakeNode(t, () => ok({ changed: true, warning: 'n4 was not heard' }));
+  const node = await startFakeNode(t, () => ok({ changed: true, warning: 'n4 does not respond' }));
   const { code, out, err } = await runCliInProcess(['cluster', 'add', 'n4', '--instance', 'i4', '--server', node.url]);
-  assert.deepEqual([code, out, err], [0, 'add: done', 'xcron: n4 was not heard']);
+  assert.deepEqual([code, out, err], [0, 'add: done', 'xcron: n4 does not respond']);
 });
 
 test('xcron cluster audit prints a table of operations and their outcomes', async (t) => {
@@ -78,7 +78,7 @@ test('--node sends a node operation to the URL that the node advertises', async 
   const unknown = await runCliInProcess([...level, '--node', 'n3']);
   assert.deepEqual(
     [unknown.code, unknown.err],
-    [1, 'xcron: n3 does not report its HTTP address: ask that node directly, with --server URL'],
+    [1, 'xcron: n3 does not report its HTTP address: connect to that node directly with --server URL'],
   );
 });
 
@@ -109,7 +109,7 @@ test('a request made over HTTPS, and its token, are never forwarded to a node ov
     runCliInProcess(['cluster', 'backup', '--server', proxy.url, '--node', node], { XCRON_API_TOKEN: 'sesame' });
   const { code, err } = await backup('n2');
   assert.deepEqual([code, plain.requests], [1, []]);
-  assert.match(err, /^xcron: n2 is at http:.* ask that node directly, with --server URL$/);
+  assert.match(err, /^xcron: n2 is at http:.* connect to that node directly with --server URL$/);
   assert.equal((await backup('n3')).code, 0);
   assert.equal(secure.requests[0]?.headers.authorization, 'Bearer sesame');
 
@@ -128,7 +128,7 @@ test('xcron cluster exits with 1 and the reason on a rejection, and with 3 if th
   const refused = await runCliInProcess(['cluster', 'remove', 'n3', '--server', refusing.url]);
   assert.equal(refused.code, 1);
   assert.match(refused.err, /two of three are gone/);
-  const leaderless = await startFakeNode(t, () => problemResponse(503, 'no_leader', 'nobody leads'));
+  const leaderless = await startFakeNode(t, () => problemResponse(503, 'no_leader', 'there is no leader'));
   assert.equal((await runCliInProcess(['cluster', 'pause', '--server', leaderless.url])).code, 3);
 });
 

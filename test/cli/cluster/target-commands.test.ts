@@ -4,7 +4,7 @@ import { EXIT } from '../../../src/cli/action.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 test('target set sends --concurrency as a number, or as null for "default"', async (t) => {
-  const warning = 'this holds for all of https://api.example';
+  const warning = 'this applies to all of https://api.example';
   const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify({ changed: true, warning }) }));
   const url = 'https://api.example/billing';
   for (const [given, concurrency] of [
@@ -35,7 +35,7 @@ test('target list prints the targets that are down, or a short message if there 
   const list = (...more: string[]) => runCliInProcess(['target', 'list', '--server', node.url, ...more]);
   const none = await list();
   assert.deepEqual([none.code, none.out], [0, '']);
-  assert.match(none.err, /^no run waits for a target/);
+  assert.match(none.err, /^no runs are waiting for a target/);
   assert.deepEqual([node.requests[0]?.method, node.requests[0]?.url], ['GET', '/v1/targets']);
   responseBody = { items: [down], more: true };
   const some = await list();
@@ -79,10 +79,10 @@ test('target retry reports the state of each target and the number of waiting ru
   const retry = (...more: string[]) =>
     runCliInProcess(['target', 'retry', 'api.example/billing', '--server', node.url, ...more]);
   for (const [targets, out] of [
-    [[], 'no run waits for api.example/billing, and it is not known to be down'],
-    [[down], 'https://api.example/billing/* is retried now, for 329 runs'],
-    [[{ ...down, state: 'up' }], 'https://api.example/billing/* is retried now, for 329 runs'],
-    [[{ ...down, waiting: 0 }], 'https://api.example/billing/* is down, and no run waits for it'],
+    [[], 'no runs are waiting for api.example/billing, and it is not known to be down'],
+    [[down], 'https://api.example/billing/* is being retried now, for 329 runs'],
+    [[{ ...down, state: 'up' }], 'https://api.example/billing/* is being retried now, for 329 runs'],
+    [[{ ...down, waiting: 0 }], 'https://api.example/billing/* is down, and no runs are waiting for it'],
     [[{ ...down, state: 'returning' }], 'https://api.example/billing/* has recovered; left to send: 329 runs'],
   ] as const) {
     items = targets;

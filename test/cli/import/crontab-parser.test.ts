@@ -164,7 +164,7 @@ describe('parseCrontabFile', () => {
     for (const command of ['/srv/run >> /var/log/run', 'echo "Hello" >> /var/log/a', 'cd /srv && run']) {
       const { tasks, refused } = parseCrontabFile(`* * * * * ${command}`, { path: '/srv/shop/cron.d/shop' });
       assert.deepEqual(tasks, []);
-      assert.match(refused[0]?.reason ?? '', /is no user, .* use --no-users$/);
+      assert.match(refused[0]?.reason ?? '', /is not a user name, .* use --no-users$/);
     }
   });
   test('a crontab line may have seven fields with the year last, as in supercronic', () => {
@@ -197,7 +197,7 @@ describe('parseCrontabFile', () => {
       '7 10 weekly-report sh -c "a b c d"',
     ];
     for (const line of lines)
-      assert.match(parseErrors(`SHELL=/bin/sh\n${line}`).join(), /^2: this is .* an anacrontab/);
+      assert.match(parseErrors(`SHELL=/bin/sh\n${line}`).join(), /^2: this is an anacrontab line/);
     assert.equal(parseTasks('@every 90s poll it\n5 4 L * * x\n5 4 sun * * x').length, 3);
   });
   test('a crontab line is rejected if an unescaped percent sign would truncate its command', () => {
@@ -219,7 +219,7 @@ describe('parseCrontabFile', () => {
     for (const other of ['/bin/backup.sh > /dev/null', 'cd /srv/shop && php artisan', '"/my scripts/a" b', 'A=1 b']) {
       const { tasks, refused, hasUsers } = parseCrontabFile(`0 3 * * * ${other}\n@daily root /bin/clean up`);
       assert.deepEqual([hasUsers, tasks.map(({ command }) => command)], [false, [other]]);
-      assert.match(refused[0]?.reason ?? '', /^"root" is a user, .* remove it/);
+      assert.match(refused[0]?.reason ?? '', /^"root" is a user name, .* remove it/);
     }
   });
   test('CSV rows exported from a spreadsheet are converted to crontab lines', () => {

@@ -65,15 +65,15 @@ describe('task import', () => {
     const command = ['task', 'import', REAL_CRONTAB, ...URL_FLAG, '--timezone', 'Asia/Seoul', '--server', node.url];
     const first = await runCliInProcess(command);
     assert.equal(first.code, 1);
-    assert.match(first.out, /^26 created · 1 refused\n.*again creates no second tasks/);
-    assert.match(first.err, /^line 27: refused: .*@reboot is not a time$/m);
+    assert.match(first.out, /^26 created · 1 rejected\n.*again does not create duplicate tasks/);
+    assert.match(first.err, /^line 27: rejected: .*@reboot is not a time$/m);
     assert.equal(node.created.size, 26);
     for (const body of node.created.values()) {
       const { name, timezone, callback } = JSON.parse(body);
       assert.deepEqual([callback.body, timezone], [{ command: name }, 'Asia/Seoul']);
     }
     const second = await runCliInProcess(command);
-    assert.match(second.out, /^0 created · 26 already created by an earlier import · 1 refused/);
+    assert.match(second.out, /^0 created · 26 already created by an earlier import · 1 rejected/);
     assert.equal(node.created.size, 26);
     await runCliInProcess([...command, '--repeat']);
     assert.equal(node.created.size, 52);
@@ -84,7 +84,7 @@ describe('task import', () => {
     const runImport = (text: string, ...more: string[]) =>
       runCliInProcess(['task', 'import', writeCrontab(t, text), ...URL_FLAG, '--server', node.url, ...more]);
     for (const [text, expected] of [
-      ['tasks:\n  - key: a\n    schedule: "@daily"\n', /: this is a file of tasks, and no crontab: use "xcron apply"/],
+      ['tasks:\n  - key: a\n    schedule: "@daily"\n', /: this is a task file, not a crontab: use "xcron apply"/],
       ['* * * * * deploy /srv/a\n', /line 1: is "deploy" the user/],
     ] as const) {
       const { code, err } = await runImport(text);
@@ -107,7 +107,7 @@ describe('task import', () => {
       '--server',
       node.url,
     ]);
-    assert.deepEqual([good.code, good.err], [0, 'line 1: MAILTO=… is ignored: the command is not run here']);
+    assert.deepEqual([good.code, good.err], [0, 'line 1: MAILTO=… is ignored: xcron does not run the command']);
     const bad = await runCliInProcess([
       'task',
       'import',
@@ -117,8 +117,8 @@ describe('task import', () => {
       node.url,
     ]);
     assert.deepEqual(
-      [bad.code, bad.err.split('\n').map((line) => line.slice(0, 16))],
-      [1, ['line 1: refused:', 'line 2: refused:', 'line 3: refused:']],
+      [bad.code, bad.err.split('\n').map((line) => line.slice(0, 17))],
+      [1, ['line 1: rejected:', 'line 2: rejected:', 'line 3: rejected:']],
     );
   });
 
@@ -166,7 +166,7 @@ describe('task import', () => {
       node.url,
     ]);
     assert.equal(code, 0);
-    assert.match(out, /^5 created · 0 refused/);
+    assert.match(out, /^5 created · 0 rejected/);
     assert.equal(created.size, 5);
   });
 
@@ -182,8 +182,8 @@ describe('task import', () => {
       unavailable.url,
     ]);
     assert.equal(code, 3);
-    assert.match(out, /^0 created · 0 refused · 100 not tried/);
-    assert.match(err, /stopped: .* answers 502/);
+    assert.match(out, /^0 created · 0 rejected · 100 not attempted/);
+    assert.match(err, /stopped: .* responded with 502/);
   });
 
   test('task import exits with 1 for an empty file, but with 0 for a crontab without jobs', async (t) => {
@@ -210,8 +210,8 @@ describe('task import', () => {
     });
     const command = ['task', 'import', writeCrontab(t, '0 1 * * * a'), ...URL_FLAG, '--prune', '--server', node.url];
     const { code, out, err } = await runCliInProcess(command);
-    assert.deepEqual([code, out.split('\n')[0]], [3, '1 created · 0 refused']);
-    assert.match(err, /^without a line: [\s\S]*^xcron: stopped: There is no leader/m);
+    assert.deepEqual([code, out.split('\n')[0]], [3, '1 created · 0 rejected']);
+    assert.match(err, /^no longer in the file: [\s\S]*^xcron: stopped: There is no leader/m);
   });
 
   test('task import reports an authentication failure once, not for each line', async (t) => {
@@ -242,9 +242,9 @@ describe('task import', () => {
       '1     Every hour at minute 17 (UTC)              ####-##-## ##:17  a "b c"',
       '2     ~ 5 * * * (UTC)                            -                 x',
       '4     At 09:00 on Monday to Friday (Asia/Tokyo)  ####-##-## 09:00  z',
-      '3 would be created · 0 refused',
+      '3 would be created · 0 rejected',
     ]);
-    assert.match(few.err, /^xcron: not compared with a node: .* answers 502/m);
+    assert.match(few.err, /^xcron: not compared with a node: .* responded with 502/m);
     const long = writeCrontab(t, `@daily ${'long '.repeat(20)}`);
     const wide = await runCliInProcess(['task', 'import', long, ...URL_FLAG, '--dry-run', ...serverFlags]);
     assert.match(wide.out, /^LINE +WHEN +COMMAND$/m);
@@ -258,9 +258,9 @@ describe('task import', () => {
     ]);
     assert.equal(code, 1);
     const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-    assert.match(out, /^26 would be created · 1 refused\n.*checked in /m);
+    assert.match(out, /^26 would be created · 1 rejected\n.*checked in /m);
     assert.ok(out.includes(`checked in ${zone}, the time zone of this machine`), out);
-    assert.match(err, /^line 27: refused: @reboot is not a time/m);
+    assert.match(err, /^line 27: rejected: @reboot is not supported: it refers to the startup of one machine/m);
     const asJson = JSON.parse(
       (await runCliInProcess(['task', 'import', REAL_CRONTAB, ...URL_FLAG, '--dry-run', '--json', ...serverFlags])).out,
     );
@@ -276,7 +276,7 @@ describe('task import', () => {
       stdin,
     });
     assert.equal(code, 0, out);
-    assert.match(out, /^1000 created · 0 refused/);
+    assert.match(out, /^1000 created · 0 rejected/);
     assert.equal(node.created.size, 1_000);
   });
 

@@ -85,7 +85,7 @@ describe('importing Kubernetes CronJobs', () => {
 
   test('other Kubernetes kinds are skipped, and Helm templates and Kustomize patches are rejected with advice', () => {
     const { entries, notes } = parseFile(`${INVOICES}---\napiVersion: v1\nkind: Secret\nmetadata: { name: b }\n`);
-    assert.deepEqual([entries.length, notes], [1, ['Passed over, because only CronJobs become tasks: Secret']]);
+    assert.deepEqual([entries.length, notes], [1, ['Skipped, because only CronJobs become tasks: Secret']]);
     const chart = INVOICES.replace('"15 6 * * 1-5"', '{{ .Values.schedule | quote }}');
     assert.match(parseErrors(chart)[0] ?? '', /^5: .*helm template/);
     assert.match(

@@ -48,8 +48,8 @@ const createAsVersion010 = async ({ inject }: TestServer, schedule: string, comm
 test('reimporting a crontab creates no duplicates, regardless of how the time zone is given', async (t) => {
   const { api, run } = await setUpImport(t);
   const crontab = '0 1 * * * backup\n0 1 * * * backup\n@daily report\n';
-  assert.equal((await run(crontab, '--timezone', 'Europe/Berlin')).first, '3 created · 0 refused');
-  const again = '0 created · 3 already created by an earlier import · 0 refused';
+  assert.equal((await run(crontab, '--timezone', 'Europe/Berlin')).first, '3 created · 0 rejected');
+  const again = '0 created · 3 already created by an earlier import · 0 rejected';
   assert.deepEqual(summarize(await run(crontab, '--timezone', 'europe/berlin')), [0, again, '']);
   assert.deepEqual(summarize(await run(`CRON_TZ=Europe/Berlin\n${crontab}`)), [0, again, '']);
   const elsewhere = await run(crontab, '--timezone', 'Asia/Tokyo');
@@ -59,7 +59,7 @@ test('reimporting a crontab creates no duplicates, regardless of how the time zo
     /^line 1: the task exists, with timezone Europe\/Berlin instead of Asia\/Tokyo\. .*xcron task update \d+ --timezone Asia\/Tokyo$/m,
   );
   assert.equal((await run(`${crontab}@hourly new`, '--timezone', 'Europe/Berlin')).first, `1${again.slice(1)}`);
-  assert.equal((await run(crontab, '--repeat')).first, '3 created · 0 refused');
+  assert.equal((await run(crontab, '--repeat')).first, '3 created · 0 rejected');
   assert.equal(api.node.tasks.size, 7);
 });
 
@@ -71,7 +71,7 @@ test('reimporting reports a task that a user cancelled, and does not recreate it
   const { code, first, err } = await run('@daily a\n@daily b\n', '--timezone', 'UTC');
   assert.deepEqual(
     [code, first],
-    [0, '0 created · 1 already created by an earlier import · 1 cancelled since then · 0 refused'],
+    [0, '0 created · 1 already created by an earlier import · 1 cancelled since then · 0 rejected'],
   );
   assert.match(err, new RegExp(`^line [12]: task ${id} was cancelled, so it is not created again`));
 });
@@ -92,13 +92,13 @@ for (const lines of [1, 30])
     const reimported = await run(crontab, '--timezone', 'UTC');
     assert.deepEqual(summarize(reimported), [
       0,
-      `0 created · ${lines} already created by an earlier import · 0 refused`,
+      `0 created · ${lines} already created by an earlier import · 0 rejected`,
       '',
     ]);
     const system = await run('0 2 * * * root dump \\%F\n0 3 * * * root gone\n', '--timezone', 'UTC');
     assert.equal(
       system.first,
-      '0 created · 1 already created by an earlier import · 1 cancelled since then · 0 refused',
+      '0 created · 1 already created by an earlier import · 1 cancelled since then · 0 rejected',
     );
     assert.equal(api.node.tasks.size, before);
     for (const id of [backup, dated])
@@ -123,18 +123,21 @@ test('reimporting reports tasks whose lines were changed or removed, and --prune
     dryRun.out,
     /^1 +At 10:00 on Monday to Friday \(UTC\) +[\d-]+ 10:00 +\/srv\/bin\/report +0 9 \* \* 1-5$/m,
   );
-  assert.match(dryRun.out, /^2 +At 01:15 every day \(UTC\) +[\d-]+ 01:15 +\/srv\/bin\/clean +the same$/m);
+  assert.match(dryRun.out, /^2 +At 01:15 every day \(UTC\) +[\d-]+ 01:15 +\/srv\/bin\/clean +unchanged$/m);
   assert.equal(api.node.tasks.size, 3);
   const reported = await run(AFTER, '--timezone', 'UTC');
-  assert.equal(reported.first, '1 created · 1 already created by an earlier import · 0 refused');
+  assert.equal(reported.first, '1 created · 1 already created by an earlier import · 0 rejected');
   assert.deepEqual(reported.err.split('\n').slice(0, 2), [
-    'without a line: 0 9 * * 1-5 /srv/bin/report (line 1 has it at 0 10 * * 1-5)',
-    'without a line: 0 0 * * * /srv/bin/old',
+    'no longer in the file: 0 9 * * 1-5 /srv/bin/report (line 1 now runs it at 0 10 * * 1-5)',
+    'no longer in the file: 0 0 * * * /srv/bin/old',
   ]);
-  assert.match(reported.err, /go on running\. --prune ends them$/);
+  assert.match(reported.err, /keep running\. --prune cancels them$/);
   assert.equal(scheduledLines(api).length, 4);
   const pruned = await run(AFTER, '--timezone', 'UTC', '--prune');
-  assert.equal(pruned.first, '0 created · 2 already created by an earlier import · 2 without a line ended · 0 refused');
+  assert.equal(
+    pruned.first,
+    '0 created · 2 already created by an earlier import · 2 no longer in the file pruned · 0 rejected',
+  );
   assert.deepEqual(scheduledLines(api), ['0 10 * * 1-5 /srv/bin/report', '15 1 * * * /srv/bin/clean']);
   // The import cancelled these tasks, not a user, so they are recreated when their lines return.
   assert.match((await run(BEFORE, '--timezone', 'UTC', '--prune')).first ?? '', /^2 created · 1 already created/);
@@ -152,17 +155,27 @@ test('a line shared by two crontabs is one task, which is pruned only when both 
     ['--timezone', 'UTC', '--set', 'web2'],
   ];
   await run('0 1 * * * shared\n0 2 * * * one\n', ...one);
-  assert.equal((await run('0 1 * * * shared\n0 3 * * * two\n', ...other, '--prune')).err.includes('line'), false);
+  assert.equal(
+    (await run('0 1 * * * shared\n0 3 * * * two\n', ...other, '--prune')).err.match(/line|no longer in the file/),
+    null,
+  );
   const emptied = await run('', ...one);
-  assert.match(emptied.err, /"xcron task cancel \d+" ends all/, 'the task shared with web2 is excluded');
-  assert.match((await run('0 2 * * * one\n', ...one, '--prune')).out, /shared \(the crontab "web2" has it as well\)/);
+  assert.match(
+    emptied.err,
+    /"xcron task cancel \d+" cancels those that are not in another crontab/,
+    'the task shared with web2 is excluded',
+  );
+  assert.match((await run('0 2 * * * one\n', ...one, '--prune')).out, /shared \(the crontab "web2" also contains it\)/);
   assert.deepEqual(scheduledLines(api), ['0 1 * * * shared', '0 2 * * * one', '0 3 * * * two']);
   await run('0 3 * * * two\n', ...other, '--prune');
   assert.deepEqual(scheduledLines(api), ['0 2 * * * one', '0 3 * * * two']);
   const old = await createAsVersion010(api, '0 5 * * *', 'old');
   const moved = await run('0 4 * * * two\n0 6 * * * old\n', '--timezone', 'UTC');
-  assert.ok(moved.err.includes(`line 2: task ${old} runs this command at 0 5 * * *, and goes on.`), moved.err);
-  assert.match(moved.err, /^line 1: task \d+ runs this command at 0 3 \* \* \* for the crontab "web2", and goes on\./);
+  assert.ok(moved.err.includes(`line 2: task ${old} runs this command at 0 5 * * *, and keeps running.`), moved.err);
+  assert.match(
+    moved.err,
+    /^line 1: task \d+ runs this command at 0 3 \* \* \* for the crontab "web2", and keeps running\./,
+  );
   await run('0 1 * * * twice\n0 2 * * * twice\n', ...one);
   const both = await run('0 3 * * * twice\n0 4 * * * twice\n', ...other);
   assert.deepEqual(
@@ -176,12 +189,12 @@ test('import --prune cancels nothing for an invalid line, an empty crontab, or s
   const { api, run, server } = await setUpImport(t);
   await run(BEFORE, '--timezone', 'UTC');
   const withTypo = await run(BEFORE.replace('0 9', '0 9x'), '--timezone', 'UTC', '--prune');
-  assert.match(withTypo.err, /^without a line: 0 9 .*report \(line 1 has it at 0 9x /m);
+  assert.match(withTypo.err, /^no longer in the file: 0 9 .*report \(line 1 now runs it at 0 9x /m);
   for (const nothing of ['', '# none\n']) await run(nothing, '--timezone', 'UTC', '--prune');
   assert.equal(scheduledLines(api).length, 3);
   const { code, err } = await runCliInProcess(['task', 'import', '-', '--url', TARGET, '--prune', '--server', server]);
   assert.equal(code, 2);
-  assert.match(err, /--prune has to know which crontab this is: add --set ".+@.+"$/);
+  assert.match(err, /--prune needs a set name to identify this crontab: add --set ".+@.+"$/);
 });
 
 test('CronJobs and timers are created, paused, matched and pruned like crontab lines', async (t) => {
@@ -189,18 +202,21 @@ test('CronJobs and timers are created, paused, matched and pruned like crontab l
   const cronJob = (name: string, spec: string) =>
     `---\napiVersion: batch/v1\nkind: CronJob\nmetadata: { name: ${name} }\nspec:\n  ${spec}\n  schedule: "30 2 * * *"\n`;
   const both = cronJob('stock', 'suspend: true') + cronJob('prices', 'timeZone: Europe/Berlin');
-  assert.match((await run(both, '--dry-run')).out, /^2 would be created, 1 of them paused · 0 refused$/m);
+  assert.match((await run(both, '--dry-run')).out, /^2 would be created, 1 of them paused · 0 rejected$/m);
   const first = await run(both);
-  assert.deepEqual([first.code, first.first], [0, '2 created, 1 of them paused · 0 refused'], first.err);
-  assert.match(first.err, /^line 14: on 20\d\d-10-\d\d, when 02:00 to 03:00 comes twice, it ran both times there/m);
-  assert.match(first.out, /^CronJobs without a timeZone fire in UTC, as nearly all clusters have it/m);
+  assert.deepEqual([first.code, first.first], [0, '2 created, 1 of them paused · 0 rejected'], first.err);
+  assert.match(
+    first.err,
+    /^line 14: on 20\d\d-10-\d\d, when 02:00 to 03:00 occurs twice, it ran both times in the source scheduler/m,
+  );
+  assert.match(first.out, /^CronJobs without a timeZone fire in UTC, the time zone of nearly all Kubernetes clusters/m);
   const states = async () =>
     (jsonBodyOf(await api.inject('GET', '/v1/tasks')).items as readonly Record<string, unknown>[])
       .map(({ name, state }) => `${name} ${state}`)
       .sort();
   assert.deepEqual(await states(), ['prices scheduled', 'stock paused']);
   const again = await run(both);
-  assert.deepEqual([again.first, again.err], ['0 created · 2 already created by an earlier import · 0 refused', '']);
+  assert.deepEqual([again.first, again.err], ['0 created · 2 already created by an earlier import · 0 rejected', '']);
   const released = await run(
     both.replaceAll(
       'schedule:',
@@ -212,10 +228,10 @@ test('CronJobs and timers are created, paused, matched and pruned like crontab l
     /^line \d+: the task exists, with another image.* --body '\{"name":"stock","image":"a:2"\}'$/m,
   );
   const pruned = await run(cronJob('prices', 'timeZone: Europe/Berlin'), '--prune');
-  assert.match(pruned.out, /^ended: 30 2 \* \* \* stock$/m);
+  assert.match(pruned.out, /^pruned: 30 2 \* \* \* stock$/m);
 
   const timer = '[Timer]\nOnCalendar=*-*-* 04:00\nUnit=backup.service\n';
-  assert.equal((await run(timer, '--timezone', 'UTC', '--set', 'timers')).first, '1 created · 0 refused');
+  assert.equal((await run(timer, '--timezone', 'UTC', '--set', 'timers')).first, '1 created · 0 rejected');
   assert.match((await run(timer, '--timezone', 'UTC', '--set', 'timers')).first ?? '', /^0 created · 1 already/);
 
   const file = join(createTemporaryDirectory(t), 'jobs.yaml');

@@ -53,11 +53,14 @@ describe('importing systemd timers', () => {
   });
 
   test('unsupported systemd timer triggers are rejected with their line, or ignored if the timer also has a recurring one', () => {
-    assert.match(parseErrors('[Timer]\nOnBootSec=5min')[0] ?? '', /^2: OnBootSec=5min: this is no time/);
-    assert.match(parseErrors('[Timer]\nOnUnitInactiveSec=1h')[0] ?? '', /^2: .*write OnUnitActiveSec/);
-    assert.match(parseErrors('[Timer]\nOnCalendar=Fri *-*-13')[0] ?? '', /^2: .*no line for Fri on certain dates/);
+    assert.match(parseErrors('[Timer]\nOnBootSec=5min')[0] ?? '', /^2: OnBootSec=5min: this is not a schedule/);
+    assert.match(parseErrors('[Timer]\nOnUnitInactiveSec=1h')[0] ?? '', /^2: .*use OnUnitActiveSec/);
+    assert.match(parseErrors('[Timer]\nOnCalendar=Fri *-*-13')[0] ?? '', /^2: .*cannot express Fri on specific dates/);
     assert.match(parseErrors('[Timer]\nPersistent=true')[0] ?? '', /^1: this timer has no OnCalendar=/);
-    assert.match(parseErrors('[Timer]\nOnCalendar=daily', '')[0] ?? '', /^1: nothing says which unit/);
+    assert.match(
+      parseErrors('[Timer]\nOnCalendar=daily', '')[0] ?? '',
+      /^1: the unit that this timer starts is not specified/,
+    );
     assert.match(parseErrors('[Timer]\nOnCalendar=daily', 'a@.timer')[0] ?? '', /^1: a@\.timer is a template/);
     const both = read('[Timer]\nOnBootSec=5min\nOnUnitActiveSec=1d', 'a.timer');
     assert.deepEqual([both.entries[0]?.job.schedule, both.unused[0]?.line], ['@every 24h', 2]);
@@ -92,13 +95,13 @@ describe('converting systemd calendar events to schedules', () => {
       value: { schedule: '0 0 * * 1', timezone: 'Pacific/Auckland' },
     }));
   const refusals = [
-    ['Sat..Mon', /no calendar event/],
-    ['*-*-* 24:00', /no calendar event/],
-    ['0 9 * * 1', /no calendar event/],
-    ['', /no calendar event/],
-    ['2027-12-24 18:00', /no year, such as 2027/],
-    ['*:*:0.5', /fractions/],
-    ['03:00 CEST', /no time zone "CEST"/],
+    ['Sat..Mon', /is not a calendar event/],
+    ['*-*-* 24:00', /is not a calendar event/],
+    ['0 9 * * 1', /is not a calendar event/],
+    ['', /is not a calendar event/],
+    ['2027-12-24 18:00', /cannot contain a year, such as 2027/],
+    ['*:*:0.5', /fractional seconds/],
+    ['03:00 CEST', /Unknown time zone "CEST"/],
   ] as const;
   for (const [event, reason] of refusals)
     test(`convertCalendarEvent rejects ${JSON.stringify(event)}`, () => {

@@ -69,7 +69,7 @@ describe('hand-written and pasted configuration', () => {
     ],
     ['data_dir = "C:\\temp"', /^data_dir = "C:\\temp" .*control characters .*single quotation marks/],
     ['data_dir = "C:\\data"', /^\.\/xcron\.toml:1:\d+: .*single quotation marks: 'C:\\data'$/],
-    ['node_id = n1', /^\.\/xcron\.toml:1:\d+: .*; write a text in quotation marks$/],
+    ['node_id = n1', /^\.\/xcron\.toml:1:\d+: .*; put strings in quotation marks$/],
     ['node_id: n1', /^\.\/xcron\.toml:1:\d+: .*; TOML uses an equals sign: key = value$/],
     [
       '[storage]\ndata-dir = "x"',
@@ -89,7 +89,7 @@ describe('hand-written and pasted configuration', () => {
   test('an environment variable with stray text is rejected, and the error names that text', () => {
     const cases: readonly (readonly [variable: string, value: string, what: string])[] = [
       ['XCRON_HTTP_PORT', '9000 # web', 'a comment'],
-      ['XCRON_NODE_ID', 'n1 ', 'a blank'],
+      ['XCRON_NODE_ID', 'n1 ', 'whitespace'],
       ['XCRON_API_TOKEN', 'sesame # staging', 'a comment'],
       ['XCRON_STOP_TIMEOUT', '35s;', 'a semicolon'],
       ['XCRON_HTTP_URL', 'http://n1.example;', 'a semicolon'],
@@ -108,7 +108,7 @@ describe('hand-written and pasted configuration', () => {
     const cases: readonly (readonly [variable: string, value: string, cause: RegExp])[] = [
       ['XCRON_ON_FAILURE_URL', 'https://hooks.example/a\u200bb', /character 24 of the URL is U\+200B/],
       ['XCRON_ON_TARGET_URL', 'https://hooks.example/“a', /U\+201C, a typographic quotation mark/],
-      ['XCRON_HEARTBEAT_URL', 'https://https://hooks.example/a', /two beginnings/],
+      ['XCRON_HEARTBEAT_URL', 'https://https://hooks.example/a', /two schemes/],
     ];
     for (const [variable, value, cause] of cases) {
       const configuration = load('', { [variable]: value });

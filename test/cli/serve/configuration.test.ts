@@ -172,7 +172,7 @@ describe('invalid configuration is rejected with a specific message', () => {
       /^node_id = "N_1" \(from --node-id\); allowed: 1 to 32 of a-z, 0-9 and "-", but not "all"$/,
     ],
     [{ flags: { nodeId: 'all' } }, /^node_id = "all" .*but not "all"$/],
-    [{ flags: { peers: 'n1,N2' } }, /^peers = "n1,N2" .*of which "N2" is wrong/],
+    [{ flags: { peers: 'n1,N2' } }, /^peers = "n1,N2" .*of which "N2" is invalid/],
     [{ flags: { natsUrl: 'http://localhost:4222' } }, /^nats_url = .*without user and password/],
     [{ flags: { natsUrl: 'nats://u:p@localhost:4222' } }, /^nats_url = .*without user and password/],
     [{ environment: { XCRON_NATS_SEED: 'UABC' } }, /^nats_seed = \(not shown\) .*allowed: the nkey seed of a user/],
@@ -192,12 +192,12 @@ describe('invalid configuration is rejected with a specific message', () => {
     [{ environment: { XCRON_HTTP_PORT: 'tcp://10.0.0.1:80' } }, /Kubernetes.*enableServiceLinks: false$/],
     [{ flags: { httpHost: '127.0.0.256' } }, /^http_host = "127\.0\.0\.256"/],
     [{ flags: { httpHost: 'a b' } }, /^http_host = "a b"/],
-    [{ flags: { httpBasePath: '/a/' } }, /^http_base_path = "\/a\/" .*without a slash at the end$/],
-    [{ flags: { httpHostNames: 'a,b c' } }, /of which "b c" is wrong/],
+    [{ flags: { httpBasePath: '/a/' } }, /^http_base_path = "\/a\/" .*without a trailing slash$/],
+    [{ flags: { httpHostNames: 'a,b c' } }, /of which "b c" is invalid/],
     [{ flags: { httpUrl: 'n1:8000' } }, /^http_url = "n1:8000" .*allowed: a URL such as http:\/\/n1/],
     [{ flags: { httpUrl: 'http://0.0.0.0:8000' } }, /^http_url = .*not 0\.0\.0\.0 or \[::\]$/],
     [{ flags: { httpUrl: 'http://[::0]' } }, /^http_url = /],
-    [{ flags: { httpUrl: 'http://n1:8000/' } }, /^http_url = .*without a slash at the end/],
+    [{ flags: { httpUrl: 'http://n1:8000/' } }, /^http_url = .*without a trailing slash/],
     [{ flags: { httpUrl: 'http://n1/a?b' } }, /^http_url = .*without user, query or fragment/],
     [{ flags: { httpUrl: `http://n1/${'a'.repeat(512)}` } }, /^http_url = .*up to 512 characters/],
     [{ flags: { defaultTimezone: 'Mars/Base' } }, /^default_timezone = "Mars\/Base" .*IANA/],
@@ -205,7 +205,7 @@ describe('invalid configuration is rejected with a specific message', () => {
     [{ flags: { insecureOpen: 'yes' } }, /^insecure_open = "yes" .*allowed: true or false$/],
     [
       { flags: { callbackAllow: '10.0.0.0/8,10.0.0.0/33' } },
-      /of which "10\.0\.0\.0\/33" is wrong; allowed: up to 256 of: an address or CIDR/,
+      /of which "10\.0\.0\.0\/33" is invalid; allowed: up to 256 of: an address or CIDR/,
     ],
     [
       { flags: { callbackProxy: 'http://me:pw@proxy:3128' } },
@@ -214,7 +214,7 @@ describe('invalid configuration is rejected with a specific message', () => {
     [{ flags: { callbackProxyExcept: 'a.example' } }, /also give --callback-proxy$/],
     [
       { flags: { callbackProxy: 'http://proxy', callbackProxyExcept: 'a.example,10.0.0.0/33' } },
-      /"10\.0\.0\.0\/33" is wrong/,
+      /"10\.0\.0\.0\/33" is invalid/,
     ],
     [{ flags: { nodeId: '\u001b[2J' } }, /^node_id = "\\u\{1b\}\[2J"/],
     [
@@ -323,7 +323,7 @@ describe('NATS and cluster settings', () => {
   test('a remote NATS server requires a cluster secret or NATS credentials, to prevent impersonation', () => {
     assert.match(
       configurationErrors({ flags: { ...peers, ...remoteNats } }).join(),
-      /nats_url names nats:\/\/nats\.example:4222, .*XCRON_CLUSTER_SECRET.*--cluster-secret-file/,
+      /nats_url contains nats:\/\/nats\.example:4222, .*XCRON_CLUSTER_SECRET.*--cluster-secret-file/,
     );
     const authMethods: readonly ConfigurationSources[] = [
       { environment: { XCRON_CLUSTER_SECRET: 'sixteen-letters-or-more' } },
@@ -343,15 +343,15 @@ describe('NATS and cluster settings', () => {
     const nats = { natsUrl: '127.0.0.1' };
     assert.match(
       configurationErrors({ flags: { ...nats, natsUser: 'u' } }).join(),
-      /nats_user and nats_password go together/,
+      /nats_user and nats_password must be set together/,
     );
     assert.match(
       configurationErrors({ flags: { ...nats, natsKeyFile: 'k' } }).join(),
-      /nats_cert_file and nats_key_file go together/,
+      /nats_cert_file and nats_key_file must be set together/,
     );
     assert.match(
       configurationErrors({ flags: { ...nats, natsCredsFile: 'c' }, environment: { XCRON_NATS_TOKEN: 't' } }).join(),
-      /nats_token and nats_creds_file are different ways to log in to NATS; give only one of them/,
+      /nats_token and nats_creds_file are different NATS authentication methods; give only one of them/,
     );
   });
 
@@ -448,7 +448,7 @@ describe('the API token setting (I11)', () => {
     assert.doesNotMatch(configurationErrors(tomlSource('api_token = 4711')).join(), /4711/);
     assert.match(
       output,
-      /--api-token: everyone on the machine can read a command line; set XCRON_API_TOKEN, or give --api-token-file/,
+      /--api-token: command-line arguments are visible to all users of the machine; set XCRON_API_TOKEN, or give --api-token-file/,
     );
   });
 });
@@ -525,7 +525,7 @@ test('a missing or invalid NATS credential file is reported with its expected co
     error: [
       'nats_creds_file = "c" contains no NATS credentials',
       'nats_cert_file = "e" does not exist',
-      'nats_key_file = "k" contains no private key in PEM',
+      'nats_key_file = "k" contains no PEM private key',
     ],
   });
   const given = peering({ natsCaFile: 'a' }, { a: pem });

@@ -39,10 +39,10 @@ test('a node migrates the pending tasks of the original xcron after that process
 
   const node = spawnCli(t, ['-conf', 'xcron.toml'], { directory });
   const [, url = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
-  await node.waitForOutput('err', /the original xcron still runs on this data directory/);
+  await node.waitForOutput('err', /the original xcron is still running on this data directory/);
   assert.equal(target.received.length, 0);
   original.stdin.end();
-  await node.waitForOutput('err', /"created":2,"existing":0,.*took over the tasks/);
+  await node.waitForOutput('err', /"created":2,"existing":0,.*migrated the pending tasks/);
   await node.waitForOutput('err', /"tasks":1,"first":\[\{"task_id":"651485251045949441",.*http/);
   await until(
     () => target.received.length === 1,

@@ -63,13 +63,13 @@ describe('a new node refuses to start if another directory or a cluster was prob
     [
       'a relative data_dir in a configuration file from another directory',
       { toml: 'data_dir = "data"', config: '/etc/xcron/xcron.toml', nodes: ['/etc/xcron/data'] },
-      /^data_dir = "data" means \/srv\/app\/data here, but there is a node in \/etc\/xcron\/data\. .*--data-dir \/etc\/xcron\/data$/,
+      /^data_dir = "data" resolves to \/srv\/app\/data here, but there is a node in \/etc\/xcron\/data\. .*--data-dir \/etc\/xcron\/data$/,
     ],
     ['a start in a subdirectory of an existing node', { nodes: ['/srv/data'] }, /there is a node in \/srv\/data\./],
     [
       'several peer_hosts of the original xcron',
       { toml: peerHosts },
-      /peer\.peer_hosts names several nodes, but each of them would start a cluster of its own.*\n[\s\S]*peers = \["n1", "n2"\]\nnats_url = "nats:\/\/a:4222" # where nats-server runs\n/,
+      /peer\.peer_hosts names several nodes, but each of them would bootstrap its own cluster.*\n[\s\S]*peers = \["n1", "n2"\]\nnats_url = "nats:\/\/a:4222" # where nats-server runs\n/,
     ],
   ];
   for (const [name, start, message] of refused) {
@@ -89,9 +89,9 @@ describe('a new node refuses to start if another directory or a cluster was prob
     ['"/srv/xcron" # the big disk', 'a comment'],
     ['/srv/xcron ; the big disk', 'a comment'],
     ['/srv/xcron // the big disk', 'a comment'],
-    ['/srv/xcron ', 'a blank'],
-    ['/srv/xcron\u00a0', 'a blank'],
-    [' /srv/xcron', 'a blank'],
+    ['/srv/xcron ', 'whitespace'],
+    ['/srv/xcron\u00a0', 'whitespace'],
+    [' /srv/xcron', 'whitespace'],
     ['/srv/xcron;', 'a semicolon'],
     ['/srv/xcron,', 'a comma'],
     ['/srv/xcron\u200b', 'an invisible character'],
@@ -113,7 +113,7 @@ describe('a new node refuses to start if another directory or a cluster was prob
         const [problem = '', ...more] = startupErrors(start);
         assert.deepEqual(more, []);
         assert.ok(problem.includes(`contains ${what} that is probably not part of the path`), problem);
-        assert.match(problem, /\. Write \/srv\/xcron alone, or create the directory if this is its name$/);
+        assert.match(problem, /\. Use just \/srv\/xcron, or create the directory if this is its name$/);
         // A directory with such a name is accepted if it exists.
         const directory = resolve('/srv/app', path);
         assert.deepEqual(startupErrors({ ...start, empty: [directory] }), []);

@@ -172,7 +172,7 @@ test('two concurrent successes after a failure send one recovery notification, w
   );
   assert.deepEqual(
     notificationTarget.received.map(({ body }) => JSON.parse(body.toString()).text),
-    ['Task a has failed: the target answered 400', 'Task a works again'],
+    ['Task a has failed: the target responded with 400', 'Task a has recovered'],
   );
   const secret = Buffer.alloc(32, 7).toString('base64');
   for (const { headers: sent } of notificationTarget.received) assert.equal(sent.authorization, `Bearer ${secret}`);

@@ -64,7 +64,7 @@ test('a secret appears only in the callback, never in logs, state, backups, resp
   await callApi(`/v1/tasks/${other.id}/run`, 'POST');
   const { excerpt } = (await waitForRun(other.id, 1)).attempts[0] ?? {};
   assert.match(excerpt ?? '', /"authorization":"Bearer \$\{secret:token\}"/);
-  assert.match(excerpt ?? '', /^It leads to http:\/\/[^/]+\/moved\/refusing\/\$\{secret:token\}$/m);
+  assert.match(excerpt ?? '', /^Redirects to http:\/\/[^/]+\/moved\/refusing\/\$\{secret:token\}$/m);
   const findNotification = () => target.received.find(({ path: at }) => at === `/hook/failed?token=${SECRET}`);
   await until(
     () => findNotification() !== undefined,
@@ -99,8 +99,8 @@ test('a secret appears only in the callback, never in logs, state, backups, resp
 
   const unknown = await create(target.url, '$' + '{secret:tokne}');
   assert.equal(unknown.code, 'callback_headers_refused');
-  assert.match(unknown.detail ?? '', /no secret "tokne"/);
-  assert.match((await create(target.url, '$' + '{secret:}')).detail ?? '', /write a secret like this/);
+  assert.match(unknown.detail ?? '', /secret "tokne" does not exist/);
+  assert.match((await create(target.url, '$' + '{secret:}')).detail ?? '', /reference a secret like this/);
 
   const marked = join(directory, 'secrets', 'marked');
   writeFileSync(marked, '"sesame"');
@@ -120,7 +120,7 @@ test('a secret appears only in the callback, never in logs, state, backups, resp
     [failed.state, failed.attempts.map(({ error }) => error)],
     ['failed', ['secret_missing', 'secret_missing']],
   );
-  assert.match(failed.attempts[0]?.excerpt ?? '', /no secret "token"/);
+  assert.match(failed.attempts[0]?.excerpt ?? '', /secret "token" does not exist/);
 
   for (const path of ['/v1/tasks', `/v1/tasks/${id}`, `/v1/tasks/${id}/events`, '/v1/dead-letters', '/v1/stats'])
     await callApi(path);
@@ -171,12 +171,12 @@ test('xcron doctor reports each malformed secret, and an unusable signing secret
     fine: 'a',
   });
   assert.match(wrong, /^warning .*"broken" has an invisible character.*"empty" is empty.*around the secret "marked"/);
-  assert.match(wrong, /lines of the secret "wrapped" may be one text/);
+  assert.match(wrong, /lines of the secret "wrapped" may be one wrapped value/);
   assert.doesNotMatch(wrong, /hunter|BwcH|fine/);
   assert.match(
     await checkSecrets({ billing: `"${key}"` }, '--signature', 'billing'),
-    /no callback can be signed.*remove the quot/,
+    /callbacks cannot be signed.*remove the quot/,
   );
-  assert.match(await checkSecrets({}, '--signature', 'outside'), /no callback can be signed.*must be base64/);
+  assert.match(await checkSecrets({}, '--signature', 'outside'), /callbacks cannot be signed.*must be base64/);
   assert.match(await checkSecrets({ billing: key }, '--signature', 'billing'), /^ok .* billing in /);
 });

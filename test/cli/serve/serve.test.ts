@@ -82,7 +82,7 @@ describe('xcron serve', () => {
     listener.kill('SIGINT');
     const ended = await listener.exited;
     assert.equal(ended.code, 0);
-    assert.match(ended.err, /1 callbacks · 0 repeated · latest by \d+ ms$/);
+    assert.match(ended.err, /1 callbacks · 0 duplicates · max lateness \d+ ms$/);
   });
 
   test('xcron serve exits with 2 if the port is in use, without opening the data directory', async (t) => {
@@ -122,13 +122,13 @@ describe('xcron serve', () => {
     await idleWriter.close();
 
     const preload =
-      "import dns from'node:dns';dns.lookup=()=>{process.stdout.write('looks it up');setInterval(()=>{},1000)}";
+      "import dns from'node:dns';dns.lookup=()=>{process.stdout.write('resolving');setInterval(()=>{},1000)}";
     const environment = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(preload)}` };
     const resolving = spawnCli(t, ['serve', '--http-host', 'localhost'], { directory, environment });
-    await resolving.waitForOutput('out', /looks it up/);
+    await resolving.waitForOutput('out', /resolving/);
     resolving.kill('SIGTERM');
     assert.equal((await resolving.exited).code, 0);
-    assert.match(resolving.err(), /told to stop during a start that takes long/);
+    assert.match(resolving.err(), /received a stop signal during a slow startup/);
   });
 
   test('an unexpected startup error exits with 70, even if handles are still open', async (t) => {
@@ -162,14 +162,14 @@ describe('xcron serve', () => {
     assert.match(foreign, /data directory of node n1, not of n2\nStart it with --node-id n1/);
 
     const intact = await store('check');
-    assert.deepEqual([intact.code, /whole\. Node n1, start \d+\./.test(intact.out)], [0, true], intact.out);
+    assert.deepEqual([intact.code, /intact\. Node n1, incarnation \d+\./.test(intact.out)], [0, true], intact.out);
     writeFileSync(join(directory, 'd', 'group-0', 'guard'), 'x');
     assert.match(
       await startupError(join(directory, 'd'), 'n1'),
       /xcron store check[\s\S]*xcron store truncate --accept-loss/,
     );
     const checked = await store('check');
-    assert.deepEqual([checked.code, /DAMAGED/.test(checked.out)], [74, true]);
+    assert.deepEqual([checked.code, /CORRUPT/.test(checked.out)], [74, true]);
     const unconfirmed = await store('truncate');
     assert.equal(unconfirmed.code, 1);
     assert.match(unconfirmed.err, /nothing was changed: .*--accept-loss/);
@@ -301,7 +301,7 @@ describe('node shutdown', () => {
     const { code, err } = await node.exited;
     clearInterval(again);
     assert.equal(code, 0);
-    assert.match(err, /told to stop a second time: ending immediately/);
+    assert.match(err, /received a second stop signal: exiting immediately/);
   });
 
   const bugs: readonly (readonly [name: string, thrown: string, said: RegExp])[] = [

@@ -26,8 +26,8 @@ test('store rescue is recommended only for storage errors that may indicate corr
   assert.match(remedyOf(refused('SQLITE_IOERR')), /^Make it writable\. .*store rescue/);
   assert.equal(remedyOf(refused('EACCES')), 'Make it writable.');
   for (const full of [refused('SQLITE_FULL'), errorWithCode('ENOSPC')])
-    assert.equal(remedyOf(full), 'Free some disk space, and start again.');
-  assert.match(remedyOf(errorWithCode('EMFILE')), /more open files/);
+    assert.equal(remedyOf(full), 'Free some disk space, and restart.');
+  assert.match(remedyOf(errorWithCode('EMFILE')), /Raise the file descriptor limit/);
 });
 
 test('the error for a data directory from another xcron version is printed on a single line', () => {

@@ -31,7 +31,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     assert.equal((await store('restore', at('b'), '--data-dir', at('e'), '--node-id', 'N 2')).code, 2);
     const restored = await store('restore', at('b'), '--data-dir', at('e'), '--node-id', 'n2');
     assert.deepEqual([restored.code, /node n2, only member of the new cluster/.test(restored.out)], [0, true]);
-    assert.match(restored.out, /tokens ci work again, even if they were revoked since/);
+    assert.match(restored.out, /tokens ci are valid again, even if they were revoked after the backup/);
     const notABackup = await store('restore', join(at('d'), 'identity'), '--data-dir', at('f'));
     assert.equal(notABackup.code, 74, notABackup.err);
 
@@ -65,7 +65,11 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     await node.stop();
     assert.equal((await runCliInProcess(['store', 'backup', at('b'), '--data-dir', at('d')])).code, 0);
     const restored = await runCliInProcess(['store', 'restore', at('b'), '--data-dir', at('e'), '--paused']);
-    assert.deepEqual([restored.code, /"xcron cluster resume" goes on/.test(restored.out)], [0, true], restored.err);
+    assert.deepEqual(
+      [restored.code, /"xcron cluster resume" resumes scheduling/.test(restored.out)],
+      [0, true],
+      restored.err,
+    );
     assert.equal((await runCliInProcess(['store', 'check', '--data-dir', at('e')])).code, 0);
 
     requests.length = 0;
@@ -105,12 +109,12 @@ describe('xcron store backup, restore, force-new-cluster', () => {
       ]) {
         const { code, err } = await runCliInProcess(['store', ...args]);
         assert.equal(code, 74);
-        assert.ok(err.includes(`packed: this is packed with ${name}`), err);
+        assert.ok(err.includes(`packed: the file is an archive (${name})`), err);
         assert.ok(err.includes(`${program} ${at('packed')}`), err);
       }
     }
     const checked = await runCliInProcess(['store', 'check', '--data-dir', at('b')]);
-    assert.deepEqual([checked.code, /b: whole\./.test(checked.out)], [0, true], checked.err);
+    assert.deepEqual([checked.code, /b: intact\./.test(checked.out)], [0, true], checked.err);
   });
 
   test('a file that is not a backup is reported as such, not as corrupt', async (t) => {
@@ -122,8 +126,8 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const cases = [
       ['.', /is a directory\n.*store backup/],
       ['empty', /empty is empty\n/],
-      ['notes', /notes is not a backup of xcron/],
-      ['all.tar', /packed with tar\n.*tar -xf/],
+      ['notes', /notes is not an xcron backup/],
+      ['all.tar', /is an archive \(tar\)\n.*tar -xf/],
     ] as const;
     for (const [name, expected] of cases)
       assert.match((await runCliInProcess(['store', 'restore', at(name), '--data-dir', at('new')])).err, expected);

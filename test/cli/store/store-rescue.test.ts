@@ -26,11 +26,11 @@ test('store rescue does not claim that no task is missing when it cannot determi
   for (const file of [state, snapshot]) writeFileSync(file, '');
   const emptied = await runCliInProcess(['store', 'rescue', at('saved'), '--data-dir', at('d')]);
   assert.equal(emptied.code, 74);
-  assert.match(emptied.out, /Everything before entry \d+ is lost: nobody knows which tasks\./);
+  assert.match(emptied.out, /Everything before entry \d+ is lost: it is unknown which tasks are affected\./);
   assert.doesNotMatch(emptied.out, /No task is missing/);
 
   writeFileSync(at('cut'), readFileSync(at('b')).subarray(0, 8_192));
   const truncated = await runCliInProcess(['store', 'rescue', at('of-cut'), '--backup', at('cut')]);
   assert.equal(truncated.code, 74);
-  assert.match(truncated.out, /Missing: up to 43\. Nobody knows which/);
+  assert.match(truncated.out, /Missing: up to 43\. It is unknown which ones/);
 });

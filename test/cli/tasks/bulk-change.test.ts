@@ -21,16 +21,16 @@ describe('bulk task actions', () => {
   });
 
   test('a bulk action lists tasks with an unknown outcome, and prints the cursor after an interruption', async (t) => {
-    const failed = [{ task_id: '7', error: { detail: 'no answer' } }];
+    const failed = [{ task_id: '7', error: { detail: 'no response' } }];
     const node = await startFakeNode(t, () => bulkResponse(2, 1, null, failed));
     const unknownOutcome = await runCliInProcess(['task', 'cancel', '--all', '--server', node.url]);
     assert.equal(unknownOutcome.code, 4);
-    assert.match(unknownOutcome.err, /task 7: no answer\n.*1 tasks may not have been cancelled/);
+    assert.match(unknownOutcome.err, /task 7: no response\n.*1 tasks may not have been cancelled/);
     const refusing = await startFakeNode(t, ({ body }) =>
       JSON.parse(body).cursor === null ? bulkResponse(1, 1, 'c1') : problemResponse(400, 'cursor_refused', 'no'),
     );
     const interrupted = await runCliInProcess(['task', 'run', '--all', '--server', refusing.url]);
-    assert.match(interrupted.err, /1 task started once before that\. To continue, add --cursor c1/);
+    assert.match(interrupted.err, /1 task run manually before the error\. To continue, add --cursor c1/);
   });
 
   test('a bulk action waits for a node that restarts between pages', async (t) => {
@@ -47,10 +47,10 @@ describe('bulk task actions', () => {
   test('a task action requires either ids or a filter, but not both', async (t) => {
     const node = await startFakeNode(t, () => bulkResponse(0, 0));
     for (const [args, expected] of [
-      [['pause'], /say which tasks/],
+      [['pause'], /specify which tasks/],
       [['pause', '1', '--all'], /not both/],
       [['retry', '1', '--tag', 'a'], /not both/],
-      [['retry', '1', '2', '--dry-run'], /leave out the number/],
+      [['retry', '1', '2', '--dry-run'], /omit the run number/],
     ] as const)
       assert.match((await runCliInProcess(['task', ...args, '--server', node.url])).err, expected);
     assert.deepEqual(node.requests, []);
@@ -87,7 +87,7 @@ describe('bulk task actions', () => {
     );
     assert.equal(await retry('--tag', 'a'), '0 runs retried');
     assert.equal(node.requests.at(-1)?.url, '/v1/dead-letters/retry');
-    assert.match(await retry('--tag', 'a', '--waiting'), /^0 runs retried\n0 tasks with waiting runs tried now$/);
+    assert.match(await retry('--tag', 'a', '--waiting'), /^0 runs retried\n0 tasks with waiting runs retried now$/);
     assert.match(await retry('--target', 'http://a/', '--waiting'), /xcron target retry/);
   });
 
@@ -97,7 +97,7 @@ describe('bulk task actions', () => {
     );
     assert.equal(
       (await runCliInProcess(['task', 'retry', 'key:a', '4', '--server', node.url])).out,
-      'run 4 of task key:a starts again',
+      'run 4 of task key:a is being retried',
     );
     assert.equal(node.requests.at(-1)?.url, '/v1/tasks/key%3Aa/executions/4/retry');
     assert.equal(

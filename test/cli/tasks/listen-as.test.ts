@@ -39,7 +39,7 @@ describe('xcron listen --as', () => {
     t.after(() => app.close());
     const host = `127.0.0.1:${(app.address() as AddressInfo).port}`;
     const listener = spawnCli(t, ['listen', '--as', 'laptop', '--forward', `http://${host}/api/`], { environment });
-    await listener.waitForOutput('err', /getting the callbacks of xcron:\/\/laptop\//);
+    await listener.waitForOutput('err', /receiving callbacks for xcron:\/\/laptop\//);
 
     const done = await runOnce('xcron://laptop/done?x=1');
     await listener.waitForOutput('out', /POST \/done\?x=1 {2}\{"a":1\} {2}→ 200/);
@@ -59,7 +59,7 @@ describe('xcron listen --as', () => {
   test('listen --as without --forward responds with the status given by --status', async (t) => {
     const args = ['listen', '--as', 'alone', '--status', '422', '--json', '--namespace', 'mail'];
     const listener = spawnCli(t, args, { environment });
-    await listener.waitForOutput('err', /getting the callbacks/);
+    await listener.waitForOutput('err', /receiving callbacks/);
     const created = await fetch(`${node.url}/v1/namespaces/mail/tasks`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` },
@@ -80,7 +80,7 @@ describe('xcron listen --as', () => {
     const refusals = [
       [await listen(['--as', 'mail'], { XCRON_API_TOKEN: worker }), 1, /role receiver for the name mail/],
       [await listen(['--as', 'billing'], { XCRON_API_TOKEN: 'another' }), 1, /401 /],
-      [await listen(['--as', 'Büro 1/2']), 1, /small letters, digits and hyphens/],
+      [await listen(['--as', 'Büro 1/2']), 1, /lowercase letters, digits and hyphens/],
       [await listen(['--as', 'billing', '--forward', 'localhost:3000']), 2, /a URL such as/],
       [await listen(['--forward', 'http://127.0.0.1:3000']), 2, /needs --as NAME/],
       [await listen(['--as', 'billing', '--port', '9000']), 2, /cannot be used with/],

@@ -12,7 +12,7 @@ async function setUpCli(t: TestContext, rejectedPaths = /^$/) {
   const requestedUrls: string[] = [];
   const node = await startFakeNode(t, async ({ method, url, body }) => {
     if (rejectedPaths.test(url) && requestedUrls.includes(url))
-      return problemResponse(409, 'task_busy', 'too much is under way');
+      return problemResponse(409, 'task_busy', 'too many runs are in flight');
     requestedUrls.push(url);
     const response = await api.inject(method as 'GET', url, body === '' ? {} : { text: body });
     return { status: response.status, body: response.text, headers: response.headers as Record<string, string> };
@@ -26,7 +26,7 @@ async function setUpCli(t: TestContext, rejectedPaths = /^$/) {
 test('task skip skips the next run, and with --at never skips any other run', async (t) => {
   const { run } = await setUpCli(t);
   const at = '2027-01-01T01:00:00.000Z';
-  const skipped = `the run of ${at} is skipped; next at 2027-01-01T02:00:00.000Z`;
+  const skipped = `the run due at ${at} is skipped; next at 2027-01-01T02:00:00.000Z`;
   assert.equal((await run('skip', 'key:report')).out, skipped);
   assert.equal((await run('skip', 'key:report', '--at', at)).out, skipped);
   const other = await run('skip', 'key:report', '--at', '2027-01-01T05:00:00Z');
@@ -50,7 +50,7 @@ test('task backfill covers a long range in several requests, and supports --dry-
   const again = '0 runs requested; 1464 had run already (--again runs them, too)';
   assert.equal((await backfill(...range)).out, again);
   assert.equal((jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills as unknown[]).length, 2);
-  assert.equal((await backfill('--stop')).out, 'stopped; runs that have begun go on');
+  assert.equal((await backfill('--stop')).out, 'stopped; runs that have already started continue');
   assert.deepEqual(jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills, []);
   assert.equal((await backfill()).err, 'xcron: give either --from or --stop');
 });
@@ -59,7 +59,7 @@ test('an interrupted task backfill prints the --from value with which to resume'
   const { run } = await setUpCli(t, /backfill/);
   const result = await run('backfill', 'key:report', '--from', '2026-11-01T00:00:00Z');
   assert.equal(result.code, 1);
-  assert.match(result.err, /1000 runs requested before that\. To continue, give --from 2026-12-12T16:00:00\.000Z/);
+  assert.match(result.err, /1000 runs requested before the error\. To continue, give --from 2026-12-12T16:00:00\.000Z/);
 });
 
 test('task preview accepts a schedule with timing options, or an existing task', async (t) => {

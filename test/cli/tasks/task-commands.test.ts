@@ -187,10 +187,7 @@ describe('exit codes and error messages of the CLI', () => {
       'http://127.0.0.1:9000/',
     ]);
     assert.equal(code, 2);
-    assert.match(
-      err,
-      /^xcron: too many .*: file-1.txt, .*\(499 in place of 0\)\. A schedule, .* needs quotation marks/,
-    );
+    assert.match(err, /^xcron: too many .*: file-1.txt, .*\(499 instead of 0\)\. A schedule, .* needs quotation marks/);
     assert.ok(err.length < 300);
   });
 
@@ -199,7 +196,10 @@ describe('exit codes and error messages of the CLI', () => {
     const { err } = await runCliInProcess(['task', 'get', '1', '--namespace', 'a/b'], environment);
     assert.doesNotMatch(err, /XCRON_URL/);
     const withoutServer = await runCliInProcess(['task', 'get', '1'], { ...environment, XCRON_API_TOKEN: 'ü' });
-    assert.match(withoutServer.err, /XCRON_URL is set, but commands read XCRON_SERVER: this one asks http:\/\/127/);
+    assert.match(
+      withoutServer.err,
+      /XCRON_URL is set, but commands read XCRON_SERVER: this command connects to http:\/\/127/,
+    );
   });
 
   test('a refused connection exits with 3 and suggests xcron serve', async () => {
@@ -207,7 +207,7 @@ describe('exit codes and error messages of the CLI', () => {
     for (const runCommand of [create, list]) {
       const { code, err } = await runCommand(`http://127.0.0.1:${port}`);
       assert.equal(code, 3);
-      assert.match(err, /no node answers at .* \(connection refused\)\. Start one with "xcron serve"/);
+      assert.match(err, /no node is reachable at .* \(connection refused\)\. Start one with "xcron serve"/);
     }
   });
 
@@ -227,7 +227,7 @@ describe('exit codes and error messages of the CLI', () => {
       problemResponse(401, 'unauthorized', 'A token.'),
       1,
       1,
-      /A token\.\nPut the API token .* XCRON_API_TOKEN/,
+      /A token\.\nSet XCRON_API_TOKEN to the API token/,
     ],
     ['an internal error', problemResponse(500, 'internal_error', 'Bug.'), 4, 3, /Bug\./],
     [
@@ -235,7 +235,7 @@ describe('exit codes and error messages of the CLI', () => {
       { status: 502, body: '<html>' },
       3,
       3,
-      /answers 502: there is no node behind this proxy/,
+      /responded with 502: no node is reachable behind this proxy/,
     ],
     ['a proxy timeout', { status: 504, body: '<html>' }, 4, 3, /50[24]|not an xcron node/],
     ['another web server', { status: 200, body: '<html>' }, 3, 3, /is not an xcron node/],
@@ -257,7 +257,7 @@ describe('exit codes and error messages of the CLI', () => {
     const node = await startFakeNode(t, () => null);
     const written = await create(node.url);
     assert.equal(written.code, 4);
-    assert.match(written.err, /It may have been done: look with "xcron task list"/);
+    assert.match(written.err, /The request may have been executed: check with "xcron task list"/);
     assert.equal((await list(node.url)).code, 3);
   });
 
@@ -304,10 +304,7 @@ describe('task list, get, history', () => {
       shown.out.split('\n').map((line) => line.split(' ')[0]),
       ['ID', '289057701458138645', '2'],
     );
-    assert.match(
-      (await runCliInProcess(['task', 'list', '--server', node.url])).err,
-      /these are the first 1; for more/,
-    );
+    assert.match((await runCliInProcess(['task', 'list', '--server', node.url])).err, /showing the first 1; for more/);
   });
   test('task list and task history reject an out-of-range --limit without sending a request', async (t) => {
     const node = await startFakeNode(t, () => ok(sampleTaskJson()));
