@@ -225,7 +225,7 @@ test('CronJobs and timers are created, paused, matched and pruned like crontab l
   );
   assert.match(
     released.err,
-    /^line \d+: the task exists, with another image.* --body '\{"name":"stock","image":"a:2"\}'$/m,
+    /^line \d+: the task exists, with a different image.* --body '\{"name":"stock","image":"a:2"\}'$/m,
   );
   const pruned = await run(cronJob('prices', 'timeZone: Europe/Berlin'), '--prune');
   assert.match(pruned.out, /^pruned: 30 2 \* \* \* stock$/m);

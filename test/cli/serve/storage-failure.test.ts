@@ -13,7 +13,7 @@ test('diagnoseStorageError recognizes disk errors, and returns null for bugs', (
     Object.assign(new Error('short read'), { code: 'SQLITE_IOERR_SHORT_READ' }),
     Object.assign(new Error('no space'), { code: 'ENOSPC' }),
   ];
-  for (const error of disk) assert.match(diagnoseStorageError(error)?.remedy ?? '', /start again/);
+  for (const error of disk) assert.match(diagnoseStorageError(error)?.remedy ?? '', /and restart/);
   assert.equal(diagnoseStorageError(new TypeError('x is not a function')), null);
   assert.equal(diagnoseStorageError(Object.assign(new Error('x'), { code: 'SQLITE_CONSTRAINT' })), null);
 });
