@@ -65,7 +65,7 @@ test('a node that is fenced by a duplicate process waits while that process is r
   await poll();
   await poll();
   assert.deepEqual(events, ['above 7', 'wait']);
-  assert.match(monitor.description ?? '', /another process runs as this node/);
+  assert.match(monitor.description ?? '', /another process is running as this node/);
   await poll();
   assert.deepEqual(events, ['above 7', 'wait', 'start anew']);
 });

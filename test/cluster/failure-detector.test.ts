@@ -40,20 +40,20 @@ test('the no-leader diagnosis lists the voters that respond and the number neede
   const { detector, diagnose, diagnoseWith, advance } = createDetector();
   assert.equal(diagnose(), '2 of the voters n1, n2, n3 are needed', 'no peer is blamed during the grace period');
   advance(PEER_STATUS_TTL_MS);
-  assert.match(diagnose() ?? '', /^2 of the voters n1, n2, n3 are needed, and none of the others answers: .*--join$/);
+  assert.match(diagnose() ?? '', /^2 of the voters n1, n2, n3 are needed, and no other voter responds: .*--join$/);
   detector.recordContact(memberOf('n3'));
   detector.recordContact(memberOf('n9'));
-  assert.equal(diagnose(), '2 of the voters n1, n2, n3 are needed; only these answer: n3');
+  assert.equal(diagnose(), '2 of the voters n1, n2, n3 are needed; only these are reachable: n3');
   detector.recordContact(memberOf('n2'));
   assert.equal(diagnose(), null, 'all voters respond');
   detector.forget(memberOf('n2'));
   assert.equal(
     diagnose(),
-    '2 of the voters n1, n2, n3 are needed; only these answer: n3',
+    '2 of the voters n1, n2, n3 are needed; only these are reachable: n3',
     'a disconnected peer is not listed',
   );
   advance(PEER_STATUS_TTL_MS);
-  assert.match(diagnose() ?? '', /none of the others answers/);
+  assert.match(diagnose() ?? '', /no other voter responds/);
   assert.equal(diagnoseWith([]), null, 'a node that has not joined knows no voters');
 });
 
@@ -63,7 +63,7 @@ test('the no-leader diagnosis reports a different cluster secret when signatures
   assert.match(diagnose() ?? '', /XCRON_CLUSTER_SECRET must be the same on all/);
   // A peer with the same secret responds, so the dropped message came from another sender.
   detector.recordContact(memberOf('n2'));
-  assert.match(diagnose() ?? '', /only these answer: n2$/);
+  assert.match(diagnose() ?? '', /only these are reachable: n2$/);
   counts.dropped.forged += 1;
   assert.match(diagnose() ?? '', /XCRON_CLUSTER_SECRET/);
 });

@@ -90,7 +90,7 @@ test('a join request from an older version, which echoes no challenge, is reject
   const leader = createNode('n1', 3);
   leader.handler.handleDiscovery({ state: 'empty', nodeId: 'w1', instance: 'i1', sees: {}, wants: 'worker' });
   assert.deepEqual(leader.memberAdmitted, []);
-  assert.match(leader.refused.join(), /not a reply to any member/);
+  assert.match(leader.refused.join(), /contains no challenge response/);
 });
 
 test('a node that was removed while running does not request to join again', () => {

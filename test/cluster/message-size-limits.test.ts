@@ -195,7 +195,7 @@ test('the RPC outbox of a peer is bounded by bytes, and an oversized message is 
   assert.ok(sent.every((batch) => wireBytes(batch) <= BATCH_BYTES_MAX));
   peers.sendRpc(n2, withSize(createRpcMessage('x'.repeat(BATCH_BYTES_MAX))));
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
-  assert.deepEqual(dropped, ['a note to it that fits no message']);
+  assert.deepEqual(dropped, ['an outgoing RPC message exceeds the maximum message size']);
 });
 
 const rpcsThatFit = Math.floor(RPCS_PENDING_BYTES_MAX / createLargeMessage().bytes);

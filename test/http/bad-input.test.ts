@@ -120,13 +120,7 @@ const cases: readonly Case[] = [
     /must be one of "latest"/,
   ],
   ['an unknown DST policy', { ...TASK, dst: 'twice' }, 'validation_failed', '/dst', /must be one of/],
-  [
-    'an unknown time zone',
-    { ...TASK, timezone: 'Mars/Olympus' },
-    'timezone_refused',
-    '/timezone',
-    /There is no time zone/,
-  ],
+  ['an unknown time zone', { ...TASK, timezone: 'Mars/Olympus' }, 'timezone_refused', '/timezone', /Unknown time zone/],
   ['an empty schedule', { ...TASK, schedule: '' }, 'schedule_refused', '/schedule', /is empty/],
   ['a cron expression with four fields', { ...TASK, schedule: '* * * *' }, 'schedule_refused', '/schedule'],
   [
@@ -434,8 +428,8 @@ test('error details name the invalid input and suggest a correction', async () =
     await detailOf('POST', '/v1/tasks', { json: { ...TASK, name: 5 } }),
     /\/name must be a string or null: a name/,
   );
-  assert.match(await detailOf('GET', '/v1/cluster/'), /only without the slash at its end/);
+  assert.match(await detailOf('GET', '/v1/cluster/'), /only without the trailing slash/);
   assert.match(await detailOf('GET', '/v1/task'), /openapi\.json/);
   const gzipped = parseJsonBody(gzipSync(text));
-  assert.match(gzipped.ok ? '' : gzipped.error.detail, /packed with gzip/);
+  assert.match(gzipped.ok ? '' : gzipped.error.detail, /compressed with gzip/);
 });

@@ -69,29 +69,32 @@ describe('rejecting invalid calendars', () => {
     ['[]', /has no days/],
     ['Date,Name\n', /has no days/],
     ['<!DOCTYPE html><title>Log in</title>', /a web page/],
-    ['PK\u0003\u0004\u0014\0\0', /no text file: unpack an archive/],
+    ['PK\u0003\u0004\u0014\0\0', /not a text file: unpack an archive/],
     ['{"error": "not found"}', /no list of days/],
     ['// off\n["2027-01-01", "2027-01-02"]', /line 1, column 1\): a comment, which JSON does not have: remove it/],
     ['["2027-01-01",]', /line 1, column 14\): a trailing comma/],
-    ['["2027-01-01",\n 20270102]', /^20270102 in line 2 is no day: write it as "2027-12-24"/],
+    ['["2027-01-01",\n 20270102]', /^20270102 in line 2 is not a date: write it as "2027-12-24"/],
     ['{"days": [\n"2027-01-01",\n"2027-02-30"]}', /^2027-02-30 in line 3 does not exist/],
     ['2027-01-01\n2027-02-30', /^2027-02-30 in line 2 does not exist/],
     ['2027-01-01\n2027-12-31/2027-12-24', /line 2 runs backwards: write 2027-12-24\/2027-12-31/],
     ['24.12.2027', /^24.12.2027 in line 1 has the year last: write 2027-12-24$/],
     ['12/24/2027', /write 2027-12-24$/],
-    ['Date\n02/01/2027', /line 2 can be two days: write 2027-01-02 or 2027-02-01/],
+    ['Date\n02/01/2027', /line 2 is ambiguous: write 2027-01-02 or 2027-02-01/],
     ['31.02.2027', /does not exist/],
-    ['2027-01-01\n24 December 2027', /^line 2 has no day: write it as 2027-12-24/],
-    ['2027-01-01\n46388', /^line 2 has no day/],
-    ['1 May 2027\n2027-01-01', /^line 1 has no day/],
-    ['2027-01-01 09:00 Team lunch', /^2027-01-01 in line 1 has a time of day: a calendar has whole days$/],
+    ['2027-01-01\n24 December 2027', /^line 2 has no date: write it as 2027-12-24/],
+    ['2027-01-01\n46388', /^line 2 has no date/],
+    ['1 May 2027\n2027-01-01', /^line 1 has no date/],
+    ['2027-01-01 09:00 Team lunch', /^2027-01-01 in line 1 has a time of day: only full days are supported$/],
     ['2027-12-24,2027-12-31', /^line 1 has more than one day: write a range as/],
     ['2027-12-24/31', /more than one day/],
-    ['2027-01-01\n2027-12-2', /^line 2 has no day/],
+    ['2027-01-01\n2027-12-2', /^line 2 has no date/],
     ['2027-12-24/2027-12-3', /more than one day/],
     ['2027-12-24/P7D', /more than one day/],
     ['2027-12-24 bis 31.12.', /more than one day/],
-    ['2024-12-24/2024-12-26', /^all its days are over: the last one was 2024-12-26, so send a newer calendar$/],
+    [
+      '2024-12-24/2024-12-26',
+      /^all days of the calendar are in the past: the last one was 2024-12-26, so send a newer calendar$/,
+    ],
     ['2027-01-01\n'.repeat(5_001), /more than 5000 lines/],
     ['#'.repeat(1_024 * 1_024 + 1), /larger than 1 MiB/],
   ];
@@ -106,7 +109,7 @@ describe('rejecting invalid calendars', () => {
 
   test('a calendar is not rejected as past until its last day has ended in every time zone', async () => {
     assert.deepEqual(await read('2026-12-25', Date.parse('2026-12-26T11:59:59Z')), ['2026-12-25']);
-    assert.match(String(await read('2026-12-25', Date.parse('2026-12-26T12:00:00Z'))), /over/);
+    assert.match(String(await read('2026-12-25', Date.parse('2026-12-26T12:00:00Z'))), /in the past/);
   });
 });
 
@@ -176,7 +179,7 @@ describe('parsing iCalendar files', () => {
   const REFUSED: readonly (readonly [text: string, message: RegExp])[] = [
     [
       event('SUMMARY:Team lunch', 'DTSTART:20271225T120000'),
-      /^"Team lunch" in line 4 has a time of day: a calendar has whole days, so take this event out/,
+      /^"Team lunch" in line 4 has a time of day: only all-day events are supported, so remove this event/,
     ],
     [event('DTSTART:20271225T000000'), /^the event in line 3 has a time of day/],
     [event('DTSTART;VALUE=DATE:20271225T120000'), /has a time of day/],
@@ -194,15 +197,15 @@ describe('parsing iCalendar files', () => {
     [event('DTSTART:20271225').replace(/\s+/g, ''), /line breaks are missing: curl keeps them with --data-binary/],
     [event('SUMMARY:No day'), /no DTSTART/],
     [calendar(), /has no days/],
-    [event('DTSTART:20271225').slice(0, -16), /^the file is cut off: VCALENDAR of line 1 is not ended/],
+    [event('DTSTART:20271225').slice(0, -16), /^the file is truncated: VCALENDAR in line 1 is still open/],
     [
       'BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20271225\nBEGIN:VEVENT\n',
-      /cut off: VEVENT of line 2 is not ended at line 4/,
+      /truncated: VEVENT in line 2 is still open at line 4/,
     ],
-    ['BEGIN:VEVENT\nDTSTART:20271225\nEND:VEVENT\nEND:VCALENDAR', /no beginning for what ends in line 4/],
+    ['BEGIN:VEVENT\nDTSTART:20271225\nEND:VEVENT\nEND:VCALENDAR', /the END in line 4 has no matching BEGIN/],
     [
       event('DTSTART:20151225', 'RRULE:FREQ=YEARLY;UNTIL=20201225'),
-      /^all its days are over: the last one was 2020-12-25/,
+      /^all days of the calendar are in the past: the last one was 2020-12-25/,
     ],
   ];
   for (const [text, message] of REFUSED)
@@ -293,7 +296,7 @@ describe('expanding recurring events', () => {
     ])
       assert.deepEqual(await fromRule('20270101', `RRULE:${rule}`), ['2027-01-01'], rule);
     const old = ['BEGIN:VEVENT', 'DTSTART:01000101', 'RRULE:FREQ=DAILY;COUNT=999999999', 'END:VEVENT'];
-    assert.match(String(await read(calendar(...old))), /too many repeated events/);
+    assert.match(String(await read(calendar(...old))), /too many recurring events/);
   });
 
   test('expansion of random rules matches a brute-force reference implementation', async () => {

@@ -19,7 +19,7 @@ test('a calendar can be stored, read and listed, and schedules exclude its days'
   assert.deepEqual(jsonBodyOf(await server.inject('GET', '/v1/calendars')), { items: [stored] });
   assertProblem(await server.inject('GET', '/v1/calendars/at'), 'calendar_not_found');
   assertProblem(await create(server, ['at']), 'schedule_refused');
-  assert.match((await create(server, ['DE'])).text, /but \\"de\\": write it like that/);
+  assert.match((await create(server, ['DE'])).text, /Did you mean \\"de\\"\?/);
   const preview = await server.inject('GET', '/v1/schedule/preview?format=0%209%2017%205%20*&timezone=UTC&except=de');
   assert.match(preview.text, /"next":\[{"at":"2028-05-17T09:00/);
 });
@@ -30,7 +30,7 @@ test('a calendar can be removed only when no task references it', async () => {
   const { id } = jsonBodyOf(await create(server, ['de', '2027-01-04']));
   const refused = await server.inject('DELETE', '/v1/calendars/de');
   assertProblem(refused, 'operation_refused');
-  assert.match(refused.text, new RegExp(`${id}.*change it first`));
+  assert.match(refused.text, new RegExp(`${id}.*change that task first`));
   assert.equal((await server.inject('PATCH', `/v1/tasks/${id}`, { json: { except: ['2027-01-04'] } })).status, 200);
   assert.equal((await server.inject('DELETE', '/v1/calendars/de')).status, 200);
   assertProblem(await server.inject('DELETE', '/v1/calendars/de'), 'calendar_not_found');

@@ -14,7 +14,7 @@ import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from './
 
 /** The event stream of a real node, read over real connections. */
 
-const TOKEN = 'a-token-that-nobody-is-shown';
+const TOKEN = 'a-token-that-must-not-leak';
 let node: SchedulerNode;
 let server: TestServer;
 let url: string;
@@ -188,7 +188,7 @@ test('an idle event stream ends when the subscriber’s API token expires', () =
 });
 
 test('I11: events contain no callback URL, header, body or key', async () => {
-  const secret = 'do-not-tell';
+  const secret = 'do-not-publish';
   const subscriber = await subscribe('');
   const callback = {
     url: `http://127.0.0.1:9/?key=${secret}`,

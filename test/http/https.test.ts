@@ -59,7 +59,7 @@ test('the server serves HTTPS with a verifiable certificate and rejects unencryp
   await dispatcher.close();
   await assert.rejects(fetch(`https://localhost:${port}/v1/tasks`));
   const plain = await fetch(`http://localhost:${port}/v1/tasks`);
-  assert.deepEqual([plain.status, /write https:/.test(await plain.text())], [400, true]);
+  assert.deepEqual([plain.status, /use https:/.test(await plain.text())], [400, true]);
   const socket = await open();
   for (let n = 0; n < 3; n += 1) assert.match(await create(socket), /^HTTP\/1.1 201 /);
   // This request falls back to node:http.
@@ -93,12 +93,12 @@ test('the error for an unusable certificate or key names the wrong file and the 
   const der = Buffer.from(leaf.cert.replace(/-----.*-----/g, ''), 'base64');
   assert.equal(refusal(`${leaf.cert}${ca.cert}`, leaf.key), 'fits');
   assert.match(refusal(`${ca.cert}${leaf.cert}`, leaf.key), /^cert\.pem: .*own certificate must come first.*number 2/);
-  assert.equal(refusal(leaf.cert, ca.key), 'key.pem: this is the key of another certificate');
+  assert.equal(refusal(leaf.cert, ca.key), 'key.pem: the key does not match the certificate');
   // OpenSSL itself does not compare keys of different kinds.
-  assert.equal(refusal(leaf.cert, rsa.privateKey), 'key.pem: this is the key of another certificate');
-  assert.match(refusal(leaf.key, leaf.cert), /^cert\.pem: there is no certificate in PEM.*"PRIVATE KEY"/);
-  assert.match(refusal(der, leaf.key), /^cert\.pem: there is no certificate in PEM.*not in PEM/);
-  assert.match(refusal(leaf.cert, leaf.cert), /^key\.pem: there is no private key in PEM.*"CERTIFICATE"/);
+  assert.equal(refusal(leaf.cert, rsa.privateKey), 'key.pem: the key does not match the certificate');
+  assert.match(refusal(leaf.key, leaf.cert), /^cert\.pem: no PEM-encoded certificate was found.*"PRIVATE KEY"/);
+  assert.match(refusal(der, leaf.key), /^cert\.pem: no PEM-encoded certificate was found.*not in PEM/);
+  assert.match(refusal(leaf.cert, leaf.cert), /^key\.pem: no PEM-encoded private key was found.*"CERTIFICATE"/);
   assert.match(refusal(leaf.cert, locked.privateKey), /^key\.pem: .*passphrase.*openssl pkey -in .*key\.pem/);
 });
 
@@ -130,9 +130,9 @@ test('a renewed certificate is reloaded without dropping connections, and an inv
     );
 
   writeFileSync(files.cert, createSelfSigned('localhost').cert);
-  await waitForLog(/cannot be used.*|the key of another certificate/);
+  await waitForLog(/cannot be used.*|the key does not match the certificate/);
   assert.equal(await servedFingerprint(), before);
-  assert.match(log.join(''), /key of another certificate/);
+  assert.match(log.join(''), /key does not match the certificate/);
 
   write(createSelfSigned('localhost'));
   await waitForLog(/certificate was renewed/);

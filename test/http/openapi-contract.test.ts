@@ -35,37 +35,49 @@ interface DocumentedRoute {
  * Rules that JSON Schema cannot express. Each has a pattern for the server's error, and one for the description that
  * documents it.
  */
-const RULES: Readonly<Record<string, readonly [refusal: RegExp, said: RegExp]>> = {
-  'a schedule parses and fires': [/^(schedule_refused|instant_past) /, /a crontab line|schedule, as in a task/],
-  'a time zone exists': [/^timezone_refused /, /IANA name/],
+const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
+  'a schedule parses and fires': [
+    /^(schedule_refused|instant_past) /,
+    /a cron expression|schedule, in the same format as in a task|The schedule, in the same format as the `schedule` field of a task/,
+  ],
+  'a time zone exists': [/^timezone_refused /, /IANA (time zone )?name/],
   'a URL may be called': [/^callback_url_refused /, /absolute http or https URL/],
   'a header can be sent, and xcron does not set it': [
     /^callback_headers_refused /,
-    /headers of your own|Headers of the call/,
+    /custom headers|Request headers of the notification/,
   ],
-  'an Idempotency-Key identifies one request': [/^idempotency_key_reused /, /a different one is refused/],
-  'each task of a bulk request has a key, or none has': [/must have one key for each task/, /One for each task/],
+  'an Idempotency-Key identifies one request': [
+    /^idempotency_key_reused /,
+    /a different request with that key is rejected/,
+  ],
+  'each task of a bulk request has a key, or none has': [
+    /must have one key for each task/,
+    /One idempotency key per task/,
+  ],
   'a target gets at least one setting': [/there is nothing to set/, /Required without `health_check`/],
   'a health check covers a plain prefix': [/the URL prefix is refused/, /a prefix without query/],
-  'a limit exists': [/^limit_unknown /, /a limit that this task shares/],
-  'a cursor comes from the previous response': [/^cursor_refused /, /of the previous (page|answer)/],
+  'a limit exists': [/^limit_unknown /, /limit that this task shares/],
+  'a cursor comes from the previous response': [/^cursor_refused /, /of the previous (page|response)/],
   'an event id comes from the cluster': [/^event_id_refused /, /the event with this id/],
-  'a secret exists': [/\/signature there is no secret/, /name of the secret/],
+  'a secret exists': [/\/signature secret ".*" does not exist/, /name of the secret/],
   'a duration has bounds': [/ must be (at most|from) \d+\w+/, /\d+m?s to \d+h|at most 24h/],
   'backoff is not above backoff_max': [/\/backoff_max must not be less than backoff/, /up to `backoff_max`/],
-  'a task with a deadline reports': [/\/deadline is only for/, /With `completion: report`/],
-  'a new notification needs a URL': [/\/on_(failure|success)\/url is required/, /A change may leave out one that is/],
+  'a task with a deadline reports': [/\/deadline applies only to/, /With `completion: report`/],
+  'a new notification needs a URL': [
+    /\/on_(failure|success)\/url is required/,
+    /An update may omit it if it is already set/,
+  ],
   'a range of days begins with the earlier one': [
     /\/except\/\d+ must be a valid day/,
-    /a day such as|separated by commas/,
+    /a day such as|Excluded days, as a comma-separated list/,
   ],
   'a calendar has days that exist and are not all in the past': [
-    /^validation_failed .*(does not exist|days are over|runs backwards)/,
-    /Days that exist.*earlier day first.*in the future/,
+    /^validation_failed .*(does not exist|are in the past|runs backwards)/,
+    /Valid dates.*earlier day first.*in the future/,
   ],
   'a token expires in the future': [/\/expires_at must be in the future/, /in the future/],
-  'a range has its end after its beginning': [/\/to must be later than from/, /Its end/],
-  'other fields of a preview need its format': [/\/format is needed/, /with the fields below/],
+  'a range has its end after its beginning': [/\/to must be later than from/, /The end of the range/],
+  'other fields of a preview need its format': [/\/format is required if other fields/, /and the parameters below/],
   'the key in a body is that of the path': [/\/key must be the same/, /`key` in the body must be the same/],
 };
 

@@ -119,7 +119,7 @@ test('/openapi.json states the actual Idempotency-Key retention for creates and 
     paths[path]?.post?.parameters?.find(({ name }) => name === 'Idempotency-Key')?.description ?? '';
   assert.match(
     keyDescriptionOf('/v1/tasks'),
-    new RegExp(`within ${IDEMPOTENCY_KEY_RETENTION_MS / 3_600_000} hours.* is refused`),
+    new RegExp(`for ${IDEMPOTENCY_KEY_RETENTION_MS / 3_600_000} hours.* is rejected`),
   );
   for (const verb of ['run-task', 'drain', 'backup']) {
     assert.match(
@@ -127,7 +127,7 @@ test('/openapi.json states the actual Idempotency-Key retention for creates and 
       new RegExp(`for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes`),
       verb,
     );
-    assert.doesNotMatch(keyDescriptionOf(`/v1/cluster/${verb}`), /refused/);
+    assert.doesNotMatch(keyDescriptionOf(`/v1/cluster/${verb}`), /refused|rejected/);
   }
 });
 

@@ -135,9 +135,9 @@ test('a schedule preview adds a note to each run time that a task policy affects
     except: ['2027-12-25/2027-12-26', '2027-12-28'],
   });
   assert.deepEqual(notesOf(shown), [
-    '2027-12-24T09:00 starts_at: earlier times are left out',
+    '2027-12-24T09:00 starts_at: earlier times are skipped',
     '2027-12-27T09:00 except: not on 2027-12-25 to 2027-12-26',
-    '2027-12-29T09:00 except: not on 2027-12-28; ends_at: this is the last one',
+    '2027-12-29T09:00 except: not on 2027-12-28; ends_at: this is the last run',
   ]);
   assert.equal(
     shown.text,
@@ -145,7 +145,7 @@ test('a schedule preview adds a note to each run time that a task policy affects
   );
   assert.deepEqual(notesOf(await preview(server, { schedule: '@daily', max_runs: 2, jitter: '5m' })), [
     '2027-12-23T00:00 jitter: up to 300 s later',
-    '2027-12-24T00:00 max_runs: this is the last one; jitter: up to 300 s later',
+    '2027-12-24T00:00 max_runs: this is the last run; jitter: up to 300 s later',
   ]);
   assert.match((await preview(server, { schedule: 'H H * * *' })).note ?? '', /example/);
 });
@@ -161,7 +161,7 @@ test('the preview of an existing task reflects open runs, pausing and cancellati
   assert.equal((await readPreview()).next.length, 3);
   assert.match((await readPreview()).next[0]?.note ?? '', /^jitter: \d+ s later$/);
   await server.inject('POST', `${path}/run`);
-  assert.match((await readPreview()).next[0]?.note ?? '', /overlap: .* left out/);
+  assert.match((await readPreview()).next[0]?.note ?? '', /overlap: .* is skipped/);
   await server.inject('POST', `${path}/pause`);
   server.clock.advance(5 * 3_600_000);
   const paused = await readPreview();

@@ -19,7 +19,12 @@ test('a task’s signature can be set and cleared, and an unknown secret is reje
     ['PATCH', path],
   ] as const) {
     const json = method === 'POST' ? { ...TASK, signature: 'absent' } : { signature: 'absent' };
-    assertProblem(await server.inject(method, to, { json }), 'validation_failed', '/signature', /no secret "absent"/);
+    assertProblem(
+      await server.inject(method, to, { json }),
+      'validation_failed',
+      '/signature',
+      /secret "absent" does not exist/,
+    );
   }
 });
 
@@ -91,9 +96,9 @@ test('stray characters around a pasted URL are trimmed, and those inside it are 
     assert.equal((changed.callback as { url: string }).url, TASK.callback.url);
   }
   for (const [url, message] of [
-    ['https://example.com/re\u200bport', /U\+200B, which cannot be seen/],
+    ['https://example.com/re\u200bport', /U\+200B, an invisible character/],
     ['https://example.com/“report', /U\+201C, a typographic quotation mark/],
-    ['https://https://example.com/', /two beginnings/],
+    ['https://https://example.com/', /two schemes/],
   ] as const) {
     for (const [field, call] of Object.entries(calls(url))) {
       const response = await server.inject('POST', '/v1/tasks', { json: { ...TASK, [field]: call } });

@@ -56,7 +56,7 @@ const callbackRules: CallbackRules = {
     const checked = checkCallbackHeaders(headers);
     return checked.ok ? [] : checked.error;
   },
-  validateSignature: (name) => (name === 'absent' ? 'there is no secret "absent"' : null),
+  validateSignature: (name) => (name === 'absent' ? 'secret "absent" does not exist' : null),
 };
 
 /** Fake host controls that support only the log level. */

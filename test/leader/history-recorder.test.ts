@@ -96,23 +96,23 @@ function createLeader(...names: readonly string[]) {
 test('the history records each membership change once, with the user who requested it', async () => {
   const leader = createLeader('n1', 'n2');
   assert.deepEqual(await leader.advance(0), [
-    'n1 became the leader: it had just been started, and heard of no leader',
+    'n1 became the leader: it had just started and found no leader',
     'n1 was a voter when this history began',
     'n2 was a voter when this history began',
   ]);
   leader.reachable.add('n3');
   leader.requestOperation({ type: 'add-member', nodeId: 'n3', instance: 'i', kind: 'learner' });
   leader.setMembers('n1', 'n2', 'n3 learner');
-  assert.deepEqual(await leader.advance(0), ['n3 joined as a learner: ann asked for it']);
+  assert.deepEqual(await leader.advance(0), ['n3 joined as a learner: ann requested it']);
   leader.setMembers('n1', 'n2', 'n3');
   assert.deepEqual(await leader.advance(0), ['n3 became a voter: it had caught up with the others']);
   leader.requestOperation({ type: 'remove-member', nodeId: 'n3', acceptLostMajority: false });
   leader.setMembers('n1', 'n2');
-  assert.deepEqual(await leader.advance(0), ['n3 was removed, and voted no more: ann asked for it']);
+  assert.deepEqual(await leader.advance(0), ['n3 was removed as a voter: ann requested it']);
   leader.setMembers('n1', 'n2', 'n3 worker');
-  assert.deepEqual(await leader.advance(0), ['n3 joined as a worker: it was started to join']);
+  assert.deepEqual(await leader.advance(0), ['n3 joined as a worker: it was started to join the cluster']);
   leader.setMembers('n1', 'n2', 'n3 worker', 'n2 learner new');
-  assert.deepEqual(await leader.advance(0), ['n2 came back as a learner: its data directory was empty']);
+  assert.deepEqual(await leader.advance(0), ['n2 rejoined as a learner: its data directory was empty']);
   leader.setMembers('n1', 'n3 worker', 'n2 voter new');
   assert.deepEqual(await leader.advance(0), ['n2 became a voter: it had caught up with the others']);
   assert.deepEqual(await leader.advance(2 * MEMBER_UNRESPONSIVE_AFTER_MS), []);
@@ -124,11 +124,11 @@ test('the cluster history records one event when a node becomes unresponsive, st
   leader.reachable.delete('n2');
   assert.deepEqual(await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS / 2), []);
   assert.deepEqual(await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS), [
-    'n2 stopped answering: it hung, was cut off, or had ended',
+    'n2 stopped responding: it hung, was partitioned, or had exited',
   ]);
   assert.deepEqual(await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS), []);
   leader.reachable.add('n2');
-  assert.deepEqual(await leader.advance(3 * PRESENCE_POLL_INTERVAL_MS), ['n2 answered again']);
+  assert.deepEqual(await leader.advance(3 * PRESENCE_POLL_INTERVAL_MS), ['n2 responded again']);
   leader.reachable.delete('n3');
   leader.stopping.add('n3');
   assert.deepEqual(await leader.advance(2 * PRESENCE_POLL_INTERVAL_MS), ['n3 was stopped']);
@@ -144,26 +144,31 @@ test('the history records the cause of each leader election', async () => {
   await leader.advance(0);
   const before = 'n2/i';
   leader.predecessor({ before, isGone: true, silentMs: 27_300 });
-  const crashed = 'n1 became the leader: the process of n2 had ended: it crashed, or was killed. Nobody led for 27 s';
+  const crashed =
+    'n1 became the leader: the process of n2 had ended: it crashed, or was killed. The cluster had no leader for 27 s';
   assert.deepEqual(await leader.advance(0), [crashed]);
   leader.predecessor({ before });
-  assert.match((await leader.advance(0)).join(), /^n1 became the leader: n2 was silent for too long/);
+  assert.match((await leader.advance(0)).join(), /^n1 became the leader: n2 was unresponsive for too long/);
   leader.requestOperation({ type: 'transfer-leadership', to: 'n1' });
   leader.predecessor({ before, wasHandedOver: true });
-  assert.deepEqual(await leader.advance(0), ['n1 became the leader: n2 handed over, because ann asked for it']);
+  assert.deepEqual(await leader.advance(0), [
+    'n1 became the leader: n2 transferred leadership, because ann requested it',
+  ]);
   leader.stopping.add('n2');
   leader.predecessor({ before, wasHandedOver: true });
-  assert.deepEqual(await leader.advance(0), ['n1 became the leader: n2 handed over, because it was being stopped']);
+  assert.deepEqual(await leader.advance(0), [
+    'n1 became the leader: n2 transferred leadership, because it was shutting down',
+  ]);
   leader.predecessor({});
   leader.recordStart('n1');
   assert.deepEqual((await leader.advance(0)).slice(1), [
-    'n1 became the leader: it had just been started, and heard of no leader',
+    'n1 became the leader: it had just started and found no leader',
   ]);
   leader.requestOperation({ type: 'remove-member', nodeId: 'n2', acceptLostMajority: false });
   leader.setMembers('n1');
   leader.predecessor({ before, wasHandedOver: true });
   assert.deepEqual(await leader.advance(0), [
     'n1 became the leader: n2 was removed from the cluster by ann',
-    'n2 was removed, and voted no more: ann asked for it',
+    'n2 was removed as a voter: ann requested it',
   ]);
 });

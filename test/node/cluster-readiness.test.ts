@@ -76,7 +76,7 @@ test('a node that cannot reach the leader becomes not ready, reports why, and re
     assert.match(
       reasonOf(isolated),
       new RegExp(
-        `^no leader has answered this node for \\d s, though it hears ${leader.nodeId}: check .* publish to NATS`,
+        `^no leader has responded to this node for \\d s, although it receives messages from ${leader.nodeId}: check .* publish to NATS`,
       ),
     );
     let outcome: SubmitOutcome | null = null;
@@ -126,10 +126,7 @@ test('a worker node is ready while the leader responds, and becomes not ready so
       cluster.network.cut(other.self, worker.self);
     }
     await pass(LEADER_CONTACT_TIMEOUT_MS + 1_000);
-    assert.match(
-      reasonOf(worker),
-      /^waiting for a leader: 2 of the voters n1, n2, n3 are needed, and none of the others/,
-    );
+    assert.match(reasonOf(worker), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed, and no other voter/);
     cluster.network.heal();
     await passUntil(
       () => worker.node.health().ready,

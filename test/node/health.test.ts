@@ -31,13 +31,13 @@ function notReadyReason(leader: MemberId | null, core: object = {}, overrides: P
 }
 
 test('a node that is catching up reports its progress in entries or snapshot percent', () => {
-  assert.equal(notReadyReason(OTHER), 'waiting for the leader n2 to answer');
+  assert.equal(notReadyReason(OTHER), 'waiting for the leader n2 to respond');
   assert.equal(
     notReadyReason(OTHER, { leaderCommitIndex: 180 }),
     'catching up with the leader n2: 7 of 180 entries applied',
   );
   const receiving = { writtenOffset: 300, head: { bytes: 900 } };
-  assert.equal(notReadyReason(OTHER, { receiving }), 'receiving a copy of the state from n2: 33 %');
+  assert.equal(notReadyReason(OTHER, { receiving }), 'receiving a snapshot from n2: 33 %');
   assert.equal(notReadyReason(null, {}, { isSingleNode: () => true }), 'replaying the log: 7 of 9 entries applied');
 });
 
@@ -45,7 +45,7 @@ test('a node without a reachable leader reports why it is waiting', () => {
   assert.equal(notReadyReason(null), 'waiting for a leader: two are needed');
   const failureDetector = { isAlive: () => false, diagnoseNoLeader: () => 'two are needed' };
   assert.equal(notReadyReason(OTHER, {}, { failureDetector }), 'waiting for a leader: two are needed');
-  assert.equal(notReadyReason(SELF), 'about to lead its cluster');
+  assert.equal(notReadyReason(SELF), 'becoming the leader');
   assert.match(notReadyReason(null, { role: { value: 'removed' } }), /was removed .* --join/);
   assert.equal(
     notReadyReason(null, {}, { fencedReason: 'another process runs' }),
@@ -57,11 +57,11 @@ test('a node that gets no response from the leader reports the likely cause', ()
   const isLeaderUnresponsive = true;
   assert.match(
     notReadyReason(OTHER, {}, { isLeaderUnresponsive }),
-    /^no leader has answered this node for 5 s, though it hears n2: check that/,
+    /^no leader has responded to this node for 5 s, although it receives messages from n2: check that/,
   );
   const transport = { connectionProblem: () => 'the server forbids it' };
   assert.match(
     notReadyReason(OTHER, {}, { isLeaderUnresponsive, transport }),
-    /though it hears n2: the server forbids it$/,
+    /although it receives messages from n2: the server forbids it$/,
   );
 });

@@ -162,7 +162,7 @@ describe('known bug 31: leadership transfer during writes, or to a lagging node'
       if (progress !== undefined) progress.recoveryIndex = 9;
     };
     const noop = (): void => {};
-    assert.match(rejectionReason(crashTransferee, 'n2'), /does not answer/);
+    assert.match(rejectionReason(crashTransferee, 'n2'), /is unreachable/);
     assert.match(rejectionReason(markRecovering, 'n2'), /has not recovered/);
     assert.match(rejectionReason(noop, 'n9'), /not a voter/);
     assert.match(rejectionReason(noop, 'n1'), /already the leader/);

@@ -30,7 +30,7 @@ async function createDataDirectory(t: TestContext, featureLevel: number): Promis
 test('startup rejects a data directory of a newer version with a remedy', async (t) => {
   const directory = await createDataDirectory(t, ENTRY_VERSION + 1);
   const refusal = { name: 'StorageRefused', code: 'format', remedy: NEWER_DATA_REMEDY };
-  const known = `this xcron knows up to ${STORE_FORMAT}`;
+  const known = `this xcron supports up to ${STORE_FORMAT}`;
   await assert.rejects(startReadyNode(directory), {
     ...refusal,
     message: `${directory} has format ${STORE_FORMAT + 1}; ${known}`,

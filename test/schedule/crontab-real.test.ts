@@ -39,5 +39,5 @@ test('every real crontab line is accepted except @reboot, which is rejected with
   assert.deepEqual(Object.keys(expected.refused), ['@reboot']);
   const { code, position, message } = mustRejectSchedule('@reboot');
   assert.deepEqual({ code, position }, expected.refused['@reboot']);
-  assert.match(message, /is not a time/);
+  assert.match(message, /is not supported/);
 });

@@ -184,7 +184,7 @@ describe('runs that move to a workday', () => {
     const within = { except: ['off'], otherwise: 'next_workday' } as const;
     // Sunday the 28th, when the clocks change, and Easter Monday.
     assert.deepEqual(first('30 2 28 * *', within, 'Europe/Berlin', ONE, Date.parse('2027-03-02T00:00:00Z')), [
-      ['2027-03-30T02:30:00+02:00', 'otherwise: in place of 2027-03-28'],
+      ['2027-03-30T02:30:00+02:00', 'otherwise: moved from 2027-03-28'],
       ['2027-04-28T02:30:00+02:00', undefined],
     ]);
     // DST skips 02:30 on the Sunday to which the run moves.
@@ -192,7 +192,7 @@ describe('runs that move to a workday', () => {
     const off = { off: '2027-03-27' };
     assert.deepEqual(first('30 2 27 * *', sunday, 'Europe/Berlin', off, Date.parse('2027-03-01T00:00:00Z'))[0], [
       '2027-03-28T03:00:00+02:00',
-      'the clock jumps from 02:00 to 03:00: a time in between fires right after the gap; otherwise: in place of 2027-03-27',
+      'the clock jumps from 02:00 to 03:00: a time in between fires right after the gap; otherwise: moved from 2027-03-27',
     ]);
   });
 
@@ -203,7 +203,7 @@ describe('runs that move to a workday', () => {
     assert.deepEqual(first('0 17 L * *', within, 'UTC', {}, friday), [
       [
         '2027-02-26T17:00:00+00:00',
-        'otherwise: in place of 2027-02-28; otherwise: the time in place of 2027-01-31 is over',
+        'otherwise: moved from 2027-02-28; otherwise: the run moved from 2027-01-31 is already in the past',
       ],
       ['2027-03-31T17:00:00+00:00', undefined],
     ]);
@@ -309,11 +309,11 @@ describe('days off', () => {
   test('invalid days-off settings are rejected with a reason', () => {
     assert.deepEqual(refused('0 9 * * *', { except: ['shop/dd'] }), [
       'except',
-      'There is no calendar "dd": make it first ("xcron calendar set dd FILE").',
+      'Calendar "dd" does not exist: create it first ("xcron calendar set dd FILE").',
     ]);
     assert.match(
       String(refused('@every 90s', { otherwise: 'next_workday' })),
-      /^otherwise,.*a crontab line, or "@every" with/,
+      /^otherwise,.*a cron expression, or "@every" with/,
     );
     assert.match(String(refused('0 9 * * *', { workdays: [1] })), /^workdays,.*"otherwise" moves a run/);
     assert.match(String(refused('0 9 1 1 *', { except: ['de'], endsAtMs: Date.UTC(2028, 0, 1) })), /never fires with/);

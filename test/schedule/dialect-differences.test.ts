@@ -18,15 +18,15 @@ function describeDifference(system: SchedulerDialect, line: string, timezone = '
 }
 
 test('the DST comparison describes the first night on which xcron and another scheduler differ', () => {
-  const autumn = 'on 2027-10-31, when 02:00 to 03:00 comes twice, it ran';
+  const autumn = 'on 2027-10-31, when 02:00 to 03:00 occurs twice, it ran';
   const cases = [
-    ['kubernetes', '30 2 * * *', `${autumn} both times there, and runs the first time here`],
-    ['busybox', '0 2 * * 0', `${autumn} both times there, and runs the first time here`],
-    ['systemd', '*/30 * * * *', `${autumn} the first time there, and runs both times here`],
-    ['supercronic', '*/30 * * * *', `${autumn} the second time there, and runs both times here`],
+    ['kubernetes', '30 2 * * *', `${autumn} both times in the source scheduler, and runs the first time in xcron`],
+    ['busybox', '0 2 * * 0', `${autumn} both times in the source scheduler, and runs the first time in xcron`],
+    ['systemd', '*/30 * * * *', `${autumn} the first time in the source scheduler, and runs both times in xcron`],
+    ['supercronic', '*/30 * * * *', `${autumn} the second time in the source scheduler, and runs both times in xcron`],
     [
       ...(['supercronic', '30 2 * * *'] as const),
-      'on 2027-03-28, when the clock jumps from 02:00 to 03:00, it ran at 03:30 there, and runs at 03:00 here',
+      'on 2027-03-28, when the clock jumps from 02:00 to 03:00, it ran at 03:30 in the source scheduler, and runs at 03:00 in xcron',
     ],
   ] as const;
   for (const [system, line, expected] of cases)

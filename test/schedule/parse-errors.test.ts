@@ -100,18 +100,21 @@ const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
 
 /** The exact messages of some errors. */
 const MESSAGES: readonly (readonly [string, string])[] = [
-  ['0 24 * * *', '"24" is not an hour: hours go from 0 to 23.'],
-  ['*/ * * * *', '"*/" cannot be read: the step after "/" is a number from 1 to 60 for minutes.'],
-  ['0 0 * * MONDAY', '"MONDAY" is too long a name: days of the week have three letters. Write "0 0 * * MON".'],
+  ['0 24 * * *', '"24" is not an hour: hours range from 0 to 23.'],
+  ['*/ * * * *', '"*/" is invalid: the step after "/" is a number from 1 to 60 for minutes.'],
+  ['0 0 * * MONDAY', '"MONDAY" is too long: days of the week have three-letter names. Write "0 0 * * MON".'],
   [
     '*/90 * * * *',
-    'Cron takes only the first value of "*/90", as minutes have steps from 1 to 60. Every 90 minutes would be "@every 90m". Write "0 * * * *".',
+    'Cron uses only the first value of "*/90", as minutes have steps from 1 to 60. Every 90 minutes would be "@every 90m". Write "0 * * * *".',
   ],
-  ['0 0 30 2 *', 'This never fires: no year has such a day in the months named.'],
-  ['@reboot', '@reboot is not a time: it means the start of one machine, and a task belongs to none.'],
+  ['0 0 30 2 *', 'This schedule never fires: the given months never have such a day.'],
+  [
+    '@reboot',
+    '@reboot is not supported: it refers to the startup of one machine, and a task is not tied to a machine.',
+  ],
   [
     '0 9 ? * MON 2027-2028',
-    'A schedule has no year. Leave "2027-2028" out, and give the task starts_at 2027-01-01T00:00:00Z and ends_at 2028-12-31T23:59:59Z.',
+    'A schedule cannot contain a year. Remove "2027-2028", and give the task starts_at 2027-01-01T00:00:00Z and ends_at 2028-12-31T23:59:59Z.',
   ],
 ];
 
@@ -155,7 +158,7 @@ describe('an invalid or never-firing schedule is rejected with a position and a 
     assert.deepEqual([zone.code, zone.part, zone.position], ['timezone_unknown', 'timezone', null]);
     const dst = mustRejectSchedule('* * * * *', { ...createScheduleContext('UTC'), dst: 'twice' });
     assert.deepEqual([dst.code, dst.part, dst.position], ['dst_policy_unknown', 'dst', null]);
-    assert.match(dst.message, /"twice" is no choice for dst: there are once, skip, both/);
+    assert.match(dst.message, /"twice" is not a valid value for dst; allowed: once, skip, both/);
   });
 });
 

@@ -26,7 +26,11 @@ describe('previewFires', () => {
 
   test('a preview notes that a repeated fixed time fires at its first occurrence', () => {
     assert.deepEqual(preview('30 1 * * *', NEW_YORK, '2027-11-07T00:00:00-04:00', 2), [
-      ['2027-11-07T05:30:00Z', '2027-11-07T01:30:00-04:00', 'the clock shows 01:30 twice: it fires at the first'],
+      [
+        '2027-11-07T05:30:00Z',
+        '2027-11-07T01:30:00-04:00',
+        'the clock shows 01:30 twice: the schedule fires at the first occurrence',
+      ],
       ['2027-11-08T06:30:00Z', '2027-11-08T01:30:00-05:00'],
     ]);
   });

@@ -32,6 +32,6 @@ test('a relative schedule is rejected if its duration is invalid or the request 
   const parsed = parseSchedule('in 5 minutes', createScheduleContext('UTC'));
   assert.match(
     parsed.ok ? '' : parsed.error.message,
-    /counted from the moment at which a task is sent.*write an instant/,
+    /relative to the time at which a task is submitted.*use a timestamp/,
   );
 });

@@ -158,7 +158,7 @@ describe('invalid restrictions are rejected with the responsible field', () => {
   const cases: readonly (readonly [format: string, within: RequestedRestrictions, part: string, message: RegExp])[] = [
     ['0 9 * * *', { endsAtMs: past, jitterMs: 5_000 }, 'ends_at', /never fires with this ends_at\.$/],
     ['0 9 * * *', { startsAtMs: past + 5, endsAtMs: past }, 'ends_at', /before starts_at/],
-    ['1805007600', { jitterMs: 5_000 }, 'jitter', /does not go with an instant/],
+    ['1805007600', { jitterMs: 5_000 }, 'jitter', /cannot be combined with a timestamp/],
     ['0 9 25 12 *', { except: [{ fromDay: 0, throughDay: dayOf('9999-12-31') }] }, 'except', /never fires/],
     ['0 9 * * *', { jitterMs: 25 * 3_600_000 }, 'jitter', /at most 24h/],
   ];

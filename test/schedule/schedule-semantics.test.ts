@@ -81,7 +81,7 @@ describe('schedule edge cases that users rely on', () => {
   test('@reboot is rejected with a specific reason', () => {
     const refusal = mustRejectSchedule('@reboot');
     assert.equal(refusal.code, 'schedule_macro');
-    assert.match(refusal.message, /not a time/);
+    assert.match(refusal.message, /not supported/);
   });
 });
 

@@ -22,25 +22,28 @@ const TRAILING_ZONES: readonly (readonly [string, string])[] = [
 ];
 
 const REJECTED_TRAILING_ZONES: readonly (readonly [string, RegExp])[] = [
-  ['0 9 * * 1-5 Europe/Nowhere', /no time zone "Europe\/Nowhere": write a name such as Europe\/Berlin or UTC\.$/],
-  ['@daily europe/nowhere', /no time zone "europe\/nowhere"/],
-  ['0 0 9 * * 1-5 XYZT', /no time zone "XYZT"/],
-  ['0 9 * * 1-5 Berlin', /no time zone "Berlin"\. Write Europe\/Berlin\.$/],
-  ['0 9 * * 1-5 Eastern Standard Time', /no time zone "Eastern Standard Time"\. Write America\/New_York\.$/],
-  ['0 9 * * 1-5 EST', /no summer time\. Write "0 9 \* \* 1-5 America\/New_York" or "CRON_TZ=EST 0 9 \* \* 1-5"\.$/],
-  ['0 9 * * 1-5 UTC+2', /no time zone "UTC\+2"\. Write the name of a place/],
-  ['CRON_TZ=Eastern Standard Time 0 9 * * *', /no time zone "Eastern Standard Time"\. Write America\/New_York\.$/],
-  ['CRON_TZ=America/New York 0 9 * * *', /no time zone "America\/New York"\. Write America\/New_York\.$/],
+  ['0 9 * * 1-5 Europe/Nowhere', /Unknown time zone "Europe\/Nowhere": write a name such as Europe\/Berlin or UTC\.$/],
+  ['@daily europe/nowhere', /Unknown time zone "europe\/nowhere"/],
+  ['0 0 9 * * 1-5 XYZT', /Unknown time zone "XYZT"/],
+  ['0 9 * * 1-5 Berlin', /Unknown time zone "Berlin"\. Write Europe\/Berlin\.$/],
+  ['0 9 * * 1-5 Eastern Standard Time', /Unknown time zone "Eastern Standard Time"\. Write America\/New_York\.$/],
+  [
+    '0 9 * * 1-5 EST',
+    /does not observe daylight saving time\. Write "0 9 \* \* 1-5 America\/New_York" or "CRON_TZ=EST 0 9 \* \* 1-5"\.$/,
+  ],
+  ['0 9 * * 1-5 UTC+2', /Unknown time zone "UTC\+2"\. Write an IANA time zone name/],
+  ['CRON_TZ=Eastern Standard Time 0 9 * * *', /Unknown time zone "Eastern Standard Time"\. Write America\/New_York\.$/],
+  ['CRON_TZ=America/New York 0 9 * * *', /Unknown time zone "America\/New York"\. Write America\/New_York\.$/],
   [
     'CRON_TZ=Asia/Tokyo 0 9 * * * UTC',
     /two time zones\. Write "CRON_TZ=Asia\/Tokyo 0 9 \* \* \*" or "0 9 \* \* \* UTC"\.$/,
   ],
   ['0 9 * * * Asia/Tokyo UTC', /two time zones\. Write "0 9 \* \* \* Asia\/Tokyo" or "0 9 \* \* \* UTC"\.$/],
-  ['0 9 * * MONDAY Asia/Tokyo', /too long a name.* Write "0 9 \* \* MON Asia\/Tokyo"\.$/],
-  ['0 9 * * Mon, Wed Asia/Tokyo', /no blanks within it\. Write "0 9 \* \* Mon,Wed Asia\/Tokyo"\.$/],
+  ['0 9 * * MONDAY Asia/Tokyo', /too long:.* Write "0 9 \* \* MON Asia\/Tokyo"\.$/],
+  ['0 9 * * Mon, Wed Asia/Tokyo', /must not contain spaces\. Write "0 9 \* \* Mon,Wed Asia\/Tokyo"\.$/],
   ['0 9 * * Sun,Wed * Asia/Tokyo', /no year.* Write "0 9 \* \* Sun,Wed Asia\/Tokyo"\.$/],
-  ['1805007600 Asia/Tokyo', /needs no "Asia\/Tokyo".* Write "1805007600"\.$/],
-  ['0 9 * * * /bin/backup --zone Asia/Tokyo', /no part of a schedule.* Write "0 9 \* \* \*"\.$/],
+  ['1805007600 Asia/Tokyo', /does not need "Asia\/Tokyo".* Write "1805007600"\.$/],
+  ['0 9 * * * /bin/backup --zone Asia/Tokyo', /not part of a schedule.* Write "0 9 \* \* \*"\.$/],
 ];
 
 describe('trailing time zones', () => {
@@ -102,9 +105,9 @@ describe('time zone names', () => {
     ['CST', 'America/Chicago or America/Havana or Asia/Shanghai'],
     ['Z', 'UTC'],
     ['UTC+0', 'UTC'],
-    ['GMT+1', 'the name of a place, such as Europe/Berlin. Etc/GMT-1 is UTC+1 all year'],
-    ['-0500', 'the name of a place, such as Europe/Berlin. Etc/GMT+5 is UTC-5 all year'],
-    ['UTC+05:30', 'the name of a place, such as Europe/Berlin'],
+    ['GMT+1', 'an IANA time zone name, such as Europe/Berlin. Etc/GMT-1 is UTC+1 all year'],
+    ['-0500', 'an IANA time zone name, such as Europe/Berlin. Etc/GMT+5 is UTC-5 all year'],
+    ['UTC+05:30', 'an IANA time zone name, such as Europe/Berlin'],
   ];
   test('the error for a zone alias, abbreviation or offset suggests the IANA name', () => {
     for (const [written, suggestion] of SUGGESTIONS) {

@@ -76,7 +76,7 @@ describe('the data directory', () => {
     const before = readFileSync(identityPaths(directory)[0], 'utf8');
     assert.throws(
       () => identityOf(),
-      isStorageError('format', `format ${STORE_FORMAT + 1}`, 'newer xcron', 'only way back'),
+      isStorageError('format', `format ${STORE_FORMAT + 1}`, 'newer xcron', 'only way to downgrade'),
     );
     assert.equal(readFileSync(identityPaths(directory)[0], 'utf8'), before);
   });

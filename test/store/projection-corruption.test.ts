@@ -87,7 +87,7 @@ describe('projection corruption, rebuild and copies', () => {
     await assert.rejects(openManualFlushProjection(directory), isStorageError('damaged', state, 'xcron store rebuild'));
     rmSync(state);
     execSql('CREATE TABLE mine (x)');
-    await assert.rejects(openManualFlushProjection(directory), isStorageError('damaged', 'not a projection of xcron'));
+    await assert.rejects(openManualFlushProjection(directory), isStorageError('damaged', 'not an xcron projection'));
   });
 
   test('a state file with a newer format is rejected, and a mismatched header counts as corruption', async () => {

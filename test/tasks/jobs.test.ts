@@ -116,13 +116,13 @@ test('completion: report is rejected while an older member would treat the respo
 test('a duplicate job report is recognized, and one for an ended attempt is rejected as late', () => {
   const at = createAcceptedJob();
   assert.equal(classifyReport(at.run(1), 1, 'succeeded'), 'open');
-  assert.match(JSON.stringify(classifyReport(undefined, 1, 'succeeded')), /not kept/);
+  assert.match(JSON.stringify(classifyReport(undefined, 1, 'succeeded')), /no longer retained/);
   at.job(1, jobReport('failed'));
   assert.equal(classifyReport(at.run(1), 1, 'failed'), 'known');
   assert.match(JSON.stringify(classifyReport(at.run(1), 1, 'succeeded')), /has ended/);
   at.after(1_000).claimAttempt(1);
   assert.equal(classifyReport(at.run(1), 1, 'failed'), 'known');
-  assert.match(JSON.stringify(classifyReport(at.run(1), 1, 'running')), /attempt 2 has taken its place/);
+  assert.match(JSON.stringify(classifyReport(at.run(1), 1, 'running')), /superseded by attempt 2/);
   at.outcome(1, responseOutcome(200));
   assert.equal(classifyReport(at.run(1), 2, 'succeeded'), 'known');
 });

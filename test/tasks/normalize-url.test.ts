@@ -35,25 +35,25 @@ test('URL normalization trims pasted whitespace, invisible characters and quotat
 
 test('an invisible or typographic character inside a URL is rejected and named in the error', () => {
   const within: readonly (readonly [character: string, named: RegExp])[] = [
-    [' ', /is a blank: remove it, or write %20 /],
+    [' ', /is a space: remove it, or write %20 /],
     ['\n', /U\+000A, a tab or a line break/],
     ['\t', /U\+0009, a tab or a line break/],
-    ['\u0000', /U\+0000, which cannot be seen/],
-    ['\xa0', /U\+00A0, which looks like a blank/],
-    ['\u202f', /U\+202F, which looks like a blank/],
-    ['\u3000', /U\+3000, which looks like a blank/],
-    ['\u200b', /U\+200B, which cannot be seen: remove it, or write %E2%80%8B if/],
-    ['\u200c', /U\+200C, which cannot be seen/],
-    ['\xad', /U\+00AD, which cannot be seen/],
-    ['\ufeff', /U\+FEFF, which cannot be seen/],
-    ['\u200f', /U\+200F, which cannot be seen/],
-    ['\u2066', /U\+2066, which cannot be seen/],
-    ['\u2028', /U\+2028, which cannot be seen/],
-    ['\u3164', /U\+3164, which cannot be seen/],
-    ['\u{e0061}', /U\+E0061, which cannot be seen/],
+    ['\u0000', /U\+0000, an invisible character/],
+    ['\xa0', /U\+00A0, which looks like a space/],
+    ['\u202f', /U\+202F, which looks like a space/],
+    ['\u3000', /U\+3000, which looks like a space/],
+    ['\u200b', /U\+200B, an invisible character: remove it, or write %E2%80%8B if/],
+    ['\u200c', /U\+200C, an invisible character/],
+    ['\xad', /U\+00AD, an invisible character/],
+    ['\ufeff', /U\+FEFF, an invisible character/],
+    ['\u200f', /U\+200F, an invisible character/],
+    ['\u2066', /U\+2066, an invisible character/],
+    ['\u2028', /U\+2028, an invisible character/],
+    ['\u3164', /U\+3164, an invisible character/],
+    ['\u{e0061}', /U\+E0061, an invisible character/],
     ['”', /U\+201D, a typographic quotation mark/],
     ['«', /U\+00AB, a typographic quotation mark/],
-    ['…', /U\+2026, three dots .*: copy the whole URL/],
+    ['…', /U\+2026, an ellipsis .*: copy the whole URL/],
   ];
   for (const [character, named] of within) {
     for (const url of [
@@ -77,7 +77,7 @@ test('a URL with a duplicated scheme is rejected', () => {
   ];
   twice.push('http:http://a/', 'http://https:a.example/', 'http://https:', 'https://a.examplehttps://a.example/x');
   twice.push('http://xcron://billing/close', 'xcron://http://a.example/', 'http:\\\\http:\\\\a');
-  for (const url of twice) assert.match(refusalOf(url), /two beginnings/, url);
+  for (const url of twice) assert.match(refusalOf(url), /two schemes/, url);
 });
 
 test('secret references are accepted in a URL’s path and query, even percent-encoded, but not in its host', () => {
@@ -96,7 +96,7 @@ test('secret references are accepted in a URL’s path and query, even percent-e
     `https://a.example:\${secret:port}`,
     `https://\${secret:user}@a.example/x`,
   ])
-    assert.match(refusalOf(url), /in the path and the query of a URL/, url);
+    assert.match(refusalOf(url), /in the path and query of a URL/, url);
   assert.ok(normalizeUrl(`${URL}?q=secret:x`).ok);
 });
 

@@ -71,13 +71,13 @@ test('consecutive failures create only one notification, until a success or a ta
   const { type, task, execution, reason, response } = JSON.parse(callback.body ?? '');
   assert.deepEqual([type, task], ['execution.failed', { id: given.taskId, key: 'k', name: 'n', tags: ['t'] }]);
   assert.deepEqual([execution.id, execution.run, execution.attempts], [given.run(1).executionId, 1, 1]);
-  assert.deepEqual([reason, response.status], ['the target answered 500', 500]);
+  assert.deepEqual([reason, response.status], ['the target responded with 500', 500]);
   for (let minute = 0; minute < 5; minute += 1) assert.equal(given.fire(responseOutcome(500)), null);
   assert.equal(given.fire(responseOutcome(200)), null);
   assert.notEqual(given.fire(responseOutcome(400)), null);
   assert.equal(given.fire(responseOutcome(400)), null);
   // After an update, the user wants to know whether the change helped.
-  assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { name: 'mended' } }), null);
+  assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { name: 'repaired' } }), null);
   assert.notEqual(given.fire(responseOutcome(400)), null);
 });
 
@@ -188,9 +188,9 @@ test('a notification uses its configured headers, and the chat format sends one 
   };
   assert.deepEqual(notificationAfter(responseOutcome(503)), [
     chat.headers,
-    { text: 'Task Report has failed: the target answered 503' },
+    { text: 'Task Report has failed: the target responded with 503' },
   ]);
-  assert.deepEqual(notificationAfter(responseOutcome(200)), [chat.headers, { text: 'Task Report works again' }]);
+  assert.deepEqual(notificationAfter(responseOutcome(200)), [chat.headers, { text: 'Task Report has recovered' }]);
   assert.deepEqual(notificationAfter(responseOutcome(200)), [{}, { text: 'Task Report has succeeded' }]);
   const atMostOnce = createMinutelyTask({ onFailure: chat, delivery: 'at_most_once', key: 'report' });
   const notification = atMostOnce.state.task(atMostOnce.fire(LOST) ?? ('0' as TaskId));

@@ -26,8 +26,8 @@ test('one outage notification lists down and recovered targets, as text and as J
   );
   assert.ok(schedule.kind === 'once' && schedule.atMs === nowMs);
   const text = [
-    'mail.example:8080 has not answered since 00:55 UTC (connect_refused)',
-    'api.example/billing/* answers again after 7 min 42 s; 329 runs delivered in 4 s',
+    'mail.example:8080 has been down since 00:55 UTC (connect_refused)',
+    'api.example/billing/* recovered after 7 min 42 s; 329 runs delivered in 4 s',
   ].join('\n');
   assert.deepEqual(bodyOf(notification), {
     type: 'targets.changed',
@@ -46,7 +46,7 @@ test('one outage notification lists down and recovered targets, as text and as J
 test('a recovery notification reports the delivered runs and those that are still waiting', () => {
   const recoveryText = (changes: Partial<TargetRecovery>): string =>
     bodyOf(buildOutageNotification({ down: [], back: [{ ...RECOVERY, ...changes }] }, at(SINCE_MS))).text.split(
-      ' again ',
+      ' recovered ',
     )[1];
   assert.equal(recoveryText({ delivered: 0 }), 'after 7 min 42 s');
   assert.equal(recoveryText({ delivered: 1, tookMs: 20 }), 'after 7 min 42 s; 1 run delivered in 1 s');
@@ -59,7 +59,7 @@ test('an outage notification for 1,000 targets is truncated', () => {
   const down = Array.from({ length: 1_000 }, (_, one) => ({ ...BILLING, target: `https://${one}.example` }));
   const { text, down: listed } = bodyOf(buildOutageNotification({ down, back: [] }, at(SINCE_MS)));
   assert.equal(listed.length, 100);
-  assert.deepEqual([text.split('\n').length, text.split('\n').at(-1)], [6, '995 more do not answer']);
+  assert.deepEqual([text.split('\n').length, text.split('\n').at(-1)], [6, '995 more down']);
 });
 
 test('a backlog notification summarizes the waiting runs and uses the task’s notification settings', () => {
@@ -71,7 +71,7 @@ test('a backlog notification summarizes the waiting runs and uses the task’s n
     [notification.tags, notification.callback.headers, notification.signature],
     [[NOTIFICATION_TAG, 'billing'], { 'x-a': '1' }, 's'],
   );
-  const silent = 'for api.example/billing/*, which has not answered since 2027-01-05 00:48 UTC (502)';
+  const silent = 'for api.example/billing/*, which has been down since 2027-01-05 00:48 UTC (502)';
   assert.deepEqual(bodyOf(notification), {
     type: 'execution.waiting',
     text: `12 runs have waited up to 1 h ${silent}`,

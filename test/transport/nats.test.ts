@@ -58,7 +58,7 @@ describe('NATS server crash', () => {
       assert.deepEqual(n1.unreachable, [N2]);
       assert.match(
         first.connectionProblem() ?? '',
-        /^no NATS server is connected \(nats:\S+: (?:the connection broke|connection refused)\)$/,
+        /^no NATS server is connected \(nats:\S+: (?:the connection was lost|connection refused)\)$/,
       );
       first.send(N2, batchOf([], ['meanwhile']));
       assert.deepEqual(n1.unreachable, [N2, N2]);

@@ -100,7 +100,7 @@ describe('the shipped NATS server configuration', () => {
     );
     assert.match(
       impostor.transport.connectionProblem() ?? '',
-      /does not let this node listen to xcron\.demo\.raft\.0\.n3\.\*/,
+      /does not let this node subscribe to xcron\.demo\.raft\.0\.n3\.\*/,
     );
     const n1 = await joinAs('n1', 'n1', 0);
     n1.transport.send(n2.self, batchOf([], ['said as n1']));
@@ -170,7 +170,7 @@ describe('the shipped NATS server configuration', () => {
       () => network.events.some((event) => /^n4 disconnected: .*authorization violation/.test(event)),
       () => network.events.join('\n'),
     );
-    assert.match(transport.connectionProblem() ?? '', /refuses the login of this node/);
+    assert.match(transport.connectionProblem() ?? '', /rejects the credentials of this node/);
   });
 
   test('a node fails over to another NATS server when one crashes', async () => {

@@ -111,13 +111,13 @@ describe('NATS permissions that change at run time', () => {
         () => `${second.transport.connectionProblem()}\n${network.events.join('\n')}`,
       );
     try {
-      await waitForProblem(/does not let this node listen to xcron\.demo\.raft\.0\.n2\.\*/);
+      await waitForProblem(/does not let this node subscribe to xcron\.demo\.raft\.0\.n2\.\*/);
       reload(permissionsConfig([PUBLISH.n2], SUBSCRIBE));
       await waitForDelivery();
       assert.ok(network.events.includes('n2 permitted: subscription xcron.demo.raft.0.n2.*'));
 
       reload(permissionsConfig([PUBLISH.n2], SUBSCRIBE.slice(1)));
-      await waitForProblem(/listen to xcron\.demo\.raft\.0\.n2\.\*/);
+      await waitForProblem(/subscribe to xcron\.demo\.raft\.0\.n2\.\*/);
       reload(permissionsConfig([PUBLISH.n1], SUBSCRIBE));
       await waitForProblem(/does not let this node publish to xcron\.demo\.raft\.0\.n1\.n2/);
       reload(permissionsConfig([PUBLISH.n2], SUBSCRIBE));
@@ -197,7 +197,7 @@ describe('NATS servers addressed by host name', () => {
       await network.join('n1', access('silent.test', 'known.test'));
       const unresolved = network.open('n2', access('silent.test'));
       await until(
-        () => /silent\.test:\d+: it does not answer/.test(unresolved.connectionProblem() ?? ''),
+        () => /silent\.test:\d+: it does not respond/.test(unresolved.connectionProblem() ?? ''),
         () => `${unresolved.connectionProblem()}`,
       );
       assert.ok(hanging() <= 1, `${hanging()} lookups hang`);

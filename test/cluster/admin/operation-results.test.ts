@@ -58,7 +58,7 @@ test('adding a member that is not running returns a warning, and a rejected prom
     const add = { type: 'add-member', nodeId: 'n9', instance: 'i9', kind: 'learner' } as const;
     const added = await node.operate(add, by, null);
     assert.ok(added.outcome === 'done' && added.changed, JSON.stringify(added));
-    assert.match(added.warning ?? '', /^n9 .*did not answer within 2 s.*--join.*"remove"/);
+    assert.match(added.warning ?? '', /^n9 .*did not respond within 2 s.*--join.*"remove"/);
     const promote = { type: 'promote-member', nodeId: 'n9' } as const;
     const refused = await node.operate(promote, by, requestId('p'));
     assert.ok(refused.outcome === 'refused' && /caught up/.test(refused.message), JSON.stringify(refused));

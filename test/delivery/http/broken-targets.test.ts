@@ -264,7 +264,7 @@ test('a reset that races with a request on a reused connection is reported as po
     );
     const outcome = await sendAndWait(sender, createCallbackRequest(target.url, { method, body: null }));
     assertError(outcome, 'connection_closed', true);
-    assert.match(outcome.kind === 'error' ? outcome.detail : '', /kept connection/);
+    assert.match(outcome.kind === 'error' ? outcome.detail : '', /reused connection/);
     assert.equal(requests, 2, `${method} is not resent automatically`);
   }
 });

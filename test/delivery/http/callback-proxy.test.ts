@@ -89,9 +89,9 @@ test('a proxy that rejects the login or is unreachable causes a connect error th
   };
   assert.match(
     await failure('https://a.example/', url),
-    /^connect_failed the proxy 127\.0\.0\.1: answered 407 to CONNECT a\.example:443/,
+    /^connect_failed the proxy 127\.0\.0\.1: responded with 407 to CONNECT a\.example:443/,
   );
-  assert.match(await failure('http://a.example/', url), /^connect_failed the proxy wants a login/);
+  assert.match(await failure('http://a.example/', url), /^connect_failed the proxy requires authentication/);
   assert.match(await failure('http://a.example/', 'http://127.0.0.1:1'), /^connect_refused the proxy 127\.0\.0\.1: /);
 });
 

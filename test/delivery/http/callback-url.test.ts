@@ -71,7 +71,7 @@ test('a malformed callback URL, another scheme, credentials or port 0 is rejecte
   };
   for (const url of ['localhost:9000/hook', '127.0.0.1:9000', 'example.com/hook', '/hook'])
     assert.match(messageOf(url), /has to begin with http:/, url);
-  assert.match(messageOf('http://a:99999/'), /there is no port 99999/);
+  assert.match(messageOf('http://a:99999/'), /port 99999 is out of range/);
   assert.match(messageOf('http://127.0.0.1/'), /loopback.*callback_allow/);
   for (const url of ['http://u@a/', 'http://u:p@a/', 'http://:p@a/'])
     assert.equal(resultCodeOf(url), 'callback_url_credentials', url);

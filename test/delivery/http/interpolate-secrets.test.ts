@@ -16,7 +16,7 @@ const SECRET_VALUES: Readonly<Record<string, string>> = {
 const SECRETS: Secrets = {
   read: (name) =>
     SECRET_VALUES[name] === undefined
-      ? refused(`there is no secret "${name}"`)
+      ? refused(`secret "${name}" does not exist`)
       : ok([SECRET_VALUES[name], 'second line']),
 };
 const expandReferences = (text: string): string => text.replaceAll('<', '$' + '{secret:').replaceAll('>', '}');
@@ -55,8 +55,8 @@ test('a secret that is already percent-encoded is not encoded again', () => {
 });
 
 test('the error for a missing secret, or one that makes the URL too long, names the secret', () => {
-  assert.equal(pathOf('https://a.example/<slack>/<gone>'), 'there is no secret "gone"');
-  assert.equal(pathOf('https://a.example/<long>'), 'with long in its place: the URL is too long');
+  assert.equal(pathOf('https://a.example/<slack>/<gone>'), 'secret "gone" does not exist');
+  assert.equal(pathOf('https://a.example/<long>'), 'invalid after inserting long: the URL is too long');
 });
 
 test('a URL secret that the target echoes in its response is replaced with the secret’s placeholder', () => {

@@ -51,7 +51,10 @@ describe('reading secrets', () => {
     assert.deepEqual(secrets.read('billing'), { ok: true, value: ['three'] });
     rmSync(join(directory, 'billing'));
     expireCache();
-    assert.match(errorOf(secrets, 'billing'), /no secret "billing".*no such file.*XCRON_SECRET_BILLING is not set/);
+    assert.match(
+      errorOf(secrets, 'billing'),
+      /secret "billing" does not exist.*no such file.*XCRON_SECRET_BILLING is not set/,
+    );
   });
 
   test('a secret falls back to its environment variable when there is no file', (t) => {
@@ -75,7 +78,7 @@ describe('reading secrets', () => {
     assert.match(errorOf(secrets, 'long'), /more than 8 lines/);
     assert.match(errorOf(secrets, 'folder'), /not a regular file/);
     for (const name of ['../empty', '..', '.hidden', 'a/b', '', 'x'.repeat(101)])
-      assert.match(errorOf(secrets, name), /name has up to 100 letters/);
+      assert.match(errorOf(secrets, name), /name may have up to 100 letters/);
   });
 
   test('a secret is normalized across encodings, line endings and copy-and-paste artifacts', (t) => {
@@ -113,8 +116,8 @@ describe('reading secrets', () => {
       ['mark', 'ses\u201dame', /typographic quotation mark inside \(U\+201D\)/],
       ['half-marked', '\u201csesame', /typographic quotation mark inside \(U\+201C\)/],
       ['dash', 'ses\u2013ame', /typographic dash inside \(U\+2013\)/],
-      ['umlaut', 'ses\u00e4me', /a character that is not ASCII/],
-      ['old-page', Buffer.from('ses\u00e4me', 'latin1'), /cannot be read: save it as UTF-8/],
+      ['umlaut', 'ses\u00e4me', /a non-ASCII character/],
+      ['old-page', Buffer.from('ses\u00e4me', 'latin1'), /cannot be decoded: save it as UTF-8/],
     ] as const) {
       write(name, text);
       assert.match(errorOf(secrets, name), cause);
@@ -206,10 +209,7 @@ describe('signing callbacks', () => {
       for (const secret of keys) assert.deepEqual(verifyCallback({ ...request, secret }).json, {}, text);
       assert.equal(String(request.headers['webhook-signature']).split(' ').length, signatures, text);
     }
-    assert.match(
-      warnings[0] ?? '',
-      /lines of the secret "key-0" may be one text that was wrapped; .* write it on one line/,
-    );
+    assert.match(warnings[0] ?? '', /lines of the secret "key-0" may be one wrapped value; .* write it on one line/);
     assert.equal(warnings.length, 10);
   });
 
@@ -231,7 +231,7 @@ describe('signing callbacks', () => {
       assert.ok(outcome.kind === 'error');
       assert.deepEqual([outcome.error, outcome.sent], ['secret_missing', false]);
       assert.match(outcome.detail, new RegExp(`secret "${signature}"`));
-      assert.match(outcome.detail, causes[signature] ?? /there is no secret|each line must be base64/);
+      assert.match(outcome.detail, causes[signature] ?? /secret ".*" does not exist|each line must be base64/);
       assert.doesNotMatch(outcome.detail, /hunter2|BwcH/);
     }
     assert.equal(target.received.length, 0);

@@ -98,7 +98,7 @@ test('a redirect is reported as a response and is not followed', async (t) => {
   assert.ok(outcome.kind === 'response');
   assert.equal(outcome.status, 307);
   assert.equal(outcome.retryAfterMs, 7_000);
-  assert.equal(outcome.excerpt, `It leads to ${elsewhere.url}/sso\nover there`);
+  assert.equal(outcome.excerpt, `Redirects to ${elsewhere.url}/sso\nover there`);
   assert.equal(elsewhere.received.length, 0);
 });
 

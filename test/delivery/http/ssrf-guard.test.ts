@@ -138,7 +138,7 @@ test('an IPv4 address in an allow or deny list matches in every notation', () =>
   }
   assert.equal(denyReason('10.9.9.9', { deny: parseCidrList('::ffff:0:0/96') }), 'denied by callback_deny');
   const short = parseCidrs(['::ffff:10.0.0.0/8']);
-  assert.match(short.ok ? '' : short.error.message, /write it as one, such as 10\.0\.0\.0\/8/);
+  assert.match(short.ok ? '' : short.error.message, /write it in IPv4 notation, such as 10\.0\.0\.0\/8/);
 });
 
 test('the SSRF guard denies the cluster’s own ports regardless of the allow list', () => {

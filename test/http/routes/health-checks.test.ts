@@ -45,7 +45,7 @@ test('set-target with a URL path scopes the health check to that path, and warns
   const { set } = createApi();
   assert.deepEqual((await set(`${API}/billing`, { health_check: UP })).json, { changed: true });
   const { warning } = jsonBodyOf(await set(`${API}/billing`, { health_check: UP, concurrency: 5 }));
-  assert.match(String(warning), /^the concurrency holds for all of https:\/\/api\.example,/);
+  assert.match(String(warning), /^the concurrency applies to all of https:\/\/api\.example,/);
 });
 
 test('health check prefixes and URLs are normalized', async () => {
@@ -69,7 +69,7 @@ test('an invalid health check prefix or URL is rejected with the cause, and noth
     [`${API}/*/close`, UP, /prefix.*no wildcards/],
     [`${API}/${SECRET}`, UP, /prefix.*secrets/],
     ['https://me:hunter2@api.example', UP, /prefix.*password/],
-    ['https://https://api.example', UP, /prefix.*two beginnings/],
+    ['https://https://api.example', UP, /prefix.*two schemes/],
     [API + long, UP, /prefix.*at most 512/],
     [API, '', /begin with http/],
     [API, 'api.example/up', /begin with http/],

@@ -199,7 +199,7 @@ test('a target’s concurrency applies to the entire origin, and a URL with a pa
   const set = (url: string, concurrency: unknown = 400) => inject('PUT', '/v1/targets', { json: { url, concurrency } });
   assert.deepEqual((await set('https://API.example:443/')).json, { changed: true });
   const { json } = await set('https://api.example/billing?a=b', null);
-  assert.match(JSON.stringify(json), /this holds for all of https:\/\/api\.example, /);
+  assert.match(JSON.stringify(json), /this applies to all of https:\/\/api\.example, /);
   const operations = node.operations().map(({ operation }) => operation);
   const operation = { type: 'set-target', target: 'https://api.example' };
   assert.deepEqual(operations, [

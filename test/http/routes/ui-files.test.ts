@@ -107,7 +107,7 @@ describe('serving the dashboard', () => {
       for (const path of ['/', '/debug']) {
         const { status, text } = await inject('GET', path);
         assert.equal(status, 404);
-        assert.match(text, /"npm run ui" builds them/);
+        assert.match(text, /"npm run ui" builds it/);
       }
       assert.equal((await inject('GET', '/v1/tasks')).status, 200);
     }

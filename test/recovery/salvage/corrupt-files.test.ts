@@ -81,7 +81,7 @@ describe('xcron store rescue with randomly corrupted files', () => {
     try {
       const rescue = await rescueStore(path, file, 0, () => undefined);
       if (!rescue.ok) {
-        assert.match(rescue.error, /no task is left/);
+        assert.match(rescue.error, /no recoverable task was found/);
         return { kind, description, verdict: { ...EMPTY_VERDICT, missing: original.taskVersions.size } };
       }
       await verifyBackup(file);

@@ -246,10 +246,10 @@ describe('xcron store rescue', () => {
       return done.ok ? 'done' : done.error;
     };
     assert.match(await rescueError(file), /does not overwrite files/);
-    assert.match(await rescueError(join(directory, 'backups')), /outside of it/);
+    assert.match(await rescueError(join(directory, 'backups')), /outside it/);
     assert.match(await rescueError(join(root, 'new'), join(root, 'none')), /does not exist/);
     mkdirSync(join(root, 'empty'));
-    assert.match(await rescueError(join(root, 'new'), join(root, 'empty')), /no task is left/);
+    assert.match(await rescueError(join(root, 'new'), join(root, 'empty')), /no recoverable task was found/);
     const opened = openDataDirectory(directory, testNode);
     const isLocked = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'locked';
     await assert.rejects(rescueError(join(root, 'new')), isLocked);

@@ -277,7 +277,7 @@ class MemoryLog implements LogStore {
     if (this.lostTail) this.#markLostTail(false);
   }
   #markLostTail(lost: boolean): void {
-    this.#write('mark the lost end', () => {
+    this.#write('set the lost-tail marker', () => {
       this.#disk.lostTail = lost;
     });
   }

@@ -50,7 +50,8 @@ export function createMemorySnapshotStore(options: MemorySnapshotOptions): Snaps
       const { index } = await projection.copyTo(OUTGOING_FILE);
       const state = stateDisk.copies.get(OUTGOING_FILE);
       const term = log.termAt(index);
-      if (state === undefined || term === undefined) throw new Error(`the log was compacted past the copy at ${index}`);
+      if (state === undefined || term === undefined)
+        throw new Error(`the log was compacted past the snapshot at entry ${index}`);
       stateDisk.copies.delete(OUTGOING_FILE);
       disk.createdCount += 1;
       const bytes = encodeMemorySnapshot(state);
@@ -83,11 +84,11 @@ export function createMemorySnapshotStore(options: MemorySnapshotOptions): Snaps
     async install(head: SnapshotMetadata) {
       const { partial } = disk;
       if (partial?.snapshotId !== head.snapshotId || partial.writtenBytes < head.bytes)
-        throw new SnapshotDamaged(head, `${partial?.writtenBytes ?? 0} of its ${head.bytes} bytes are here`);
+        throw new SnapshotDamaged(head, `only ${partial?.writtenBytes ?? 0} of its ${head.bytes} bytes were received`);
       const state = decodeMemorySnapshot(partial.bytes);
       if (state?.index !== head.index) {
         disk.partial = null;
-        throw new SnapshotDamaged(head, 'its pieces do not add up to the state that was copied');
+        throw new SnapshotDamaged(head, 'its assembled chunks do not match the original state');
       }
       assertInstallable(head, projection, log);
       stateDisk.copies.set(INCOMING_FILE, state);

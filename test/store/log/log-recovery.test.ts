@@ -160,7 +160,7 @@ describe('SQLite log recovery after a lost tail', () => {
       const start = () => openLog(path, { verifyFrom: 39, onLostTail: 'recover', state });
       const firstStart = start();
       assert.equal(firstStart.store.lostTail, false);
-      assert.throws(() => firstStart.store.termAt(20), isStorageError('entry 20', 'Start the node again'));
+      assert.throws(() => firstStart.store.termAt(20), isStorageError('entry 20', 'Restart the node'));
       firstStart.close();
       const { store, close } = start();
       assert.deepEqual([store.base.index, store.lastIndex, store.lostTail], [38, 40, false]);

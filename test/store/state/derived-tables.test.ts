@@ -150,13 +150,13 @@ function scenarioWithFailures(): Scenario {
   given.create({ name: 'cancelled', retry: ONCE });
   run(500);
   given.when({ type: 'CancelTask', version: null });
-  given.create({ name: 'retried by hand', retry: ONCE });
+  given.create({ name: 'retried manually', retry: ONCE });
   run(500);
   given.when({ type: 'RetryRun', run: 1, version: null });
   given.claimAttempt(1);
   given.outcome(1, responseOutcome(200));
   // The first run ends after the second one, which had succeeded.
-  given.create({ name: 'late answer', retry: ONCE }).after(60_000).claim();
+  given.create({ name: 'late response', retry: ONCE }).after(60_000).claim();
   given.after(60_000).claim();
   given.outcome(2, responseOutcome(200));
   given.outcome(1, responseOutcome(500));

@@ -12,7 +12,7 @@ test('a copy that is aborted by a state replacement is retried on the new state'
   });
   const replacement = Promise.withResolvers<void>();
   const replaced = client.withReplacement(() => replacement.promise);
-  copies[0]?.reject(new Error('the projection was closed while it was copied'));
+  copies[0]?.reject(new Error('the projection was closed while it was being copied'));
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(attempts, 1, 'the new one is not there yet');
   replacement.resolve();
