@@ -242,7 +242,7 @@ function computePreviewTimes(
   const last = times.at(-1);
   const hasEnd = schedule.kind !== 'once' && schedule.within?.endsAtMs !== undefined;
   if (last === undefined || !hasEnd || (maxRuns ?? Number.POSITIVE_INFINITY) <= times.length) return times;
-  return [...times.slice(0, -1), { ...last, notes: [...last.notes, 'ends_at: this is the last one'] }];
+  return [...times.slice(0, -1), { ...last, notes: [...last.notes, 'ends_at: this is the last run'] }];
 }
 
 function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
