@@ -31,7 +31,7 @@ import (
 
 // NewTask is what you say about a task. Schedule and Callback are needed. docs/http-api.md explains each field.
 type NewTask struct {
-	// A crontab line, a macro such as "@daily", an interval such as "@every 90s", or one instant: see At.
+	// A cron expression, a macro such as "@daily", an interval such as "@every 90s", or a single instant (see At).
 	Schedule    string     `json:"schedule"`
 	Callback    Callback   `json:"callback"`
 	Key         string     `json:"key,omitempty"`
@@ -62,10 +62,10 @@ type NewTask struct {
 	OnSuccess   *Notice    `json:"on_success,omitempty"`
 }
 
-// At is the schedule of a task that runs once.
+// At returns the schedule of a task that runs once, at the given instant.
 func At(instant time.Time) string { return instant.UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// Callback is the request that is sent. Body is anything that encoding/json can write.
+// Callback is the request that xcron sends for each run. Body is any value that encoding/json can marshal.
 type Callback struct {
 	URL     string            `json:"url"`
 	Method  string            `json:"method,omitempty"`
@@ -73,20 +73,21 @@ type Callback struct {
 	Body    any               `json:"body,omitempty"`
 }
 
-// Retry says what happens after a failure.
+// Retry is the retry policy for failed attempts.
 type Retry struct {
 	Attempts   int    `json:"attempts,omitempty"`
 	Backoff    string `json:"backoff,omitempty"`
 	BackoffMax string `json:"backoff_max,omitempty"`
 }
 
-// Expected says when a run must have succeeded.
+// Expected is the deadline by which a run must have succeeded.
 type Expected struct {
 	SucceededBy string `json:"succeeded_by,omitempty"`
 	Within      string `json:"within,omitempty"`
 }
 
-// Notice is a call after a run has failed or succeeded. Without a URL nothing is called, whatever the nodes do by default.
+// Notice is a notification that xcron sends after a run fails or succeeds. An empty URL disables the notification, even if the
+// nodes have a default.
 type Notice struct {
 	URL       string            `json:"url"`
 	Headers   map[string]string `json:"headers,omitempty"`
@@ -95,7 +96,7 @@ type Notice struct {
 	Recovered bool              `json:"recovered,omitempty"`
 }
 
-// MarshalJSON writes null for a missing URL.
+// MarshalJSON encodes an empty URL as null.
 func (notice Notice) MarshalJSON() ([]byte, error) {
 	type plain Notice
 	if notice.URL != "" {
@@ -107,7 +108,7 @@ func (notice Notice) MarshalJSON() ([]byte, error) {
 	}{plain: plain(notice)})
 }
 
-// Task is a task as a node knows it.
+// Task is a task as a node returns it.
 type Task struct {
 	NewTask
 	ID              string     `json:"id"`
@@ -124,7 +125,7 @@ type Task struct {
 	FinishedAt      *time.Time `json:"finished_at"`
 }
 
-// LastRun is the newest run of a task, in short.
+// LastRun summarizes the most recent run of a task.
 type LastRun struct {
 	ID          string     `json:"id"`
 	State       string     `json:"state"`
@@ -164,13 +165,13 @@ type Attempt struct {
 	Excerpt   string     `json:"excerpt"`
 }
 
-// Failure is a run that has failed for good. Its task has only an id, a namespace, a key, a name and a state.
+// Failure is a run that has failed permanently. Its Task has only the ID, namespace, key, name and state.
 type Failure struct {
 	Task      Task      `json:"task"`
 	Execution Execution `json:"execution"`
 }
 
-// Error is what a node has refused. Without an answer, Code is "not_reached" and Status is 0.
+// Error is an error response from a node. If no node responded, Code is "not_reached" and Status is 0.
 type Error struct {
 	Code   string       `json:"code"` // docs/errors.md lists them.
 	Status int          `json:"status"`
@@ -182,7 +183,7 @@ type Error struct {
 	notSent bool
 }
 
-// FieldError says what is wrong with one field of the request.
+// FieldError describes one invalid field of the request.
 type FieldError struct {
 	Path    string `json:"path"`
 	Message string `json:"message"`
@@ -191,58 +192,59 @@ type FieldError struct {
 func (e *Error) Error() string { return e.Detail }
 func (e *Error) Unwrap() error { return e.cause }
 
-// IsCode tells whether a node has refused a call for this reason, such as "task_not_found".
+// IsCode reports whether err is an *Error with the given code, such as "task_not_found".
 func IsCode(err error, code string) bool {
-	var refused *Error
-	return errors.As(err, &refused) && refused.Code == code
+	var apiErr *Error
+	return errors.As(err, &apiErr) && apiErr.Code == code
 }
 
-// Client creates and changes tasks. Its zero value asks the node on this machine. Goroutines can share a client.
+// Client creates and updates tasks. The zero value connects to the local node. A Client is safe for concurrent use.
 //
-// A task is named by its id, or as "key:" and its key.
+// Methods identify a task by its ID, or by "key:" followed by its key.
 type Client struct {
-	// One node, or several with commas between them: if one does not answer, the next one is asked.
+	// One node URL, or a comma-separated list. If a node does not respond, the client fails over to the next.
 	URL       string
 	Token     string
 	Namespace string
-	// For a whole call, with all tries. By default 30 s.
+	// The timeout of a call, including all retries. The default is 30 s.
 	Timeout time.Duration
-	// For each node that is asked. By default 6 s: one that works answers within 5 s, if only to say that nobody leads.
+	// The timeout of each request to a node. The default is 6 s, because a healthy node responds within 5 s, even if only to report
+	// that there is no leader.
 	TryTimeout time.Duration
 
 	first atomic.Int64
 }
 
-// Create creates a task. If the call has to be repeated, there is still only one.
+// Create creates a task. It sends an idempotency key, so its retries never create a duplicate.
 func (c *Client) Create(ctx context.Context, task NewTask) (Task, error) {
-	return c.change(ctx, request{method: "POST", path: "/tasks", body: task, once: true})
+	return c.requestTask(ctx, request{method: "POST", path: "/tasks", body: task, needsIdempotencyKey: true})
 }
 
-// Put creates the task with this key, or changes it to match task exactly. Call it at each start of your program. The text says
-// what was done: "created", "changed" or "unchanged".
+// Put creates the task with this key, or updates it to match task exactly. Call it each time your program starts. The string
+// result is "created", "changed" or "unchanged".
 func (c *Client) Put(ctx context.Context, key string, task NewTask) (Task, string, error) {
-	var told Task
-	header, err := c.ask(ctx, request{method: "PUT", path: pathOf("key:" + key), body: task, repeatable: true}, &told)
-	return told, header.Get("xcron-result"), err
+	var result Task
+	header, err := c.send(ctx, request{method: "PUT", path: taskPath("key:" + key), body: task, repeatable: true}, &result)
+	return result, header.Get("xcron-result"), err
 }
 
-// Get reads a task. If there is none, the error has the code "task_not_found".
+// Get returns a task. If the task does not exist, the error has the code "task_not_found".
 func (c *Client) Get(ctx context.Context, task string) (Task, error) {
-	return c.change(ctx, request{method: "GET", path: pathOf(task), repeatable: true})
+	return c.requestTask(ctx, request{method: "GET", path: taskPath(task), repeatable: true})
 }
 
-// Filter selects tasks. Name is a part of the name.
+// Filter selects tasks. Name matches a substring of the name.
 type Filter struct{ Tag, State, Name string }
 
-// List calls each with all tasks that fit, until it returns an error.
-func (c *Client) List(ctx context.Context, filter Filter, each func(Task) error) error {
+// List calls fn for every task that matches the filter, until fn returns an error.
+func (c *Client) List(ctx context.Context, filter Filter, fn func(Task) error) error {
 	query := url.Values{}
 	for name, value := range map[string]string{"tag": filter.Tag, "state": filter.State, "name": filter.Name} {
 		if value != "" {
 			query.Set(name, value)
 		}
 	}
-	return pages(ctx, c, "/tasks", query, each)
+	return paginate(ctx, c, "/tasks", query, fn)
 }
 
 // Changes are the fields that change, with the names of docs/http-api.md. With nil, a field gets its default.
@@ -250,126 +252,126 @@ type Changes map[string]any
 
 // Update changes the given fields.
 func (c *Client) Update(ctx context.Context, task string, changes Changes) (Task, error) {
-	return c.change(ctx, request{method: "PATCH", path: pathOf(task), body: changes, repeatable: true})
+	return c.requestTask(ctx, request{method: "PATCH", path: taskPath(task), body: changes, repeatable: true})
 }
 
-// UpdateSeen changes a task as you have read it. That is refused if somebody else has changed it since then.
+// UpdateSeen updates a task only if its version still matches seen. The node rejects the update if the task has changed.
 func (c *Client) UpdateSeen(ctx context.Context, seen Task, changes Changes) (Task, error) {
 	header := http.Header{"If-Match": {fmt.Sprintf(`"%s-%d"`, seen.ID, seen.Version)}}
-	// Repeated, it would be refused because of the version that it has made itself.
-	return c.change(ctx, request{method: "PATCH", path: pathOf(seen.ID), body: changes, header: header})
+	// Not idempotent: the first request increments the version, so the node would reject a retry.
+	return c.requestTask(ctx, request{method: "PATCH", path: taskPath(seen.ID), body: changes, header: header})
 }
 
 // Pause stops a task until it is resumed.
 func (c *Client) Pause(ctx context.Context, task string) (Task, error) {
-	return c.change(ctx, request{method: "POST", path: pathOf(task) + "/pause", repeatable: true})
+	return c.requestTask(ctx, request{method: "POST", path: taskPath(task) + "/pause", repeatable: true})
 }
 
-// Resume lets a paused task go on.
+// Resume resumes a paused task.
 func (c *Client) Resume(ctx context.Context, task string) (Task, error) {
-	return c.change(ctx, request{method: "POST", path: pathOf(task) + "/resume", repeatable: true})
+	return c.requestTask(ctx, request{method: "POST", path: taskPath(task) + "/resume", repeatable: true})
 }
 
 // Run runs the task once now, in addition to its schedule.
 func (c *Client) Run(ctx context.Context, task string) (Task, error) {
-	return c.change(ctx, request{method: "POST", path: pathOf(task) + "/run", body: struct{}{}, once: true})
+	return c.requestTask(ctx, request{method: "POST", path: taskPath(task) + "/run", body: struct{}{}, needsIdempotencyKey: true})
 }
 
-// RunWith is Run with another body than the task has.
+// RunWith is like Run, but overrides the callback body for this run.
 func (c *Client) RunWith(ctx context.Context, task string, body any) (Task, error) {
-	return c.change(ctx, request{method: "POST", path: pathOf(task) + "/run", body: Changes{"body": body}, once: true})
+	return c.requestTask(ctx, request{method: "POST", path: taskPath(task) + "/run", body: Changes{"body": body}, needsIdempotencyKey: true})
 }
 
-// Skip skips the run that is due at this time, which is NextAt of the task. The call may be repeated. It returns when the one
-// after it is due, or nil if that was the last one.
+// Skip skips the run that is due at the given time, which is the task's NextAt. It is idempotent. It returns the due time of the
+// following run, or nil if there is none.
 func (c *Client) Skip(ctx context.Context, task string, at time.Time) (*time.Time, error) {
-	var told struct {
+	var result struct {
 		NextAt *time.Time `json:"next_at"`
 	}
-	_, err := c.ask(ctx, request{method: "POST", path: pathOf(task) + "/skip", body: Changes{"at": at}, repeatable: true}, &told)
-	return told.NextAt, err
+	_, err := c.send(ctx, request{method: "POST", path: taskPath(task) + "/skip", body: Changes{"at": at}, repeatable: true}, &result)
+	return result.NextAt, err
 }
 
-// Cancel ends the task for good. One that is over already is returned as it is.
+// Cancel ends the task permanently. If the task has already finished, Cancel returns it unchanged.
 func (c *Client) Cancel(ctx context.Context, task string) (Task, error) {
-	told, err := c.change(ctx, request{method: "DELETE", path: pathOf(task), repeatable: true})
-	// Also what a second try hears if the answer to the first one was lost.
+	result, err := c.requestTask(ctx, request{method: "DELETE", path: taskPath(task), repeatable: true})
+	// A retry also gets this error if the response to the first request was lost.
 	if IsCode(err, "task_finished") {
 		return c.Get(ctx, task)
 	}
-	return told, err
+	return result, err
 }
 
-// Executions calls each with the runs of a task, newest first, until it returns an error.
-func (c *Client) Executions(ctx context.Context, task string, each func(Execution) error) error {
-	return pages(ctx, c, pathOf(task)+"/executions", url.Values{}, each)
+// Executions calls fn for every run of a task, newest first, until fn returns an error.
+func (c *Client) Executions(ctx context.Context, task string, fn func(Execution) error) error {
+	return paginate(ctx, c, taskPath(task)+"/executions", url.Values{}, fn)
 }
 
-// Failures calls each with the runs of all tasks that have failed for good, most recent first, until it returns an error.
-func (c *Client) Failures(ctx context.Context, each func(Failure) error) error {
-	return pages(ctx, c, "/dead-letters", url.Values{}, each)
+// Failures calls fn for every permanently failed run of any task, most recent first, until fn returns an error.
+func (c *Client) Failures(ctx context.Context, fn func(Failure) error) error {
+	return paginate(ctx, c, "/dead-letters", url.Values{}, fn)
 }
 
-// Retry tries a run again that has failed for good, or that waits for its next attempt.
+// Retry retries a run that has failed permanently or is waiting for its next attempt.
 func (c *Client) Retry(ctx context.Context, run Execution) (Task, error) {
-	path := fmt.Sprintf("%s/executions/%d/retry", pathOf(run.TaskID), run.Run)
-	return c.change(ctx, request{method: "POST", path: path})
+	path := fmt.Sprintf("%s/executions/%d/retry", taskPath(run.TaskID), run.Run)
+	return c.requestTask(ctx, request{method: "POST", path: path})
 }
 
-// Report says how a long job goes on or ends.
+// Report is the progress or outcome of a long-running job.
 type Report struct {
 	Status   string `json:"status"` // "running", "succeeded" or "failed".
 	Progress int    `json:"progress,omitempty"`
 	Message  string `json:"message,omitempty"`
 }
 
-// Report reports on a run, which has its ID and ReportToken. If the error has the code "report_late", the run is over, and the
-// work can be stopped.
+// Report sends a report for a run. Pass the run's ID and ReportToken. If the error has the code "report_late", the run has
+// already finished and the caller can stop the job.
 func (c *Client) Report(ctx context.Context, runID, token string, report Report) error {
-	// The token of the run takes the place of that of the client.
+	// The run's report token replaces the client's API token.
 	header := http.Header{"Authorization": {"Bearer " + token}}
 	path := "/v1/executions/" + url.PathEscape(runID) + "/report"
-	_, err := c.ask(ctx, request{method: "POST", path: path, body: report, header: header, repeatable: true}, nil)
+	_, err := c.send(ctx, request{method: "POST", path: path, body: report, header: header, repeatable: true}, nil)
 	return err
 }
 
 // Call makes any other request of docs/http-api.md, with its path from "/v1" on, and reads the answer into told. Say repeatable
-// if it does no harm when it arrives twice.
+// if the request is idempotent, which lets the client retry it when the outcome is unknown.
 func (c *Client) Call(ctx context.Context, method, path string, body, told any, repeatable bool) error {
-	_, err := c.ask(ctx, request{method: method, path: path, body: body, repeatable: repeatable}, told)
+	_, err := c.send(ctx, request{method: method, path: path, body: body, repeatable: repeatable}, told)
 	return err
 }
 
 type request struct {
 	method string
-	// Below the namespace, unless it begins with /v1.
+	// Relative to the namespace, unless it starts with /v1.
 	path   string
 	body   any
 	header http.Header
-	// It does no harm when it arrives twice.
+	// The request is idempotent.
 	repeatable bool
-	// It gets a key, with which a second one has no further effect.
-	once bool
+	// The request gets an idempotency key, so a duplicate has no effect.
+	needsIdempotencyKey bool
 }
 
-func pathOf(task string) string { return "/tasks/" + url.PathEscape(task) }
+func taskPath(task string) string { return "/tasks/" + url.PathEscape(task) }
 
-func (c *Client) change(ctx context.Context, asked request) (task Task, err error) {
-	_, err = c.ask(ctx, asked, &task)
+func (c *Client) requestTask(ctx context.Context, req request) (task Task, err error) {
+	_, err = c.send(ctx, req, &task)
 	return task, err
 }
 
-func pages[T any](ctx context.Context, c *Client, path string, query url.Values, each func(T) error) error {
+func paginate[T any](ctx context.Context, c *Client, path string, query url.Values, fn func(T) error) error {
 	for {
 		var page struct {
 			Items      []T    `json:"items"`
 			NextCursor string `json:"next_cursor"`
 		}
-		if _, err := c.ask(ctx, request{method: "GET", path: path + "?" + query.Encode(), repeatable: true}, &page); err != nil {
+		if _, err := c.send(ctx, request{method: "GET", path: path + "?" + query.Encode(), repeatable: true}, &page); err != nil {
 			return err
 		}
 		for _, item := range page.Items {
-			if err := each(item); err != nil {
+			if err := fn(item); err != nil {
 				return err
 			}
 		}
@@ -380,18 +382,18 @@ func pages[T any](ctx context.Context, c *Client, path string, query url.Values,
 	}
 }
 
-func (c *Client) ask(ctx context.Context, asked request, told any) (http.Header, error) {
-	nodes, root, err := c.places()
+func (c *Client) send(ctx context.Context, req request, result any) (http.Header, error) {
+	nodes, root, err := c.endpoints()
 	if err != nil {
 		return nil, err
 	}
 	var content []byte
-	if asked.body != nil {
+	if req.body != nil {
 		var text bytes.Buffer
 		writer := json.NewEncoder(&text)
-		// The target gets a body as it is written here.
+		// The target receives the body exactly as it is encoded here.
 		writer.SetEscapeHTML(false)
-		if err := writer.Encode(asked.body); err != nil {
+		if err := writer.Encode(req.body); err != nil {
 			return nil, err
 		}
 		content = text.Bytes()
@@ -400,99 +402,99 @@ func (c *Client) ask(ctx context.Context, asked request, told any) (http.Header,
 	if c.Token != "" {
 		header.Set("Authorization", "Bearer "+c.Token)
 	}
-	for name, values := range asked.header {
+	for name, values := range req.header {
 		header[name] = values
 	}
-	if asked.once {
+	if req.needsIdempotencyKey {
 		key := make([]byte, 16)
 		if _, err := rand.Read(key); err != nil {
 			return nil, err
 		}
 		header.Set("Idempotency-Key", hex.EncodeToString(key))
 	}
-	if !strings.HasPrefix(asked.path, "/v1/") {
-		asked.path = root + asked.path
+	if !strings.HasPrefix(req.path, "/v1/") {
+		req.path = root + req.path
 	}
 	ctx, cancel := context.WithTimeout(ctx, orDefault(c.Timeout, 30*time.Second))
 	defer cancel()
-	pause := 200 * time.Millisecond
-	for tries := 1; ; tries++ {
+	backoff := 200 * time.Millisecond
+	for attempts := 1; ; attempts++ {
 		first := c.first.Load()
 		node := nodes[int(first)%len(nodes)]
-		answered, refused := askOnce(ctx, orDefault(c.TryTimeout, 6*time.Second), node, asked, header, content, told)
-		if refused == nil {
-			return answered, nil
+		respHeader, apiErr := sendOnce(ctx, orDefault(c.TryTimeout, 6*time.Second), node, req, header, content, result)
+		if apiErr == nil {
+			return respHeader, nil
 		}
-		// After 503 and 429, and without a connection, the request was certainly not carried out.
-		wasRefused := refused.Status == 503 || refused.Status == 429 || refused.notSent
-		isUnknown := refused.Status == 0 || refused.Status == 502 || refused.Status == 504
-		if !wasRefused && !(isUnknown && (asked.repeatable || asked.once)) {
-			return nil, refused
+		// After a 503, a 429 or a failure to connect, the request was definitely not executed.
+		wasRejected := apiErr.Status == 503 || apiErr.Status == 429 || apiErr.notSent
+		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 504
+		if !wasRejected && !(isUnknown && (req.repeatable || req.needsIdempotencyKey)) {
+			return nil, apiErr
 		}
-		// Another goroutine may have moved on already.
+		// Another goroutine may have failed over already.
 		c.first.CompareAndSwap(first, first+1)
-		if tries%len(nodes) == 0 {
-			pauseFor(ctx, pause)
-			pause = longer(pause)
+		if attempts%len(nodes) == 0 {
+			sleep(ctx, backoff)
+			backoff = nextBackoff(backoff)
 		}
 		if ctx.Err() != nil {
-			return nil, refused
+			return nil, apiErr
 		}
 	}
 }
 
-func askOnce(
-	ctx context.Context, limit time.Duration, node string, asked request, header http.Header, content []byte, told any,
+func sendOnce(
+	ctx context.Context, limit time.Duration, node string, req request, header http.Header, content []byte, result any,
 ) (http.Header, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var isConnected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
-	sent, err := http.NewRequestWithContext(ctx, asked.method, node+asked.path, bytes.NewReader(content))
+	httpReq, err := http.NewRequestWithContext(ctx, req.method, node+req.path, bytes.NewReader(content))
 	if err != nil {
 		return nil, &Error{Code: "not_reached", Detail: err.Error(), cause: err}
 	}
-	sent.Header = header
-	answer, err := connections.Do(sent)
+	httpReq.Header = header
+	resp, err := httpClient.Do(httpReq)
 	var text []byte
 	if err == nil {
-		text, err = io.ReadAll(answer.Body)
-		answer.Body.Close()
+		text, err = io.ReadAll(resp.Body)
+		resp.Body.Close()
 	}
 	if err != nil {
-		detail := fmt.Sprintf("there is no answer from an xcron node at %s: %v", node, err)
+		detail := fmt.Sprintf("no xcron node is reachable at %s: %v", node, err)
 		return nil, &Error{Code: "not_reached", Detail: detail, cause: err, notSent: !isConnected.Load()}
 	}
-	if answer.StatusCode >= 300 {
-		return nil, refusal(answer.StatusCode, text, node)
+	if resp.StatusCode >= 300 {
+		return nil, parseError(resp.StatusCode, text, node)
 	}
-	if told != nil {
+	if result != nil {
 		reader := json.NewDecoder(bytes.NewReader(text))
-		// Long numbers in a body stay as they are.
+		// Preserve the precision of large numbers in a callback body.
 		reader.UseNumber()
-		if err := reader.Decode(told); err != nil {
-			return nil, refusal(answer.StatusCode, text, node)
+		if err := reader.Decode(result); err != nil {
+			return nil, parseError(resp.StatusCode, text, node)
 		}
 	}
-	return answer.Header, nil
+	return resp.Header, nil
 }
 
-func refusal(status int, text []byte, node string) *Error {
-	var refused Error
-	if json.Unmarshal(text, &refused) != nil || refused.Detail == "" {
-		refused = Error{Code: "not_reached", Detail: fmt.Sprintf("the server at %s (status %d) is not an xcron node", node, status)}
+func parseError(status int, text []byte, node string) *Error {
+	var apiErr Error
+	if json.Unmarshal(text, &apiErr) != nil || apiErr.Detail == "" {
+		apiErr = Error{Code: "not_reached", Detail: fmt.Sprintf("the server at %s (status %d) is not an xcron node", node, status)}
 	}
-	refused.Status = status
-	return &refused
+	apiErr.Status = status
+	return &apiErr
 }
 
-// connections are closed before a node closes them, which is after 30 s. A node never redirects. So another server must have
-// answered then, and it must not get the token.
-var connections = func() *http.Client {
+// httpClient closes idle connections before the node does, which is after 30 s. It does not follow redirects: nodes never
+// redirect, so a redirect comes from another server, and following it could leak the token.
+var httpClient = func() *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.IdleConnTimeout = 20 * time.Second
-	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &http.Client{Transport: transport, CheckRedirect: refuse}
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &http.Client{Transport: transport, CheckRedirect: noRedirect}
 }()
 
 var (
@@ -500,8 +502,8 @@ var (
 	namespaceName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
 )
 
-// places returns the nodes, and the path below which the tasks are.
-func (c *Client) places() (nodes []string, root string, err error) {
+// endpoints returns the node URLs and the path prefix of the namespace.
+func (c *Client) endpoints() (nodes []string, root string, err error) {
 	var given string
 	for _, given = range []string{c.URL, os.Getenv("XCRON_URL"), os.Getenv("XCRON_SERVER"), "http://127.0.0.1:8000"} {
 		if given != "" {
@@ -524,42 +526,42 @@ func (c *Client) places() (nodes []string, root string, err error) {
 	return nodes, "/v1/namespaces/" + c.Namespace, nil
 }
 
-func orDefault(given, usual time.Duration) time.Duration {
+func orDefault(given, fallback time.Duration) time.Duration {
 	if given == 0 {
-		return usual
+		return fallback
 	}
 	return given
 }
 
-func pauseFor(ctx context.Context, pause time.Duration) {
+func sleep(ctx context.Context, backoff time.Duration) {
 	select {
 	case <-ctx.Done():
-	case <-time.After(pause):
+	case <-time.After(backoff):
 	}
 }
 
-func longer(pause time.Duration) time.Duration {
-	if pause > time.Second {
+func nextBackoff(backoff time.Duration) time.Duration {
+	if backoff > time.Second {
 		return 2 * time.Second
 	}
-	return 2 * pause
+	return 2 * backoff
 }
 
-// Run is a callback.
+// Run is a received callback.
 type Run struct {
-	ID            string // The same for all attempts. Remember it to avoid doing the work twice.
+	ID            string // The same for all attempts. Use it to deduplicate work.
 	TaskID        string
 	ScheduledAt   time.Time
-	PlannedAt     time.Time // The time that the schedule names. It is earlier than ScheduledAt if the task has a jitter.
+	PlannedAt     time.Time // The time in the schedule. It is earlier than ScheduledAt if the task has jitter.
 	LastSuccessAt *time.Time
 	Attempt       int
-	ReportToken   string // For Report, if the completion of the task is "report".
-	Path          string // The path and query of an xcron:// URL. By HTTP, your server knows it.
+	ReportToken   string // Pass it to Report if the task's completion is "report".
+	Path          string // The path and query of an xcron:// URL. For HTTP callbacks, get them from your server.
 	Header        http.Header
 	Body          []byte
 }
 
-func runOf(header http.Header, body []byte, path string) (Run, error) {
+func parseRun(header http.Header, body []byte, path string) (Run, error) {
 	run := Run{
 		ID:          header.Get("webhook-id"),
 		TaskID:      header.Get("xcron-task-id"),
@@ -572,7 +574,7 @@ func runOf(header http.Header, body []byte, path string) (Run, error) {
 	if run.ScheduledAt, err = time.Parse(time.RFC3339, header.Get("xcron-scheduled-at")); err != nil {
 		return run, err
 	}
-	// Older nodes do not send it.
+	// Older nodes do not send this header.
 	if run.PlannedAt, err = time.Parse(time.RFC3339, header.Get("xcron-planned-at")); err != nil {
 		run.PlannedAt = run.ScheduledAt
 	}
@@ -583,216 +585,216 @@ func runOf(header http.Header, body []byte, path string) (Run, error) {
 	return run, err
 }
 
-// Verify reads a callback that came by HTTP. It returns an error unless the callback is signed with one of the secrets, and at
-// most five minutes old: answer 401 then. The body is what came, before anything has parsed it.
+// Verify verifies and parses an HTTP callback. It returns an error unless the callback is signed with one of the secrets and is
+// at most five minutes old. Respond with 401 on an error. Pass the raw, unparsed request body.
 func Verify(header http.Header, body []byte, secrets ...string) (Run, error) {
 	sentAt := header.Get("webhook-timestamp")
 	isSigned := false
 	for _, secret := range secrets {
-		key, err := keyOf(secret)
+		key, err := decodeSecret(secret)
 		if err != nil {
 			return Run{}, err
 		}
 		mac := hmac.New(sha256.New, key)
 		fmt.Fprintf(mac, "%s.%s.%s", header.Get("webhook-id"), sentAt, body)
-		wanted := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+		expected := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 		for _, given := range strings.Fields(header.Get("webhook-signature")) {
-			isSigned = isSigned || hmac.Equal([]byte(given), []byte(wanted))
+			isSigned = isSigned || hmac.Equal([]byte(given), []byte(expected))
 		}
 	}
 	if !isSigned {
-		return Run{}, errors.New("the request is not signed with this secret")
+		return Run{}, errors.New("the signature does not match this request and secret")
 	}
-	// The age is checked after the signature, because an unsigned time proves nothing.
+	// The age is checked after the signature, because an unsigned timestamp proves nothing.
 	seconds, err := strconv.ParseInt(sentAt, 10, 64)
 	if err != nil || time.Since(time.Unix(seconds, 0)).Abs() > 5*time.Minute {
-		return Run{}, errors.New("the callback was sent more than five minutes ago, or the clocks differ")
+		return Run{}, errors.New("the callback was sent more than five minutes ago or in the future: check for clock skew")
 	}
-	return runOf(header, body, "")
+	return parseRun(header, body, "")
 }
 
-// keyOf reads a secret. It is base64, with or without "whsec_" before it.
-func keyOf(secret string) ([]byte, error) {
+// decodeSecret decodes a base64 secret, with or without the prefix "whsec_".
+func decodeSecret(secret string) ([]byte, error) {
 	text := strings.TrimRight(strings.TrimPrefix(strings.TrimSpace(secret), "whsec_"), "=")
 	key, err := base64.RawStdEncoding.DecodeString(strings.NewReplacer("-", "+", "_", "/").Replace(text))
 	if err != nil || len(key) == 0 {
-		return nil, errors.New(`the secret must be base64, as "openssl rand -base64 32" prints it`)
+		return nil, errors.New("the secret must be base64, with or without the prefix whsec_")
 	}
 	return key, nil
 }
 
-// ErrGiveUp in the error of your work says that another attempt is no use: the run has failed.
+// ErrGiveUp fails the run without further attempts when a handler returns or wraps it.
 var ErrGiveUp = errors.New("given up")
 
 const (
-	// A node asks at least every 20 s whether a receiver is there. If it does not, the network is gone.
-	silentMax = time.Minute
-	// So often a receiver tells the node that it is still at work.
-	atWorkEvery = 10 * time.Second
-	// So long a connection stays after its receiver has left, in case that a callback is on its way.
-	leftFor = time.Second
-	// This answer says that nothing was begun. Another receiver gets the callback at once.
-	notBegun = "HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+	// A node pings each receiver at least every 20 s, so a longer silence indicates a network failure.
+	idleTimeout = time.Minute
+	// The interval at which a receiver notifies the node that a handler is still running.
+	keepAliveInterval = 10 * time.Second
+	// How long a connection stays open after its receiver shuts down, in case a callback is in flight.
+	closeDelay = time.Second
+	// This response indicates that the handler did not start. The node immediately sends the callback to another receiver.
+	notStartedResponse = "HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
 )
 
-// Receive gets the callbacks of xcron://NAME/… for a program without an address, which opens connections to the nodes. It calls
-// work for each, up to atOnce at a time. If that returns an error, the run is tried again. Once ctx is done, Receive finishes what
-// has begun, leaves the rest to others, and returns.
-func (c *Client) Receive(ctx context.Context, name string, atOnce int, work func(Run) error) error {
-	nodes, root, err := c.places()
+// Receive connects to the nodes and receives the callbacks of xcron://NAME/…, so the worker needs no listening address. It calls
+// handler for each callback, up to concurrency at a time. If handler returns an error, the run is retried. When ctx is done,
+// Receive finishes the callbacks in flight, leaves the rest to other workers, and returns.
+func (c *Client) Receive(ctx context.Context, name string, concurrency int, handler func(Run) error) error {
+	nodes, root, err := c.endpoints()
 	if err != nil {
 		return err
 	}
-	if atOnce < 1 {
-		return fmt.Errorf("atOnce is %d: a receiver takes at least one callback at a time", atOnce)
+	if concurrency < 1 {
+		return fmt.Errorf("concurrency must be at least 1, got %d", concurrency)
 	}
 	path := root + "/receivers/" + url.PathEscape(name)
-	var told atomic.Value
-	var all sync.WaitGroup
-	for at := 0; at < atOnce; at++ {
-		all.Add(1)
-		go func(at int) {
-			defer all.Done()
-			pause := 250 * time.Millisecond
-			for tries := 1; ctx.Err() == nil; tries++ {
-				node := nodes[(at+tries-1)%len(nodes)]
-				err := c.takeCallbacks(ctx, node+path, work)
+	var lastError atomic.Value
+	var wg sync.WaitGroup
+	for index := 0; index < concurrency; index++ {
+		wg.Add(1)
+		go func(index int) {
+			defer wg.Done()
+			backoff := 250 * time.Millisecond
+			for attempts := 1; ctx.Err() == nil; attempts++ {
+				node := nodes[(index+attempts-1)%len(nodes)]
+				err := c.serveConnection(ctx, node+path, handler)
 				if err == nil {
-					pause = 250 * time.Millisecond
-					told.Store("")
+					backoff = 250 * time.Millisecond
+					lastError.Store("")
 					continue
 				}
-				// All places have the same problem.
-				if problem := fmt.Sprintf("xcron: %s: %v", node, err); ctx.Err() == nil && told.Swap(problem) != problem {
+				// All slots get the same error, so log it only once.
+				if problem := fmt.Sprintf("xcron: %s: %v", node, err); ctx.Err() == nil && lastError.Swap(problem) != problem {
 					log.Print(problem)
 				}
-				if tries%len(nodes) == 0 {
-					pauseFor(ctx, pause)
-					pause = longer(pause)
+				if attempts%len(nodes) == 0 {
+					sleep(ctx, backoff)
+					backoff = nextBackoff(backoff)
 				}
 			}
-		}(at)
+		}(index)
 	}
-	all.Wait()
+	wg.Wait()
 	return nil
 }
 
-// takeCallbacks opens a connection, over which one callback comes at a time. It returns nil once that has ended.
-func (c *Client) takeCallbacks(ctx context.Context, address string, work func(Run) error) error {
-	opening, cancel := context.WithTimeout(ctx, 10*time.Second)
+// serveConnection opens a connection and handles its callbacks one at a time. It returns nil when the connection closes.
+func (c *Client) serveConnection(ctx context.Context, address string, handler func(Run) error) error {
+	connectCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	asked, err := http.NewRequestWithContext(opening, "POST", address, nil)
+	req, err := http.NewRequestWithContext(connectCtx, "POST", address, nil)
 	if err != nil {
 		return err
 	}
-	asked.Header = http.Header{"Connection": {"upgrade"}, "Upgrade": {"xcron"}}
+	req.Header = http.Header{"Connection": {"upgrade"}, "Upgrade": {"xcron"}}
 	if c.Token != "" {
-		asked.Header.Set("Authorization", "Bearer "+c.Token)
+		req.Header.Set("Authorization", "Bearer "+c.Token)
 	}
-	answer, err := connections.Do(asked)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	connection, isOpen := answer.Body.(io.ReadWriteCloser)
-	if answer.StatusCode != http.StatusSwitchingProtocols || !isOpen {
-		text, _ := io.ReadAll(answer.Body)
-		return refusal(answer.StatusCode, text, address)
+	defer resp.Body.Close()
+	connection, isOpen := resp.Body.(io.ReadWriteCloser)
+	if resp.StatusCode != http.StatusSwitchingProtocols || !isOpen {
+		text, _ := io.ReadAll(resp.Body)
+		return parseError(resp.StatusCode, text, address)
 	}
-	place := &place{connection: connection}
+	slot := &slot{connection: connection}
 	ended := make(chan struct{})
 	defer close(ended)
 	go func() {
 		select {
 		case <-ctx.Done():
-			place.leave()
+			slot.drain()
 		case <-ended:
 		}
 	}()
-	silence := time.AfterFunc(silentMax, func() { connection.Close() })
-	defer silence.Stop()
+	idleTimer := time.AfterFunc(idleTimeout, func() { connection.Close() })
+	defer idleTimer.Stop()
 	requests := bufio.NewReader(connection)
 	for isFirst := true; ; isFirst = false {
-		asked, err := http.ReadRequest(requests)
+		req, err := http.ReadRequest(requests)
 		if err != nil && isFirst && ctx.Err() == nil {
-			return fmt.Errorf("the connection has ended at once: %w", err)
+			return fmt.Errorf("the connection closed before the first request: %w", err)
 		}
 		if err != nil {
 			return nil
 		}
-		body, err := io.ReadAll(asked.Body)
-		if err != nil || !place.begin() {
+		body, err := io.ReadAll(req.Body)
+		if err != nil || !slot.acquire() {
 			return nil
 		}
-		silence.Stop()
+		idleTimer.Stop()
 		status, text := 200, ""
-		// With OPTIONS, the node asks whether this program is there.
-		if asked.Method != http.MethodOptions {
-			status, text = place.workOn(asked, body, work)
+		// An OPTIONS request is the node's liveness ping.
+		if req.Method != http.MethodOptions {
+			status, text = slot.handle(req, body, handler)
 		}
-		place.answer(status, text)
-		silence.Reset(silentMax)
+		slot.respond(status, text)
+		idleTimer.Reset(idleTimeout)
 	}
 }
 
-// place is one connection. Its callback, the signs of life meanwhile and the farewell come from several goroutines.
-type place struct {
+// slot is one connection. Separate goroutines write its responses, keep-alives and shutdown response.
+type slot struct {
 	connection io.ReadWriteCloser
 	lock       sync.Mutex
 	isBusy     bool
-	isLeaving  bool
-	hasLeft    bool
+	isDraining bool
+	isDrained  bool
 }
 
-// begin returns false if the node knows already that this request was not begun.
-func (p *place) begin() bool {
+// acquire marks the slot as busy. It returns false if the slot has already reported this request as not started.
+func (p *slot) acquire() bool {
 	p.lock.Lock()
 	defer p.lock.Unlock()
-	p.isBusy = !p.hasLeft
+	p.isBusy = !p.isDrained
 	return p.isBusy
 }
 
-func (p *place) answer(status int, text string) {
+func (p *slot) respond(status int, text string) {
 	p.lock.Lock()
 	defer p.lock.Unlock()
 	p.isBusy = false
 	const head = "HTTP/1.1 %d Answer\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: %d\r\n\r\n%s"
 	fmt.Fprintf(p.connection, head, status, len(text), text)
-	if p.isLeaving {
-		p.sayFarewell()
+	if p.isDraining {
+		p.sendShutdown()
 	}
 }
 
-func (p *place) leave() {
+func (p *slot) drain() {
 	p.lock.Lock()
 	defer p.lock.Unlock()
-	p.isLeaving = true
+	p.isDraining = true
 	if !p.isBusy {
-		p.sayFarewell()
+		p.sendShutdown()
 	}
 }
 
-func (p *place) sayFarewell() {
-	p.hasLeft = true
-	io.WriteString(p.connection, notBegun)
-	time.AfterFunc(leftFor, func() { p.connection.Close() })
+func (p *slot) sendShutdown() {
+	p.isDrained = true
+	io.WriteString(p.connection, notStartedResponse)
+	time.AfterFunc(closeDelay, func() { p.connection.Close() })
 }
 
-func (p *place) workOn(asked *http.Request, body []byte, work func(Run) error) (status int, text string) {
-	run, err := runOf(asked.Header, body, asked.RequestURI)
+func (p *slot) handle(req *http.Request, body []byte, handler func(Run) error) (status int, text string) {
+	run, err := parseRun(req.Header, body, req.RequestURI)
 	if err != nil {
 		return 500, err.Error()
 	}
 	done := make(chan struct{})
 	defer close(done)
-	go p.sayAtWork(done)
+	go p.sendKeepAlives(done)
 	defer func() {
 		if problem := recover(); problem != nil {
 			log.Printf("xcron: run %s: %v\n%s", run.ID, problem, debug.Stack())
 			status, text = 500, fmt.Sprint(problem)
 		}
 	}()
-	err = work(run)
+	err = handler(run)
 	switch {
 	case err == nil:
 		return 200, ""
@@ -803,9 +805,9 @@ func (p *place) workOn(asked *http.Request, body []byte, work func(Run) error) (
 	}
 }
 
-// sayAtWork goes on until the work is done: nodes wait only so long for a sign of life, and so do proxies on the way.
-func (p *place) sayAtWork(done <-chan struct{}) {
-	ticker := time.NewTicker(atWorkEvery)
+// sendKeepAlives runs until the handler returns, because nodes and proxies time out on a silent connection.
+func (p *slot) sendKeepAlives(done <-chan struct{}) {
+	ticker := time.NewTicker(keepAliveInterval)
 	defer ticker.Stop()
 	for {
 		select {

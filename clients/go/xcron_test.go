@@ -30,24 +30,24 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func equal(t *testing.T, found, wanted any) {
+func equal(t *testing.T, found, want any) {
 	t.Helper()
-	if !reflect.DeepEqual(found, wanted) {
-		t.Fatalf("found %#v, wanted %#v", found, wanted)
+	if !reflect.DeepEqual(found, want) {
+		t.Fatalf("got %#v, want %#v", found, want)
 	}
 }
 
-func lastRunIs(t *testing.T, task Task, state string) {
+func waitForLastRun(t *testing.T, task Task, state string) {
 	t.Helper()
-	for ends := time.Now().Add(time.Minute); time.Now().Before(ends); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if last := must(nodes.Get(ctx, task.ID)).LastRun; last != nil && last.State == state {
 			return
 		}
 	}
-	t.Fatalf("the run does not become %s", state)
+	t.Fatalf("the run did not reach the state %s", state)
 }
 
-func TestReminderIsPutMovedAndCancelledByItsKey(t *testing.T) {
+func TestPutUpdateAndCancelByKey(t *testing.T) {
 	at := time.Date(2030, 1, 1, 9, 0, 0, 0, time.FixedZone("", 3600))
 	body := map[string]any{"who": "Zoë & Ada", "number": json.Number("123456789012345678")}
 	reminder := NewTask{Schedule: At(at), Callback: Callback{URL: "xcron://nobody/", Body: body}}
@@ -73,7 +73,7 @@ func TestReminderIsPutMovedAndCancelledByItsKey(t *testing.T) {
 	equal(t, IsCode(err, "task_not_found"), true)
 }
 
-func TestChangeOfWhatWasReadIsRefusedIfSomebodyWasFaster(t *testing.T) {
+func TestConditionalUpdateRejectsStaleVersion(t *testing.T) {
 	task := must(nodes.Create(ctx, yearly))
 	equal(t, must(nodes.UpdateSeen(ctx, task, Changes{"name": "a", "ends_at": time.Now().AddDate(3, 0, 0)})).Name, "a")
 	_, err := nodes.UpdateSeen(ctx, task, Changes{"name": "b"})
@@ -81,13 +81,13 @@ func TestChangeOfWhatWasReadIsRefusedIfSomebodyWasFaster(t *testing.T) {
 	equal(t, must(nodes.Update(ctx, task.ID, Changes{"name": nil})).Name, "")
 }
 
-func TestNextRunIsSkippedOnce(t *testing.T) {
+func TestSkipIsIdempotent(t *testing.T) {
 	task := must(nodes.Create(ctx, yearly))
 	must(nodes.Skip(ctx, task.ID, *task.NextAt))
 	equal(t, must(nodes.Skip(ctx, task.ID, *task.NextAt)).Year(), task.NextAt.Year()+1)
 }
 
-func TestListHasAllPagesOfANamespace(t *testing.T) {
+func TestListPaginatesWithinNamespace(t *testing.T) {
 	mail := &Client{URL: nodes.URL, Token: nodes.Token, Namespace: "mail"}
 	many := make([]NewTask, 120)
 	for at := range many {
@@ -103,25 +103,25 @@ func TestListHasAllPagesOfANamespace(t *testing.T) {
 	equal(t, mail.List(ctx, Filter{}, func(Task) error { return enough }), enough)
 }
 
-func TestRefusalNamesItsCodeAndTheWrongFields(t *testing.T) {
+func TestErrorHasCodeAndInvalidFields(t *testing.T) {
 	wrong := yearly
 	wrong.Schedule = "never"
 	_, err := nodes.Create(ctx, wrong)
-	var refused *Error
-	equal(t, errors.As(err, &refused), true)
-	equal(t, []any{refused.Code, refused.Status, refused.Errors[0].Path}, []any{"schedule_refused", 422, "/schedule"})
+	var apiErr *Error
+	equal(t, errors.As(err, &apiErr), true)
+	equal(t, []any{apiErr.Code, apiErr.Status, apiErr.Errors[0].Path}, []any{"schedule_refused", 422, "/schedule"})
 	_, err = (&Client{URL: nodes.URL}).Create(ctx, yearly)
 	equal(t, IsCode(err, "unauthorized"), true)
 }
 
-// frozen is a node whose connections the system takes, and nobody reads what comes.
+// frozen simulates an unresponsive node: the kernel accepts connections, but the process never reads from them.
 func frozen(t *testing.T) (*net.TCPListener, string) {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { listener.Close() })
 	return listener.(*net.TCPListener), "http://" + listener.Addr().String()
 }
 
-func TestFrozenNodeIsAskedOnce(t *testing.T) {
+func TestUnresponsiveNodeGetsOneRequestBeforeFailover(t *testing.T) {
 	listener, address := frozen(t)
 	client := &Client{URL: address + ", " + nodes.URL + "/", Token: nodes.Token, TryTimeout: 200 * time.Millisecond}
 	for at := 0; at < 3; at++ {
@@ -133,26 +133,26 @@ func TestFrozenNodeIsAskedOnce(t *testing.T) {
 	equal(t, errors.Is(err, os.ErrDeadlineExceeded), true)
 }
 
-func TestLostAnswerLeavesOneTask(t *testing.T) {
-	// It passes the request on, and closes the connection without an answer.
-	forgetful := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
-		passedOn := must(http.NewRequest(request.Method, nodes.URL+request.URL.Path, request.Body))
-		passedOn.Header = request.Header
-		must(http.DefaultClient.Do(passedOn)).Body.Close()
+func TestRetryAfterLostResponseCreatesOneTask(t *testing.T) {
+	// This proxy forwards the request, then closes the connection without a response.
+	proxy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
+		forwarded := must(http.NewRequest(request.Method, nodes.URL+request.URL.Path, request.Body))
+		forwarded.Header = request.Header
+		must(http.DefaultClient.Do(forwarded)).Body.Close()
 		panic(http.ErrAbortHandler)
 	}))
-	defer forgetful.Close()
-	client := &Client{URL: forgetful.URL + "," + nodes.URL, Token: nodes.Token}
+	defer proxy.Close()
+	client := &Client{URL: proxy.URL + "," + nodes.URL, Token: nodes.Token}
 	tagged := yearly
-	tagged.Tags = []string{forgetful.URL}
+	tagged.Tags = []string{proxy.URL}
 	task := must(client.Create(ctx, tagged))
-	equal(t, nodes.List(ctx, Filter{Tag: forgetful.URL}, func(found Task) error {
+	equal(t, nodes.List(ctx, Filter{Tag: proxy.URL}, func(found Task) error {
 		equal(t, found.ID, task.ID)
 		return nil
 	}), nil)
 }
 
-func TestWhatCountsTwiceIsRepeatedOnlyIfNobodyTookIt(t *testing.T) {
+func TestNonIdempotentRequestIsRetriedOnlyIfUnsent(t *testing.T) {
 	task := must(nodes.Create(ctx, yearly))
 	closed, address := frozen(t)
 	closed.Close()
@@ -165,15 +165,15 @@ func TestWhatCountsTwiceIsRepeatedOnlyIfNobodyTookIt(t *testing.T) {
 	equal(t, must(nodes.Get(ctx, task.ID)).Name, "a")
 }
 
-func TestReceiverTakesSeveralAtATimeAndGivesBackWhatItHasNotBegun(t *testing.T) {
+func TestReceiverRunsConcurrentlyAndReleasesUnstartedCallbacks(t *testing.T) {
 	runs, both := make(chan Run, 3), make(chan bool)
-	receive := func(atOnce int, work func(Run) error) (leave func()) {
-		staying, cancel := context.WithCancel(ctx)
-		left := make(chan error)
-		go func() { left <- nodes.Receive(staying, "go", atOnce, work) }()
-		return func() { cancel(); <-left }
+	receive := func(concurrency int, handler func(Run) error) (stop func()) {
+		workerCtx, cancel := context.WithCancel(ctx)
+		stopped := make(chan error)
+		go func() { stopped <- nodes.Receive(workerCtx, "go", concurrency, handler) }()
+		return func() { cancel(); <-stopped }
 	}
-	leave := receive(2, func(run Run) error {
+	stop := receive(2, func(run Run) error {
 		select {
 		case both <- true:
 		case <-both:
@@ -186,22 +186,22 @@ func TestReceiverTakesSeveralAtATimeAndGivesBackWhatItHasNotBegun(t *testing.T) 
 	must(nodes.Run(ctx, task.ID))
 	must(nodes.RunWith(ctx, task.ID, 2))
 	first, second := <-runs, <-runs
-	leave()
+	stop()
 	bodies := []string{string(first.Body), string(second.Body)}
 	sort.Strings(bodies)
 	equal(t, bodies, []string{"1", "2"})
 	equal(t, []any{first.TaskID, first.Path, first.Attempt}, []any{task.ID, "/a?b", 1})
 	must(nodes.RunWith(ctx, task.ID, 3))
-	leave = receive(1, func(run Run) error { runs <- run; return nil })
+	stop = receive(1, func(run Run) error { runs <- run; return nil })
 	equal(t, string((<-runs).Body), "3")
-	leave()
-	lastRunIs(t, task, "succeeded")
+	stop()
+	waitForLastRun(t, task, "succeeded")
 }
 
-func TestWorkThatFailsIsTriedAgainAndWhatIsGivenUpCanBeRetried(t *testing.T) {
-	staying, cancel := context.WithCancel(ctx)
+func TestHandlerErrorIsRetriedAndGiveUpAllowsManualRetry(t *testing.T) {
+	workerCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go nodes.Receive(staying, "shop", 1, func(run Run) error {
+	go nodes.Receive(workerCtx, "shop", 1, func(run Run) error {
 		switch run.Attempt {
 		case 1:
 			return errors.New("no price")
@@ -214,23 +214,23 @@ func TestWorkThatFailsIsTriedAgainAndWhatIsGivenUpCanBeRetried(t *testing.T) {
 	})
 	task := must(nodes.Create(ctx, NewTask{Schedule: "@yearly", Callback: Callback{URL: "xcron://shop/"}, Retry: &Retry{Backoff: "1ms"}}))
 	must(nodes.Run(ctx, task.ID))
-	lastRunIs(t, task, "failed")
-	var told []string
+	waitForLastRun(t, task, "failed")
+	var excerpts []string
 	equal(t, nodes.Failures(ctx, func(failure Failure) error {
 		if failure.Task.ID != task.ID {
 			return nil
 		}
 		for _, attempt := range failure.Execution.Attempts {
-			told = append(told, attempt.Excerpt)
+			excerpts = append(excerpts, attempt.Excerpt)
 		}
 		_, err := nodes.Retry(ctx, failure.Execution)
 		return err
 	}), nil)
-	equal(t, told, []string{"no price", "no shop", "the card is not valid: given up"})
-	lastRunIs(t, task, "succeeded")
+	equal(t, excerpts, []string{"no price", "no shop", "the card is not valid: given up"})
+	waitForLastRun(t, task, "succeeded")
 }
 
-func TestSignedCallbackIsVerifiedAndItsLongJobReported(t *testing.T) {
+func TestSignedCallbackIsVerifiedAndJobIsReported(t *testing.T) {
 	runs := make(chan Run, 1)
 	secret := os.Getenv("XCRON_SECRET")
 	server := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
@@ -251,9 +251,9 @@ func TestSignedCallbackIsVerifiedAndItsLongJobReported(t *testing.T) {
 	must(nodes.Run(ctx, task.ID))
 	run := <-runs
 	equal(t, string(run.Body), "Zoë")
-	lastRunIs(t, task, "running")
+	waitForLastRun(t, task, "running")
 	equal(t, nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "running", Progress: 40}), nil)
 	equal(t, nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "succeeded"}), nil)
 	equal(t, IsCode(nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "failed"}), "report_late"), true)
-	lastRunIs(t, task, "succeeded")
+	waitForLastRun(t, task, "succeeded")
 }

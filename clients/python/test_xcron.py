@@ -1,4 +1,4 @@
-"""Tests of xcron.py with the node at XCRON_URL, whose secret `test` is in XCRON_SECRET. `npm test` runs them."""
+"""Tests xcron.py against the node at XCRON_URL, whose secret `test` is in XCRON_SECRET. `npm test` runs this file."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ YEARLY: xcron.NewTask = {"schedule": "@yearly", "callback": {"url": "xcron://nob
 
 
 def until(condition: Callable[[], object]) -> None:
-    ends = time.monotonic() + 60
+    deadline = time.monotonic() + 60
     while not condition():
-        if time.monotonic() > ends:
+        if time.monotonic() > deadline:
             raise TimeoutError
         time.sleep(0.01)
 
@@ -41,13 +41,13 @@ def free_address() -> str:
         return f"http://127.0.0.1:{server.getsockname()[1]}"
 
 
-class Quiet(BaseHTTPRequestHandler):
+class SilentHandler(BaseHTTPRequestHandler):
     def log_message(self, format: str, *args: object) -> None:
         pass
 
 
 @contextmanager
-def serving(handler: type[Quiet]) -> Iterator[str]:
+def serving(handler: type[SilentHandler]) -> Iterator[str]:
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         threading.Thread(target=server.serve_forever).start()
         yield f"http://127.0.0.1:{server.server_port}"
@@ -55,7 +55,7 @@ def serving(handler: type[Quiet]) -> Iterator[str]:
 
 
 class Tasks(unittest.TestCase):
-    def test_a_reminder_is_put_moved_and_cancelled_by_its_key(self) -> None:
+    def test_put_update_and_cancel_by_key(self) -> None:
         at = datetime(2030, 1, 1, 9, tzinfo=timezone(timedelta(hours=1)))
         reminder: xcron.NewTask = {
             "schedule": at,
@@ -73,21 +73,21 @@ class Tasks(unittest.TestCase):
             self.assertEqual(nodes.cancel("key:order 7/ä")["state"], "cancelled")
         self.assertIsNone(nodes.get("key:nobody"))
 
-    def test_a_change_of_what_was_read_is_refused_if_somebody_was_faster(self) -> None:
+    def test_conditional_update_rejects_stale_version(self) -> None:
         task = nodes.create(YEARLY)
         self.assertEqual(nodes.update(task["id"], {"name": "a"}, seen=task)["name"], "a")
-        with self.assertRaises(xcron.XcronError) as refused:
+        with self.assertRaises(xcron.XcronError) as rejected:
             nodes.update(task["id"], {"name": "b"}, seen=task)
-        self.assertEqual(refused.exception.code, "version_mismatch")
+        self.assertEqual(rejected.exception.code, "version_mismatch")
 
-    def test_the_next_run_is_skipped_once(self) -> None:
+    def test_skip_is_idempotent(self) -> None:
         task = nodes.create(YEARLY)
         for _ in range(2):
             after = nodes.skip(task["id"], task["next_at"])
         assert task["next_at"] is not None and after is not None
         self.assertEqual(after.year, task["next_at"].year + 1)
 
-    def test_a_list_has_all_pages_of_a_namespace(self) -> None:
+    def test_list_paginates_within_namespace(self) -> None:
         mail = xcron.Client(URL, token=TOKEN, namespace="mail")
         many = [{**YEARLY, "key": f"letter {at}", "tags": ["letter"]} for at in range(120)]
         nodes.call("POST", "/v1/namespaces/mail/tasks/bulk", {"tasks": many})
@@ -95,24 +95,24 @@ class Tasks(unittest.TestCase):
         self.assertEqual(len(list(mail.list(tag="letter", state="scheduled"))), 120)
         self.assertEqual({task["namespace"] for task in mail.list()}, {"mail"})
 
-    def test_a_refusal_names_its_code_and_the_wrong_fields(self) -> None:
-        with self.assertRaises(xcron.XcronError) as refused:
+    def test_error_has_code_and_invalid_fields(self) -> None:
+        with self.assertRaises(xcron.XcronError) as rejected:
             nodes.create({**YEARLY, "schedule": "never"})
-        error = refused.exception
+        error = rejected.exception
         self.assertEqual((error.code, error.status, error.errors[0]["path"]), ("schedule_refused", 422, "/schedule"))
-        self.assertIn("A crontab line has 5 fields", error.detail)
-        with self.assertRaises(xcron.XcronError) as refused:
+        self.assertIn("A cron expression has 5 fields", error.detail)
+        with self.assertRaises(xcron.XcronError) as rejected:
             xcron.Client(URL).create(YEARLY)
-        self.assertEqual(refused.exception.code, "unauthorized")
+        self.assertEqual(rejected.exception.code, "unauthorized")
 
-    def test_a_time_without_a_zone_is_refused(self) -> None:
+    def test_naive_datetime_is_rejected(self) -> None:
         with self.assertRaisesRegex(xcron.XcronError, "2030-01-01 09:00:00 has no time zone"):
             nodes.create({**YEARLY, "schedule": datetime(2030, 1, 1, 9)})
 
 
 class Nodes(unittest.TestCase):
-    def test_a_frozen_node_is_asked_once(self) -> None:
-        # The system takes the connections, and nobody reads what comes.
+    def test_unresponsive_node_gets_one_request_before_failover(self) -> None:
+        # The kernel accepts connections, but the process never reads from them.
         with socket.create_server(("127.0.0.1", 0)) as frozen:
             several = f"http://127.0.0.1:{frozen.getsockname()[1]}, {URL}/"
             client = xcron.Client(several, token=TOKEN, try_timeout=0.2)
@@ -122,9 +122,9 @@ class Nodes(unittest.TestCase):
             frozen.setblocking(False)
             self.assertRaises(BlockingIOError, frozen.accept)
 
-    def test_a_lost_answer_leaves_one_task(self) -> None:
-        class Forgetful(Quiet):
-            """Passes the request on, and closes the connection without an answer."""
+    def test_retry_after_lost_response_creates_one_task(self) -> None:
+        class DroppingProxy(SilentHandler):
+            """Forwards the request, then closes the connection without a response."""
 
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers["content-length"]))
@@ -132,11 +132,11 @@ class Nodes(unittest.TestCase):
                     node.request("POST", self.path, body, dict(self.headers))
                     node.getresponse().read()
 
-        with serving(Forgetful) as address:
+        with serving(DroppingProxy) as address:
             task = xcron.Client([address, URL], token=TOKEN).create({**YEARLY, "tags": [address]})
         self.assertEqual([one["id"] for one in nodes.list(tag=address)], [task["id"]])
 
-    def test_what_counts_twice_is_repeated_only_if_nobody_took_it(self) -> None:
+    def test_non_idempotent_request_is_retried_only_if_unsent(self) -> None:
         task = nodes.create(YEARLY)
         xcron.Client([free_address(), URL], token=TOKEN).skip(task["id"])
         with socket.create_server(("127.0.0.1", 0)) as frozen:
@@ -148,13 +148,13 @@ class Nodes(unittest.TestCase):
         assert after is not None and after["next_at"] is not None and task["next_at"] is not None
         self.assertEqual(after["next_at"].year, task["next_at"].year + 1)
 
-    def test_no_node_is_reached_in_time(self) -> None:
-        with self.assertRaisesRegex(xcron.XcronError, "there is no xcron node at"):
+    def test_call_times_out_when_no_node_is_reachable(self) -> None:
+        with self.assertRaisesRegex(xcron.XcronError, "no xcron node is reachable at"):
             xcron.Client(free_address(), timeout=0.3).get("1")
 
 
 class Callbacks(unittest.TestCase):
-    def test_a_receiver_takes_several_at_a_time_and_gives_back_what_it_has_not_begun(self) -> None:
+    def test_receiver_runs_concurrently_and_releases_unstarted_callbacks(self) -> None:
         both = threading.Barrier(2)
         runs: list[xcron.Run] = []
 
@@ -172,13 +172,13 @@ class Callbacks(unittest.TestCase):
         self.assertEqual(sorted(run.json()["n"] for run in runs), [1, 2])
         self.assertEqual({(run.task_id, run.path, run.attempt) for run in runs}, {(task["id"], "/a?b", 1)})
         nodes.run(task["id"], {"n": 3})
-        with_next = xcron.Receiver("python", runs.append, url=URL, token=TOKEN)
-        with_next.start()
+        next_receiver = xcron.Receiver("python", runs.append, url=URL, token=TOKEN)
+        next_receiver.start()
         until(lambda: len(runs) == 3)
-        with_next.stop()
+        next_receiver.stop()
         until(lambda: [run["state"] for run in nodes.executions(task["id"])] == ["succeeded"] * 3)
 
-    def test_work_that_fails_is_tried_again_and_what_is_given_up_can_be_retried(self) -> None:
+    def test_handler_error_is_retried_and_give_up_allows_manual_retry(self) -> None:
         attempts: list[int] = []
 
         def work(run: xcron.Run) -> None:
@@ -196,25 +196,25 @@ class Callbacks(unittest.TestCase):
             nodes.run(task["id"])
             until(lambda: last_state(task) == "failed")
         failure = next(one for one in nodes.failures() if one["task"]["id"] == task["id"])
-        told = [attempt["excerpt"] for attempt in failure["execution"]["attempts"]]
-        self.assertEqual(told, ["KeyError: 'price'", "the card is not valid"])
+        excerpts = [attempt["excerpt"] for attempt in failure["execution"]["attempts"]]
+        self.assertEqual(excerpts, ["KeyError: 'price'", "the card is not valid"])
         nodes.retry(failure["execution"])
         until(lambda: last_state(task) == "succeeded")
         receiver.stop()
         self.assertEqual(attempts, [1, 2, 3])
 
-    def test_a_signed_callback_is_verified_and_its_long_job_reported(self) -> None:
+    def test_signed_callback_is_verified_and_job_is_reported(self) -> None:
         runs: list[xcron.Run] = []
-        refused: list[str] = []
+        rejected: list[str] = []
 
-        class Target(Quiet):
+        class Target(SilentHandler):
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers["content-length"]))
                 for given, secret in ((body + b" ", SECRET), (body, "d3Jvbmc="), (body, SECRET)):
                     try:
                         runs.append(xcron.verify(self.headers, given, [secret]))
                     except xcron.CallbackRefused as error:
-                        refused.append(str(error))
+                        rejected.append(str(error))
                 self.send_response(202)
                 self.end_headers()
 
@@ -224,7 +224,7 @@ class Callbacks(unittest.TestCase):
             nodes.run(task["id"])
             until(lambda: last_state(task) == "running")
         [run] = runs
-        self.assertEqual((run.body.decode(), len(refused)), ("Zoë", 2))
+        self.assertEqual((run.body.decode(), len(rejected)), ("Zoë", 2))
         nodes.report(run.id, run.report_token, "running", progress=40)
         nodes.report(run.id, run.report_token, "succeeded", message="copied 5 files")
         self.assertEqual(last_state(task), "succeeded")

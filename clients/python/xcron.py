@@ -28,12 +28,13 @@ from urllib.parse import quote, urlencode, urlsplit
 
 _log = logging.getLogger("xcron")
 
-# A node asks at least every 20 s whether a receiver is there. If it does not, the network is gone.
-_SILENT_SECONDS = 60
-# So often a receiver tells the node that it is still at work.
-_AT_WORK_SECONDS = 10
-# The answer of a receiver that leaves, also to a callback that is on its way. Another one gets it at once.
-_NOT_BEGUN = b"HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+# A node pings each receiver at least every 20 s, so a longer silence indicates a network failure.
+_IDLE_TIMEOUT_SECONDS = 60
+# The interval at which a receiver notifies the node that a handler is still running.
+_KEEP_ALIVE_INTERVAL_SECONDS = 10
+# A receiver sends this response when it shuts down. It also covers a callback that is in flight, which the node
+# immediately sends to another receiver.
+_NOT_STARTED_RESPONSE = b"HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
 
 # What you say about a task, and what you hear about it. docs/http-api.md explains each field.
 
@@ -67,7 +68,7 @@ class Expected(TypedDict, total=False):
     within: str
 
 
-# The name of this field is a word of Python, so no class can have it.
+# `except` is a Python keyword, so the class syntax cannot declare this field.
 _Except = TypedDict("_Except", {"except": "Sequence[str] | None"}, total=False)
 
 
@@ -97,7 +98,7 @@ class _Settings(_Except, total=False):
 
 
 class NewTask(_Settings, total=False):
-    """A new task needs `schedule` and `callback`. A change has only the fields that change."""
+    """A new task requires `schedule` and `callback`. An update contains only the fields to change."""
 
     key: str
     schedule: Instant
@@ -182,14 +183,14 @@ class FieldError(TypedDict):
 
 
 class XcronError(Exception):
-    """A node has refused the request, or no node has answered."""
+    """A node rejected the request, or no node responded."""
 
     def __init__(self, detail: str, problem: Mapping[str, Any] | None = None, *, was_sent: bool = True) -> None:
         super().__init__(detail)
         given = problem or {}
         self.detail = detail
         self.code: str = given.get("code", "not_reached")  # docs/errors.md lists them.
-        self.status: int | None = given.get("status")  # None if no node has answered.
+        self.status: int | None = given.get("status")  # None if no node responded.
         self.errors: Sequence[FieldError] = given.get("errors", ())
         self.task_id: str | None = given.get("task_id")
         self.was_sent = was_sent
@@ -197,11 +198,12 @@ class XcronError(Exception):
 
 class Client:
     """
-    Creates and changes tasks. Each is named by its id, or as `key:` and its key.
+    Creates and updates tasks. Methods identify a task by its ID, or by `key:` followed by its key.
 
-    Without a URL, it asks the nodes that XCRON_URL or XCRON_SERVER names. With several URLs, the next node is asked when
-    one does not answer. `timeout` is for a whole call, in seconds, and `try_timeout` for each node that is asked: one
-    that works answers within 5 seconds, if only to say that nobody leads. Threads can share a client.
+    Without a URL, the client uses the nodes in XCRON_URL or XCRON_SERVER. With several URLs, it fails over to the next
+    node when one does not respond. `timeout` limits a call including its retries, in seconds. `try_timeout` limits each
+    request to a node: a healthy node responds within 5 seconds, even if only to report that there is no leader. The
+    client is thread-safe.
     """
 
     def __init__(
@@ -213,24 +215,24 @@ class Client:
         timeout: float = 30,
         try_timeout: float = 6,
     ) -> None:
-        self._nodes = _nodes_of(url)
+        self._nodes = _parse_nodes(url)
         self._first = 0
         self._headers = _authorization(token)
-        self._root = _root_of(namespace)
+        self._root = _path_prefix(namespace)
         self._timeout = timeout
         self._try_timeout = try_timeout
 
     def create(self, task: NewTask) -> Task:
-        """Creates a task. If the call has to be repeated, there is still only one."""
-        return cast(Task, self._ask("POST", f"{self._root}/tasks", task, _once(), True)[0])
+        """Creates a task. The request has an idempotency key, so its retries never create a duplicate."""
+        return cast(Task, self._send("POST", f"{self._root}/tasks", task, _idempotency(), True)[0])
 
     def put(self, key: str, task: NewTask) -> tuple[Task, Literal["created", "changed", "unchanged"]]:
-        """Creates the task with this key, or makes it match `task` exactly. Call it at each start of your program."""
-        told, headers = self._ask("PUT", self._path(f"key:{key}"), task, {}, True)
-        return told, cast(Any, headers["xcron-result"])
+        """Creates the task with this key, or updates it to match `task` exactly. Call it on every program start."""
+        result, headers = self._send("PUT", self._path(f"key:{key}"), task, {}, True)
+        return result, cast(Any, headers["xcron-result"])
 
     def get(self, task: str) -> Task | None:
-        """Returns None if there is no such task."""
+        """Returns the task, or None if it does not exist."""
         try:
             return cast(Task, self.call("GET", self._path(task)))
         except XcronError as error:
@@ -239,17 +241,17 @@ class Client:
             raise
 
     def list(self, *, tag: str | None = None, state: str | None = None, name: str | None = None) -> Iterator[Task]:
-        """All tasks that fit, page by page. `name` is a part of the name."""
-        return self._pages(f"{self._root}/tasks", {"tag": tag, "state": state, "name": name})
+        """Yields all matching tasks, fetching pages as needed. `name` matches a substring of the name."""
+        return self._paginate(f"{self._root}/tasks", {"tag": tag, "state": state, "name": name})
 
     def update(self, task: str, changes: NewTask, *, seen: Task | None = None) -> Task:
         """
-        Changes the given fields. With `seen`, the task as you have read it, this is refused if somebody else has
-        changed it since then.
+        Updates the given fields. Pass a previously read task as `seen` to make the update conditional: the node rejects
+        it if the task has changed since.
         """
         headers = {} if seen is None else {"if-match": f'"{seen["id"]}-{seen["version"]}"'}
-        # Repeated, it would be refused because of the version that it has made itself.
-        return cast(Task, self._ask("PATCH", self._path(task), changes, headers, seen is None)[0])
+        # A conditional update is not idempotent: it increments the version, so the node would reject a retry.
+        return cast(Task, self._send("PATCH", self._path(task), changes, headers, seen is None)[0])
 
     def pause(self, task: str) -> Task:
         return cast(Task, self.call("POST", f"{self._path(task)}/pause", repeatable=True))
@@ -258,39 +260,39 @@ class Client:
         return cast(Task, self.call("POST", f"{self._path(task)}/resume", repeatable=True))
 
     def run(self, task: str, body: object = None) -> Task:
-        """Runs the task once now, in addition to its schedule. This run can have a body of its own."""
+        """Runs the task once now, in addition to its schedule. `body` overrides the callback body for this run."""
         given = {} if body is None else {"body": body}
-        return cast(Task, self._ask("POST", f"{self._path(task)}/run", given, _once(), True)[0])
+        return cast(Task, self._send("POST", f"{self._path(task)}/run", given, _idempotency(), True)[0])
 
     def skip(self, task: str, at: Instant | None = None) -> datetime | None:
         """
-        Skips the next run, and returns when the one after it is due. With `at`, which is `next_at` of the task, the
-        call may be repeated without skipping another one.
+        Skips the next run and returns the due time of the following one. Passing the task's `next_at` as `at` makes the
+        call idempotent.
         """
         given = {} if at is None else {"at": at}
-        told = self.call("POST", f"{self._path(task)}/skip", given, repeatable=at is not None)
-        return cast("datetime | None", told["next_at"])
+        result = self.call("POST", f"{self._path(task)}/skip", given, repeatable=at is not None)
+        return cast("datetime | None", result["next_at"])
 
     def cancel(self, task: str) -> Task:
-        """Ends the task for good. One that is over already is returned as it is."""
+        """Ends the task permanently. If the task has already finished, returns it unchanged."""
         try:
             return cast(Task, self.call("DELETE", self._path(task)))
         except XcronError as error:
-            # Also what a second try hears if the answer to the first one was lost.
+            # A retry also gets this error if the response to the first request was lost.
             if error.code == "task_finished":
                 return cast(Task, self.call("GET", self._path(task)))
             raise
 
     def executions(self, task: str) -> Iterator[Execution]:
-        """The runs of the task, newest first."""
-        return self._pages(f"{self._path(task)}/executions", {})
+        """Yields the runs of the task, newest first."""
+        return self._paginate(f"{self._path(task)}/executions", {})
 
     def failures(self) -> Iterator[Failure]:
-        """The runs of all tasks that have failed for good, most recent first."""
-        return self._pages(f"{self._root}/dead-letters", {})
+        """Yields the permanently failed runs of all tasks, most recent first."""
+        return self._paginate(f"{self._root}/dead-letters", {})
 
     def retry(self, run: Execution) -> Task:
-        """Tries a run again that has failed for good, or that waits for its next attempt."""
+        """Retries a run that has failed permanently or is waiting for its next attempt."""
         return cast(Task, self.call("POST", f"{self._path(run['task_id'])}/executions/{run['run']}/retry"))
 
     def report(
@@ -303,72 +305,73 @@ class Client:
         message: str | None = None,
     ) -> None:
         """
-        Reports how a long job goes on or ends. `run_id` and `token` are `id` and `report_token` of its run. If the
-        error has the code `report_late`, the run is over, and the work can be stopped.
+        Reports the progress or outcome of a long-running job. `run_id` and `token` are the run's `id` and
+        `report_token`. If the error has the code `report_late`, the run has already finished and the caller can stop
+        the job.
         """
         given = {"status": status, "progress": progress, "message": message}
-        # The token of the run takes the place of that of the client.
-        self._ask("POST", f"/v1/executions/{quote(run_id, safe='')}/report", given, _authorization(token), True)
+        # The run's report token replaces the client's API token.
+        self._send("POST", f"/v1/executions/{quote(run_id, safe='')}/report", given, _authorization(token), True)
 
     def call(self, method: str, path: str, body: object = None, *, repeatable: bool | None = None) -> Any:
         """
         Any other request of docs/http-api.md, with its path from `/v1` on. Say `repeatable` if it does no harm when it
-        arrives twice. Times in the answer are datetimes.
+        arrives twice. Timestamps in the response are converted to datetimes.
         """
         may_repeat = method in ("GET", "PUT", "DELETE") if repeatable is None else repeatable
-        return self._ask(method, path, body, {}, may_repeat)[0]
+        return self._send(method, path, body, {}, may_repeat)[0]
 
     def _path(self, task: str) -> str:
         return f"{self._root}/tasks/{quote(task, safe='')}"
 
-    def _pages(self, path: str, query: Mapping[str, str | None]) -> Iterator[Any]:
-        asked = {name: value for name, value in query.items() if value is not None}
+    def _paginate(self, path: str, query: Mapping[str, str | None]) -> Iterator[Any]:
+        params = {name: value for name, value in query.items() if value is not None}
         while True:
-            page = self.call("GET", f"{path}?{urlencode(asked)}")
+            page = self.call("GET", f"{path}?{urlencode(params)}")
             yield from page["items"]
             if page["next_cursor"] is None:
                 return
-            asked["cursor"] = page["next_cursor"]
+            params["cursor"] = page["next_cursor"]
 
-    def _ask(
+    def _send(
         self, method: str, path: str, body: object, headers: Mapping[str, str], repeatable: bool
     ) -> tuple[Any, Mapping[str, str]]:
-        content = None if body is None else _json_of(body)
+        content = None if body is None else _encode_json(body)
         sent = {"content-type": "application/json", **self._headers, **headers}
-        ends = time.monotonic() + self._timeout
-        tries = 0
+        deadline = time.monotonic() + self._timeout
+        attempts = 0
         while True:
             at = self._first
-            limit = max(0.001, min(self._try_timeout, ends - time.monotonic()))
+            limit = max(0.001, min(self._try_timeout, deadline - time.monotonic()))
             try:
-                return _ask_once(self._nodes[at], limit, method, path, content, sent)
+                return _send_once(self._nodes[at], limit, method, path, content, sent)
             except XcronError as error:
-                tries += 1
-                # After 503 and 429, and without a connection, the request was certainly not carried out.
-                was_refused = error.status in (429, 503) or not error.was_sent
+                attempts += 1
+                # After a 503, a 429 or a failure to connect, the request was definitely not executed.
+                was_rejected = error.status in (429, 503) or not error.was_sent
                 is_unknown = error.status in (None, 502, 504)
-                pause = min(0.2 * 2 ** (tries // len(self._nodes)), 2)
-                if not (was_refused or (is_unknown and repeatable)) or time.monotonic() + pause >= ends:
+                backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
+                if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
                     raise
-            # Another thread may have moved on already.
+            # Another thread may have failed over already.
             if self._first == at:
                 self._first = (at + 1) % len(self._nodes)
-            if tries % len(self._nodes) == 0:
-                time.sleep(pause)
+            if attempts % len(self._nodes) == 0:
+                time.sleep(backoff)
 
 
 @dataclass(frozen=True)
 class Run:
-    """A callback."""
+    """A received callback."""
 
-    id: str  # The same for all attempts. Remember it to avoid doing the work twice.
+    id: str  # The same for all attempts. Use it to deduplicate work.
     task_id: str
     scheduled_at: datetime
-    planned_at: datetime  # The time that the schedule names. It is earlier than scheduled_at if the task has `jitter`.
+    planned_at: datetime  # The time in the schedule. It is earlier than scheduled_at if the task has `jitter`.
     last_success_at: datetime | None
     attempt: int
-    path: str  # The path and query of an `xcron://` URL. By HTTP, your server knows it.
-    headers: Mapping[str, str]  # Their names are in lower case.
+    path: str  # The path and query of an `xcron://` URL. For HTTP callbacks, get them from your server.
+    headers: Mapping[str, str]  # Header names are lowercase.
     body: bytes
 
     def json(self) -> Any:
@@ -376,12 +379,12 @@ class Run:
 
     @property
     def report_token(self) -> str:
-        """For `Client.report`, if the task has `"completion": "report"`."""
+        """The token to pass to `Client.report` if the task has `"completion": "report"`."""
         return self.headers["xcron-report-token"]
 
 
 class CallbackRefused(Exception):
-    """The request is not signed with the secret, was changed, or is too old. Answer 401."""
+    """The request is not signed with the secret, was modified, or is too old. Respond with 401."""
 
 
 class HeaderItems(Protocol):
@@ -392,31 +395,33 @@ class HeaderItems(Protocol):
 
 def verify(headers: HeaderItems, body: bytes, secret: str | Sequence[str], *, tolerance: float = 300) -> Run:
     """
-    Reads a callback that came by HTTP, and raises CallbackRefused unless it is signed with the secret. `body` is what
-    came, before anything has parsed it. Give several secrets while one replaces another.
+    Verifies and parses an HTTP callback. Raises CallbackRefused unless it is signed with the secret. `body` is the raw,
+    unparsed request body. Pass several secrets during a secret rotation.
     """
     given = {name.lower(): value for name, value in headers.items()}
-    keys = [_key_of(one) for one in ([secret] if isinstance(secret, str) else secret)]
+    keys = [_decode_secret(one) for one in ([secret] if isinstance(secret, str) else secret)]
     sent_at = given.get("webhook-timestamp", "")
     signed = f"{given.get('webhook-id', '')}.{sent_at}.".encode() + body
     signatures = given.get("webhook-signature", "").encode().split()
-    wanted = [b"v1," + base64.b64encode(hmac.digest(key, signed, "sha256")) for key in keys]
-    if not any(hmac.compare_digest(one, right) for one in signatures for right in wanted):
-        raise CallbackRefused("the request is not signed with this secret")
-    # The age is checked after the signature, because an unsigned time proves nothing.
+    expected = [b"v1," + base64.b64encode(hmac.digest(key, signed, "sha256")) for key in keys]
+    if not any(hmac.compare_digest(one, right) for one in signatures for right in expected):
+        raise CallbackRefused("the signature does not match this request and secret")
+    # The age is checked after the signature, because an unsigned timestamp proves nothing.
     if not sent_at.isdecimal() or abs(time.time() - int(sent_at)) > tolerance:
-        raise CallbackRefused(f"the callback was sent more than {tolerance:g} s ago, or the clocks differ")
-    return _run_of(given, body, "")
+        raise CallbackRefused(
+            f"the callback was sent more than {tolerance:g} s ago or in the future: check for clock skew"
+        )
+    return _parse_run(given, body, "")
 
 
 class GiveUp(Exception):
-    """Raise it in your work if another attempt is no use: the run has failed."""
+    """Raise this exception in a handler to fail the run without further attempts."""
 
 
 class Receiver:
     """
-    Gets the callbacks of `xcron://NAME/…` for a program without an address, which opens connections to the nodes.
-    `work` is called for each, in up to `at_once` threads. If it raises, the run is tried again.
+    Connects to the nodes and receives the callbacks of `xcron://NAME/…`, so the worker needs no listening address.
+    Calls the handler `work` for each callback, in up to `at_once` threads. If it raises, the run is retried.
     """
 
     def __init__(
@@ -430,23 +435,23 @@ class Receiver:
         at_once: int = 1,
     ) -> None:
         if at_once < 1:
-            raise ValueError(f"at_once is {at_once}: a receiver takes at least one callback at a time")
+            raise ValueError(f"at_once must be at least 1, got {at_once}")
         self._work = work
-        self._nodes = _nodes_of(url)
-        self._path = f"{_root_of(namespace)}/receivers/{quote(name, safe='')}"
+        self._nodes = _parse_nodes(url)
+        self._path = f"{_path_prefix(namespace)}/receivers/{quote(name, safe='')}"
         self._headers = {"connection": "upgrade", "upgrade": "xcron", **_authorization(token)}
-        self._threads = [threading.Thread(target=self._keep_place, args=(at,), daemon=True) for at in range(at_once)]
-        self._threads.append(threading.Thread(target=self._say_at_work, daemon=True))
+        self._threads = [threading.Thread(target=self._run_slot, args=(at,), daemon=True) for at in range(at_once)]
+        self._threads.append(threading.Thread(target=self._send_keep_alives, daemon=True))
         self._stopping = threading.Event()
         self._stopped = threading.Event()
-        # Wakes the threads that wait for a callback.
+        # Wakes the threads that are waiting for a callback.
         self._woken, self._waker = socket.socketpair()
         self._busy: set[socket.socket] = set()
         self._lock = threading.Lock()
-        self._told = ""
+        self._last_error = ""
 
     def run(self) -> None:
-        """Takes callbacks until SIGTERM or Ctrl-C. Then it finishes what has begun, and others get the rest."""
+        """Handles callbacks until SIGTERM or Ctrl-C, then finishes those in flight. Other workers get the rest."""
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         with suppress(KeyboardInterrupt):
             self.start()
@@ -455,12 +460,12 @@ class Receiver:
         self.stop()
 
     def start(self) -> None:
-        """Begins to take callbacks, beside whatever else your program does."""
+        """Starts handling callbacks in background threads."""
         for thread in self._threads:
             thread.start()
 
     def stop(self) -> None:
-        """Takes nothing new, and returns when everything that has begun is answered."""
+        """Stops accepting callbacks, and returns after responding to all that are in flight."""
         self._stopping.set()
         self._waker.close()
         for thread in self._threads[:-1]:
@@ -469,54 +474,54 @@ class Receiver:
         self._stopped.set()
         self._woken.close()
 
-    def _keep_place(self, at: int) -> None:
-        """Keeps one connection open, over which one callback comes at a time."""
-        pause = 0.25
-        tries = 0
+    def _run_slot(self, at: int) -> None:
+        """Keeps one connection open and handles its callbacks one at a time."""
+        backoff = 0.25
+        attempts = 0
         while not self._stopping.is_set():
-            node = self._nodes[(at + tries) % len(self._nodes)]
-            tries += 1
+            node = self._nodes[(at + attempts) % len(self._nodes)]
+            attempts += 1
             try:
                 with closing(_connection(node, 10)) as connection:
-                    self._take_callbacks(connection, urlsplit(node).path + self._path)
-                self._told = ""
-                pause = 0.25
+                    self._serve_connection(connection, urlsplit(node).path + self._path)
+                self._last_error = ""
+                backoff = 0.25
             except (OSError, HTTPException, ValueError, XcronError) as problem:
-                # All places have the same problem.
-                if self._told != str(problem):
-                    self._told = str(problem)
+                # All slots get the same error, so log it only once.
+                if self._last_error != str(problem):
+                    self._last_error = str(problem)
                     _log.warning("%s: %s", node, problem)
-                if tries % len(self._nodes) == 0:
-                    self._stopping.wait(pause)
-                    pause = min(2 * pause, 2)
+                if attempts % len(self._nodes) == 0:
+                    self._stopping.wait(backoff)
+                    backoff = min(2 * backoff, 2)
 
-    def _take_callbacks(self, connection: HTTPConnection, path: str) -> None:
+    def _serve_connection(self, connection: HTTPConnection, path: str) -> None:
         connection.request("POST", path, headers=self._headers)
         sock = connection.sock
-        answer = connection.getresponse()
-        if answer.status != 101:
-            raise _refusal(answer.status, answer.read(), "the server")
-        sock.settimeout(_SILENT_SECONDS)
-        requests = answer.fp
+        response = connection.getresponse()
+        if response.status != 101:
+            raise _parse_error(response.status, response.read(), "the server")
+        sock.settimeout(_IDLE_TIMEOUT_SECONDS)
+        requests = response.fp
         with selectors.DefaultSelector() as ready:
             ready.register(sock, selectors.EVENT_READ)
             ready.register(self._woken, selectors.EVENT_READ)
-            # The first question follows at once, and may have come together with the answer.
-            if not self._answer(sock, requests):
-                raise ConnectionError("the connection has ended at once")
-            while ready.select(_SILENT_SECONDS):
+            # The first ping follows immediately, and may already be buffered with the upgrade response.
+            if not self._handle_request(sock, requests):
+                raise ConnectionError("the connection closed before the first request")
+            while ready.select(_IDLE_TIMEOUT_SECONDS):
                 if self._stopping.is_set():
-                    sock.sendall(_NOT_BEGUN)
+                    sock.sendall(_NOT_STARTED_RESPONSE)
                     sock.settimeout(1)
                     with suppress(OSError):
                         while sock.recv(4096):
                             pass
                     return
-                if not self._answer(sock, requests):
+                if not self._handle_request(sock, requests):
                     return
 
-    def _answer(self, sock: socket.socket, requests: BufferedReader) -> bool:
-        """Answers one request. False if the connection has ended."""
+    def _handle_request(self, sock: socket.socket, requests: BufferedReader) -> bool:
+        """Handles one request. Returns False if the connection has closed."""
         line = requests.readline().decode("latin-1").split()
         if len(line) != 3:
             return False
@@ -527,15 +532,15 @@ class Receiver:
         if len(body) < length:
             return False
         status, text = 200, b""
-        if method != "OPTIONS":  # With that, the node asks whether this program is there.
+        if method != "OPTIONS":  # An OPTIONS request is the node's liveness ping.
             with self._lock:
                 self._busy.add(sock)
             try:
-                self._work(_run_of(headers, body, path))
+                self._work(_parse_run(headers, body, path))
             except GiveUp as reason:
                 status, text = 422, str(reason).encode()
             except (Exception, SystemExit) as error:
-                _log.exception("run %s has failed", headers.get("webhook-id"))
+                _log.exception("run %s failed", headers.get("webhook-id"))
                 status, text = 500, f"{type(error).__name__}: {error}".encode()
             with self._lock:
                 self._busy.discard(sock)
@@ -543,16 +548,16 @@ class Receiver:
         sock.sendall(f"{head}\r\n\r\n".encode() + text)
         return True
 
-    def _say_at_work(self) -> None:
-        """Nodes wait only so long for a sign of life, and so do proxies on the way."""
-        while not self._stopped.wait(_AT_WORK_SECONDS):
+    def _send_keep_alives(self) -> None:
+        """Sends keep-alives while handlers run, because nodes and proxies time out on a silent connection."""
+        while not self._stopped.wait(_KEEP_ALIVE_INTERVAL_SECONDS):
             with self._lock:
                 for sock in self._busy:
                     with suppress(OSError):
                         sock.sendall(b"HTTP/1.1 102 Processing\r\n\r\n")
 
 
-def _nodes_of(url: str | Sequence[str] | None) -> Sequence[str]:
+def _parse_nodes(url: str | Sequence[str] | None) -> Sequence[str]:
     known = (os.environ.get("XCRON_URL"), os.environ.get("XCRON_SERVER"), "http://127.0.0.1:8000")
     given = next(one for one in (url, *known) if one)
     nodes = [one.strip().rstrip("/") for one in (given.split(",") if isinstance(given, str) else given)]
@@ -562,7 +567,7 @@ def _nodes_of(url: str | Sequence[str] | None) -> Sequence[str]:
     return nodes
 
 
-def _root_of(namespace: str | None) -> str:
+def _path_prefix(namespace: str | None) -> str:
     if namespace is None:
         return "/v1"
     if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}", namespace) is None:
@@ -576,8 +581,8 @@ def _authorization(token: str | None) -> Mapping[str, str]:
     return {} if token is None else {"authorization": f"Bearer {token}"}
 
 
-def _once() -> Mapping[str, str]:
-    """A request that is repeated with the same key has no further effect."""
+def _idempotency() -> Mapping[str, str]:
+    """Returns a new idempotency key header. A duplicate request with the same key has no effect."""
     return {"idempotency-key": str(uuid.uuid4())}
 
 
@@ -586,29 +591,29 @@ def _connection(node: str, timeout: float) -> HTTPConnection:
     return (HTTPSConnection if parts.scheme == "https" else HTTPConnection)(parts.netloc, timeout=timeout)
 
 
-def _ask_once(
+def _send_once(
     node: str, timeout: float, method: str, path: str, content: bytes | None, headers: Mapping[str, str]
 ) -> tuple[Any, Mapping[str, str]]:
     with closing(_connection(node, timeout)) as connection:
         try:
             connection.connect()
         except OSError as error:
-            raise XcronError(f"there is no xcron node at {node}: {error}", was_sent=False) from error
+            raise XcronError(f"no xcron node is reachable at {node}: {error}", was_sent=False) from error
         try:
             connection.request(method, urlsplit(node).path + path, content, headers)
-            answer = connection.getresponse()
-            text = answer.read()
+            response = connection.getresponse()
+            text = response.read()
         except (OSError, HTTPException) as error:
-            raise XcronError(f"the node at {node} does not answer: {error}") from error
-    if answer.status >= 300:
-        raise _refusal(answer.status, text, node)
+            raise XcronError(f"the node at {node} did not respond: {error}") from error
+    if response.status >= 300:
+        raise _parse_error(response.status, text, node)
     try:
-        return _with_times(json.loads(text)), {name.lower(): value for name, value in answer.headers.items()}
+        return _parse_times(json.loads(text)), {name.lower(): value for name, value in response.headers.items()}
     except ValueError:
-        raise _refusal(answer.status, text, node) from None
+        raise _parse_error(response.status, text, node) from None
 
 
-def _refusal(status: int, text: bytes, node: str) -> XcronError:
+def _parse_error(status: int, text: bytes, node: str) -> XcronError:
     try:
         problem = json.loads(text)
         return XcronError(problem["detail"], {**problem, "status": status})
@@ -616,52 +621,52 @@ def _refusal(status: int, text: bytes, node: str) -> XcronError:
         return XcronError(f"the server at {node} (status {status}) is not an xcron node", {"status": status})
 
 
-def _json_of(body: object) -> bytes:
-    return json.dumps(body, ensure_ascii=False, allow_nan=False, default=_text_of).encode()
+def _encode_json(body: object) -> bytes:
+    return json.dumps(body, ensure_ascii=False, allow_nan=False, default=_encode_datetime).encode()
 
 
-def _text_of(value: object) -> str:
-    """The text of a datetime in JSON, which has none."""
+def _encode_datetime(value: object) -> str:
+    """Serializes a datetime, for which JSON has no type."""
     if not isinstance(value, datetime):
-        raise TypeError(f"{value!r} cannot be written as JSON")
+        raise TypeError(f"{value!r} is not JSON serializable")
     if value.tzinfo is None:
         remedy = "add .astimezone() if it is local time, or .replace(tzinfo=timezone.utc) if it is UTC"
-        # With the status that a node would answer, because programs hand it on.
+        # Use the status that a node would return, because callers forward it.
         problem = {"code": "validation_failed", "status": 400}
         raise XcronError(f"{value} has no time zone: {remedy}", problem, was_sent=False)
     return value.astimezone(timezone.utc).isoformat(timespec="milliseconds")
 
 
-def _with_times(value: Any) -> Any:
-    """Turns the times of an answer into datetimes. Bodies and headers stay as their owner has written them."""
+def _parse_times(value: Any) -> Any:
+    """Converts the timestamps in a response to datetimes. Callback bodies and headers are user data and stay as is."""
     if isinstance(value, list):
-        return [_with_times(one) for one in value]
+        return [_parse_times(one) for one in value]
     if not isinstance(value, dict):
         return value
     return {
         name: one
         if name in ("body", "headers")
-        else _time_of(one)
+        else _parse_time(one)
         if isinstance(one, str) and (name in ("at", "next", "through") or name.endswith("_at"))
-        else _with_times(one)
+        else _parse_times(one)
         for name, one in value.items()
     }
 
 
-def _time_of(text: str) -> datetime:
-    # Before 3.11, Python does not know the Z.
+def _parse_time(text: str) -> datetime:
+    # Before Python 3.11, fromisoformat does not accept the Z suffix.
     return datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
-def _run_of(headers: Mapping[str, str], body: bytes, path: str) -> Run:
+def _parse_run(headers: Mapping[str, str], body: bytes, path: str) -> Run:
     scheduled_at = headers["xcron-scheduled-at"]
     last_success_at = headers.get("xcron-last-success-at")
     return Run(
         id=headers["webhook-id"],
         task_id=headers["xcron-task-id"],
-        scheduled_at=_time_of(scheduled_at),
-        planned_at=_time_of(headers.get("xcron-planned-at", scheduled_at)),
-        last_success_at=None if last_success_at is None else _time_of(last_success_at),
+        scheduled_at=_parse_time(scheduled_at),
+        planned_at=_parse_time(headers.get("xcron-planned-at", scheduled_at)),
+        last_success_at=None if last_success_at is None else _parse_time(last_success_at),
         attempt=int(headers["xcron-attempt"]),
         path=path,
         headers=headers,
@@ -669,13 +674,13 @@ def _run_of(headers: Mapping[str, str], body: bytes, path: str) -> Run:
     )
 
 
-def _key_of(secret: str) -> bytes:
-    """Secrets are base64, with or without `whsec_` before it."""
+def _decode_secret(secret: str) -> bytes:
+    """Decodes a base64 secret, with or without the prefix `whsec_`."""
     text = secret.strip().removeprefix("whsec_").rstrip("=").replace("-", "+").replace("_", "/")
     try:
         key = base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
     except ValueError:
         key = b""
     if not key:
-        raise ValueError("the secret must be base64, as `openssl rand -base64 32` prints it")
+        raise ValueError("the secret must be base64, with or without the prefix whsec_")
     return key
