@@ -1,4 +1,4 @@
-# Three nodes and the three routed NATS servers between them, on one machine: to try, and to read for three machines.
+# Three nodes and a cluster of three NATS servers on one machine, for evaluation and as a template for three machines.
 #   cp env.example .env, fill it, docker compose up --detach     (docs/docker.md)
 name: xcron
 
@@ -13,7 +13,7 @@ x-nats: &nats
     interval: 5s
 
 x-routes: &routes
-  # In quotation marks: NATS reads the value as if it stood in nats.conf, where 12e34f is a broken number.
+  # Quoted because NATS parses the value as nats.conf syntax, where 12e34f is a malformed number.
   NATS_PASSWORD: '"${XCRON_NATS_PASSWORD:?set it in .env}"'
   NATS_ROUTE_1: nats://route:${XCRON_NATS_PASSWORD:?set it in .env}@nats1:6222
   NATS_ROUTE_2: nats://route:${XCRON_NATS_PASSWORD:?set it in .env}@nats2:6222
@@ -22,9 +22,9 @@ x-routes: &routes
 x-xcron: &xcron
   image: xcron
   build: { context: ../.., dockerfile: ops/Dockerfile }
-  # Not "always": a node that ended with 70 or 74 is to be looked at. After a restart of the machine, "docker compose up --detach".
+  # Not "always": exit codes 70 and 74 need an operator's attention. After a reboot, run "docker compose up --detach".
   restart: "on-failure:3"
-  # A stop waits up to 35 s for callbacks on their way. With another XCRON_STOP_TIMEOUT, this is to be 25 s longer than that.
+  # Graceful shutdown waits up to 35 s for in-flight callbacks. Keep this value 25 s above XCRON_STOP_TIMEOUT.
   stop_grace_period: 60s
   networks: [bus, clients]
   depends_on:
@@ -68,7 +68,7 @@ services:
     ports: ["127.0.0.1:8003:8000"]
     volumes: ["n3:/var/lib/xcron"]
 
-# Only the NATS servers can route to each other, and only the nodes can speak to them.
+# Only the NATS servers can route to each other, and only the nodes can connect to them.
 networks:
   routes: { internal: true }
   bus: { internal: true }

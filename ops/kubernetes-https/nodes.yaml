@@ -8,7 +8,7 @@ spec:
       containers:
         - name: xcron
           env:
-            # Nothing here may refer to another variable: kustomize puts these first, and they would not be known yet.
+            # These values must not reference other variables: kustomize puts them first, before the others are defined.
             - { name: SCHEME, value: https }
             - { name: XCRON_TLS_CERT, value: /etc/xcron/tls/tls.crt }
             - { name: XCRON_TLS_KEY, value: /etc/xcron/tls/tls.key }

@@ -1,4 +1,4 @@
-# The three NATS servers through which the nodes of xcron.yaml talk.
+# The three NATS servers through which the nodes in xcron.yaml communicate.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -26,7 +26,7 @@ data:
     cluster {
       name: xcron
       port: 6222
-      # Whoever routes here hears all: the nodes on the same network must not.
+      # A route receives all messages, so the nodes on the same network must not be able to open one.
       authorization { user: route, password: $NATS_PASSWORD }
       routes: [ $NATS_ROUTE_1, $NATS_ROUTE_2, $NATS_ROUTE_3 ]
     }
@@ -37,7 +37,7 @@ metadata:
   name: nats
 spec:
   clusterIP: None
-  # The servers look for each other before they are ready.
+  # The servers must discover each other before they are ready.
   publishNotReadyAddresses: true
   selector: { app: nats }
   ports:
@@ -86,7 +86,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: PASSWORD
               valueFrom: { secretKeyRef: { name: xcron, key: nats-password } }
-            # In quotation marks: NATS reads the value as if it stood in nats.conf, where 12e34f is a broken number.
+            # Quoted because NATS parses the value as nats.conf syntax, where 12e34f is a malformed number.
             - { name: NATS_PASSWORD, value: '"$(PASSWORD)"' }
             - { name: NATS_ROUTE_1, value: "nats://route:$(PASSWORD)@nats-0.nats:6222" }
             - { name: NATS_ROUTE_2, value: "nats://route:$(PASSWORD)@nats-1.nats:6222" }

@@ -1,5 +1,5 @@
 # Three nodes of xcron. docs/kubernetes.md says how to build the image and make the secret.
-# Clients use the service "xcron", which any node answers.
+# Clients use the service "xcron", which routes to any node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,7 @@ spec:
   ports:
     - { name: http, port: 8000 }
 ---
-# Gives each node a name that the others can reach. It leads to a node that is not ready, too.
+# Gives each node a DNS name for its peers. The name resolves even when the node is not ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,7 +21,7 @@ spec:
   ports:
     - { name: http, port: 8000 }
 ---
-# Three nodes go on without one of them, and not without two.
+# A three-node cluster tolerates the loss of one node, but not two.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -37,20 +37,20 @@ metadata:
 spec:
   replicas: 3
   serviceName: xcron-nodes
-  # The cluster is founded when all three are there, so none may wait for another to be ready.
+  # Bootstrap requires all three nodes, so no pod may wait for another to become ready.
   podManagementPolicy: Parallel
   selector: { matchLabels: { app: xcron } }
   template:
     metadata:
       labels: { app: xcron }
     spec:
-      # Kubernetes would set variables such as XCRON_PORT, which look like settings.
+      # Kubernetes would otherwise inject variables such as XCRON_PORT, which look like xcron settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # A stop waits up to 35 s for callbacks on their way, and begins 5 s late (preStop). With another XCRON_STOP_TIMEOUT, this is to
-      # be 30 s longer than that.
+      # Graceful shutdown starts after 5 s (preStop) and waits up to 35 s for in-flight callbacks. Keep this value 30 s above
+      # XCRON_STOP_TIMEOUT.
       terminationGracePeriodSeconds: 65
-      # By default, every name of a target would be looked up in four domains of the cluster first.
+      # By default, the resolver would try four cluster search domains first for every target hostname.
       dnsConfig: { options: [{ name: ndots, value: "2" }] }
       securityContext:
         runAsNonRoot: true
@@ -65,7 +65,7 @@ spec:
           labelSelector: { matchLabels: { app: xcron } }
       containers:
         - name: xcron
-          # Name the image in your own registry.
+          # Set this to the image in your own registry.
           image: xcron:0.2.0
           env:
             - { name: SCHEME, value: http }
@@ -74,9 +74,9 @@ spec:
             - { name: XCRON_PEERS, value: "xcron-0,xcron-1,xcron-2" }
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
-            # With the namespace, so that pods of other ones reach it too: callbacks that report later get this address.
+            # Includes the namespace so that pods in other namespaces can resolve it: jobs send their reports to this URL.
             - { name: XCRON_HTTP_URL, value: "$(SCHEME)://$(XCRON_NODE_ID).xcron-nodes.$(NAMESPACE).svc:8000" }
-            # Not the volume itself, which may hold a folder lost+found.
+            # Use a subdirectory, because the volume root may contain lost+found.
             - { name: XCRON_DATA_DIR, value: /var/lib/xcron/data }
             - { name: XCRON_SECRETS_DIR, value: /etc/xcron/secrets }
             - { name: XCRON_NATS_URL, value: "nats://nats-0.nats:4222,nats://nats-1.nats:4222,nats://nats-2.nats:4222" }
@@ -89,9 +89,9 @@ spec:
               valueFrom: { secretKeyRef: { name: xcron, key: api-token } }
           ports:
             - { name: http, containerPort: 8000 }
-          # The services need a moment to learn that this pod goes. Until then they still send requests here.
+          # Services keep routing requests to a terminating pod until the endpoint removal has propagated.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
-          # A node answers /livez as soon as its data is open, which takes longer if a damaged state is made anew.
+          # A node responds to /livez once its data is open, which takes longer if it has to rebuild a corrupt state.
           startupProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 5
@@ -100,8 +100,8 @@ spec:
             httpGet: { path: /livez, port: http }
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node is ready when it has caught up, and only then an upgrade goes on to the next one. Without a leader no node is
-          # ready. That is no reason to restart one.
+          # A node is ready once it has caught up, and a rolling upgrade waits for that before it replaces the next node. Without
+          # a leader no node is ready, which is not a reason to restart one.
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 5

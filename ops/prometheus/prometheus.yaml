@@ -1,4 +1,4 @@
-# How Prometheus asks xcron, and where its rules are. One job for each cluster: the rules compare the nodes of a job.
+# Scrape configuration and rule files for xcron. Use one job per cluster, because the rules compare the nodes of a job.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -8,7 +8,7 @@ rule_files:
 
 scrape_configs:
   - job_name: xcron
-    # /metrics asks for the API token where the node has one (leave this out where it has none).
+    # /metrics requires the API token if the node has one. Otherwise, omit this setting.
     authorization:
       credentials_file: /etc/prometheus/xcron-token
     static_configs:
