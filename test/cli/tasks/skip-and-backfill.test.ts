@@ -76,7 +76,7 @@ test('task preview accepts a schedule with timing options, or an existing task',
   );
   assert.match(
     out,
-    /2027-01-02T09:00:00\+00:00 {2}except: not on 2027-01-01\n.*2027-01-04.*max_runs: this is the last one$/,
+    /2027-01-02T09:00:00\+00:00 {2}except: not on 2027-01-01\n.*2027-01-04.*max_runs: this is the last run$/,
   );
   const own = await run('preview', 'key:report', '--count', '1');
   assert.match(own.out, /2027-01-01T01:00:00\.000Z/);
