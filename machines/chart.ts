@@ -42,7 +42,6 @@ interface Transition {
   readonly guard?: unknown;
   readonly actions: readonly unknown[];
 }
-type Transitions = ReadonlyMap<string, readonly Transition[]>;
 
 export function buildChart(name: string, machine: AnyStateMachine): Chart {
   const { root } = machine;
@@ -54,7 +53,7 @@ export function buildChart(name: string, machine: AnyStateMachine): Chart {
   };
   const states = Object.values(root.states).map((state): ChartState => {
     const selfTransitions: ChartTransition[] = [];
-    for (const { event, transition } of iterateTransitions(state.transitions as unknown as Transitions)) {
+    for (const { event, transition } of iterateTransitions(state)) {
       const to = transition.target?.[0]?.key ?? state.key;
       const move = toChartTransition(event, transition);
       if (to === state.key) selfTransitions.push(move);
@@ -64,28 +63,38 @@ export function buildChart(name: string, machine: AnyStateMachine): Chart {
       id: state.key,
       description: state.description ?? '',
       isFinal: state.type === 'final',
-      entry: state.entry.map(nameOf),
-      exit: state.exit.map(nameOf),
+      entry: [...state.entry.map(nameOf).filter(isOwnAction), ...state.invoke.map(({ src }) => `invoke ${src}`)],
+      exit: state.exit.map(nameOf).filter(isOwnAction),
       selfTransitions,
     };
   });
-  for (const { event, transition } of iterateTransitions(root.transitions as unknown as Transitions)) {
+  for (const { event, transition } of iterateTransitions(root)) {
     for (const { key } of transition.target ?? []) addEdge(null, key, toChartTransition(event, transition));
   }
   return { name, initial: root.initial.target[0]?.key ?? '', states, arrows: [...arrows.values()] };
 }
 
-function* iterateTransitions(
-  transitions: Transitions,
+/** Yields the transitions of a state. An eventless transition has the event `always`. */
+export function* iterateTransitions(
+  state: AnyStateMachine['root'],
 ): Generator<{ readonly event: string; readonly transition: Transition }> {
-  for (const [event, all] of transitions) for (const transition of all) yield { event, transition };
+  for (const transition of state.always ?? []) yield { event: 'always', transition };
+  for (const [type, all] of state.transitions)
+    for (const transition of all) yield { event: formatEventType(type), transition };
 }
+
+/** Shortens the events that XState generates to `done`, `error` and `after DELAY`. */
+export const formatEventType = (type: string): string =>
+  type.replace(/^xstate\.(done|error)\.actor\..*/, '$1').replace(/^xstate\.after\.(\w+)\..*/, 'after $1');
 
 const toChartTransition = (event: string, { guard, actions }: Transition): ChartTransition => ({
   event,
   guard: guard === undefined ? null : nameOf(guard),
   actions: actions.map(nameOf),
 });
+
+/** XState adds entry and exit actions to start and cancel the timers of delayed transitions. */
+const isOwnAction = (name: string): boolean => !name.startsWith('xstate.');
 
 function nameOf(value: unknown): string {
   if (typeof value === 'string') return value;

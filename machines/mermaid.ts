@@ -1,4 +1,5 @@
 import type { AnyStateMachine } from 'xstate';
+import { iterateTransitions } from './chart.ts';
 
 /**
  * Renders a flat state machine as a Mermaid state diagram. The diagram is derived from the machine definition, so it
@@ -10,13 +11,11 @@ export function toMermaid(machine: AnyStateMachine): string {
   for (const state of Object.values(root.states)) {
     // Events with the same target state share one edge.
     const labels = new Map<string, string[]>();
-    for (const [event, transitions] of state.transitions) {
-      for (const transition of transitions) {
-        const target = transition.target?.[0]?.key ?? state.key;
-        const guard = nameOf(transition.guard);
-        const label = guard === null ? event : `${event} [${guard}]`;
-        labels.set(target, [...(labels.get(target) ?? []), label]);
-      }
+    for (const { event, transition } of iterateTransitions(state)) {
+      const target = transition.target?.[0]?.key ?? state.key;
+      const guard = nameOf(transition.guard);
+      const label = guard === null ? event : `${event} [${guard}]`;
+      labels.set(target, [...(labels.get(target) ?? []), label]);
     }
     for (const [target, events] of labels) lines.push(`  ${state.key} --> ${target}: ${events.join(', ')}`);
     if (state.type === 'final') lines.push(`  ${state.key} --> [*]`);

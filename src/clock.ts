@@ -15,6 +15,24 @@ export interface Clock {
   nextTurn(run: () => void): void;
 }
 
+/** Resolves after `ms`, or as soon as `signal` aborts. */
+export const sleep = (clock: Pick<Clock, 'setTimer'>, ms: number, signal?: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    const finish = (): void => {
+      timer.cancel();
+      signal?.removeEventListener('abort', finish);
+      resolve();
+    };
+    const timer = clock.setTimer(ms, finish);
+    signal?.addEventListener('abort', finish);
+  });
+
+/** Adapts a clock to the interface through which XState schedules delayed transitions. */
+export const toActorClock = (clock: Pick<Clock, 'setTimer'>) => ({
+  setTimeout: (run: () => void, delayMs: number): Timer => clock.setTimer(delayMs, run),
+  clearTimeout: (timer: Timer): void => timer.cancel(),
+});
+
 export const waitForNextTurn = (clock: Clock): Promise<void> => new Promise((resolve) => clock.nextTurn(resolve));
 
 /**

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../clock.ts';
+import { sleep } from '../clock.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
@@ -8,7 +9,6 @@ import type { Replica } from '../replication/replica.ts';
 import { type SizedRpcMessage, withSize } from '../rpc/messages.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import {
-  DRAIN_ACK_TIMEOUT_MS,
   DRAIN_ANNOUNCE_INTERVAL_MS,
   DRAIN_PROPAGATION_MS,
   LEADERSHIP_TRANSFER_RETRY_MS,
@@ -35,13 +35,13 @@ export class Drainer {
   readonly #leadershipTransfer: LeadershipTransfer;
   /** Peers that are shutting down, with the incarnation that announced it. Later incarnations are not affected. */
   readonly #drainingPeers = new Map<MemberId, number>();
-  #isShuttingDown = false;
   /**
    * The last log index in each peer's acknowledgement. If that peer is the leader, this node has no claim after that
    * index.
    */
   readonly #claimsThrough = new Map<MemberId, LogIndex>();
-  #timer: Timer | null = null;
+  /** The timer that repeats the announcement. Null until this node announces its shutdown. */
+  #announcement: Timer | null = null;
 
   constructor(options: DrainerOptions) {
     this.#options = options;
@@ -50,7 +50,7 @@ export class Drainer {
     this.#leadershipTransfer = new LeadershipTransfer({
       replica,
       clock,
-      shouldTransfer: () => this.#isShuttingDown || lacksState() || this.#isDrained(self.split('/')[0] ?? ''),
+      shouldTransfer: () => this.#announcement !== null || lacksState() || this.#isDrained(self.split('/')[0] ?? ''),
       mayLead: (member) => !this.isDraining(member) && !this.#isDrained(member.nodeId),
     });
   }
@@ -59,7 +59,7 @@ export class Drainer {
   isDraining(member: Member): boolean {
     const id = memberIdOf(member);
     const { replica, meta } = this.#options;
-    if (id === replica.core.self) return this.#isShuttingDown;
+    if (id === replica.core.self) return this.#announcement !== null;
     const announcedIncarnation = this.#drainingPeers.get(id);
     return announcedIncarnation !== undefined && announcedIncarnation === meta().nodes[member.nodeId]?.incarnation;
   }
@@ -83,24 +83,20 @@ export class Drainer {
     this.#leadershipTransfer.poll();
   }
 
-  /**
-   * Starts draining for a shutdown. Resolves when this node is no longer the leader, or when no other node can take
-   * over.
-   */
-  async start(): Promise<void> {
-    const { replica, clock } = this.#options;
-    const wait = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
-    this.#isShuttingDown = true;
-    replica.enqueue({ type: 'retire' });
+  /** Announces this node's shutdown until `stop`. The node gets no more claims, and does not campaign. */
+  announceShutdown(): void {
+    this.#options.replica.enqueue({ type: 'retire' });
     this.#announce();
-    // Wait for announcements from peers that are shutting down too. Transferring leadership to one of them would take
-    // longer than just stopping.
-    await wait(DRAIN_PROPAGATION_MS);
-    await this.#leadershipTransfer.transferNow();
-    // Claims assigned before the leader saw the announcement should still be sent from here. Releasing them would make
-    // them late.
-    const untilMs = clock.monotonicMs() + DRAIN_ACK_TIMEOUT_MS;
-    while (this.#isAwaitingClaims && clock.monotonicMs() < untilMs) await wait(DRAIN_PROPAGATION_MS);
+  }
+
+  /** Resolves when this node is no longer the leader, or when no other node can take over. */
+  transferLeadership(): Promise<void> {
+    return this.#leadershipTransfer.transferNow();
+  }
+
+  /** Resolves when this node has applied every claim that the leader assigned before it saw the announcement. */
+  async awaitClaims(signal: AbortSignal): Promise<void> {
+    while (this.#isAwaitingClaims && !signal.aborted) await sleep(this.#options.clock, DRAIN_PROPAGATION_MS);
   }
 
   get #isAwaitingClaims(): boolean {
@@ -112,7 +108,7 @@ export class Drainer {
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#announcement?.cancel();
   }
 
   #announce(): void {
@@ -120,7 +116,7 @@ export class Drainer {
     const { configuration, self } = replica.core;
     const message = withSize({ kind: 'retiring', incarnation });
     for (const member of allMemberIds(configuration)) if (member !== self) send(member, message);
-    this.#timer = clock.setTimer(DRAIN_ANNOUNCE_INTERVAL_MS, () => this.#announce());
+    this.#announcement = clock.setTimer(DRAIN_ANNOUNCE_INTERVAL_MS, () => this.#announce());
   }
 
   #isDrained(nodeId: string): boolean {
@@ -178,7 +174,7 @@ class LeadershipTransfer {
       // If a candidate does not take over, try the next.
       const nodeId = candidates[attempts % candidates.length];
       if (nodeId !== undefined && (await replica.transferTo(nodeId)).kind === 'done') return;
-      await new Promise<void>((resolve) => clock.setTimer(LEADERSHIP_TRANSFER_RETRY_MS, resolve));
+      await sleep(clock, LEADERSHIP_TRANSFER_RETRY_MS);
     }
   }
 

@@ -1,4 +1,9 @@
-import type { Clock, Timer } from '../clock.ts';
+import { type Actor, fromCallback } from 'xstate';
+import { fencingMachine } from '../../machines/fencing.ts';
+import type { MachineHost } from '../../machines/host.ts';
+import { createHostedActor, runToCompletion, step } from '../../machines/host.ts';
+import type { Clock } from '../clock.ts';
+import { sleep } from '../clock.ts';
 import type { NodeDeps, NodeEvents } from '../node/dependencies.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { Transport } from '../transport/transport.ts';
@@ -14,6 +19,9 @@ export interface DuplicateProcessMonitorOptions {
   readonly meta: () => StateMeta;
   readonly transport: Pick<Transport, 'detectDuplicateProcess'>;
   readonly clock: Clock;
+  readonly machineHost: MachineHost;
+  readonly stopSignal: AbortSignal;
+  readonly failed: (error: Error) => void;
   /**
    * Called once. From now on this process must make no promises, and the next incarnation must exceed this one (I8).
    * Returns false if the node could not persist that its next incarnation must not vote.
@@ -24,19 +32,21 @@ export interface DuplicateProcessMonitorOptions {
 
 export class DuplicateProcessMonitor {
   readonly #options: DuplicateProcessMonitorOptions;
-  /** Whether the duplicate process is still running. Null if none was detected. */
-  #isRunning: boolean | null = null;
-  #isStopped = false;
-  #timer: Timer | null = null;
+  /** Null until a duplicate process is detected. */
+  #fencing: Actor<typeof fencingMachine> | null = null;
 
   constructor(options: DuplicateProcessMonitorOptions) {
     this.#options = options;
   }
 
+  get isFenced(): boolean {
+    return this.#fencing !== null;
+  }
+
   /** Describes the duplicate process for the health report. Null if none was detected. */
   get description(): string | null {
-    if (this.#isRunning === null) return null;
-    return `another process ${this.#isRunning ? 'is running' : 'has run'} as this node, so the other nodes ignore this process`;
+    if (this.#fencing === null) return null;
+    return `another process ${this.#fencing.getSnapshot().matches('waiting') ? 'is running' : 'has run'} as this node, so the other nodes ignore this process`;
   }
 
   /** Checks whether the state records a later incarnation of this node. */
@@ -49,23 +59,28 @@ export class DuplicateProcessMonitor {
 
   /** Called when the peers have seen this incarnation of a duplicate process. */
   handleDuplicate(incarnation: number): void {
-    if (this.#isRunning !== null) return;
-    this.#isRunning = false;
-    if (this.#options.fence(incarnation)) void this.#poll();
-    else this.#options.events.fencingFailed();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-  }
-
-  async #poll(): Promise<void> {
-    const { transport, clock, events } = this.#options;
-    const isRunning = await transport.detectDuplicateProcess();
-    if (this.#isStopped) return;
-    if (!isRunning || !this.#isRunning) events.duplicateProcessDetected(isRunning);
-    this.#isRunning = isRunning;
-    if (isRunning) this.#timer = clock.setTimer(DUPLICATE_PROCESS_POLL_INTERVAL_MS, () => void this.#poll());
+    if (this.#fencing !== null) return;
+    const { transport, clock, machineHost, stopSignal, fence, events, failed } = this.#options;
+    const machine = fencingMachine.provide({
+      actors: {
+        fence: fromCallback(({ sendBack }) => {
+          const mayRestart = fence(incarnation);
+          // Reported here, because a shutdown that the failure started may end the machine first.
+          if (!mayRestart) events.fencingFailed();
+          sendBack({ type: mayRestart ? 'FENCED' : 'FENCING_FAILED' });
+        }),
+        probeDuplicate: step(() => transport.detectDuplicateProcess()),
+        awaitDuplicateExit: step(async (signal) => {
+          do await sleep(clock, DUPLICATE_PROCESS_POLL_INTERVAL_MS, signal);
+          while (!signal.aborted && (await transport.detectDuplicateProcess()));
+        }),
+      },
+      actions: {
+        reportWaiting: () => events.duplicateProcessDetected(true),
+        requestRestart: () => events.duplicateProcessDetected(false),
+      },
+    });
+    this.#fencing = createHostedActor(machine, machineHost);
+    runToCompletion(this.#fencing, stopSignal).catch(failed);
   }
 }

@@ -1,10 +1,15 @@
 import { BASE_IN_FLIGHT } from '../delivery/limits.ts';
-import type { SharedDeps } from '../node/context.ts';
+import type { NodeDeps } from '../node/dependencies.ts';
+import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { InFlightLimit } from '../rpc/messages.ts';
 
-type InFlightLimitsOptions = Pick<SharedDeps, 'core' | 'identity' | 'maxInFlight'>;
+interface InFlightLimitsOptions {
+  readonly core: RaftCore;
+  readonly identity: NodeDeps['identity'];
+  readonly maxInFlight?: number | undefined;
+}
 
 /**
  * Tracks each member's limit of requests in flight, from which the leader derives how many claims the member may get.

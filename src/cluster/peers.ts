@@ -20,12 +20,16 @@ import { RPC_OUTBOX_BYTES_MAX, RPC_OUTBOX_MESSAGES_MAX } from './limits.ts';
 interface PeersOptions {
   readonly transport: Transport;
   readonly clock: ClusterClock;
+  /** Called for a malformed message, which is dropped and counted. */
+  readonly dropped: (from: MemberId, cause: string) => void;
+}
+
+/** The handlers of everything that arrives from other nodes. */
+interface PeersListener {
   readonly take: (input: Input) => void;
   readonly onMessage: (from: MemberId, rpcMessage: RpcMessage) => void;
   readonly onDiscovery: (message: unknown) => void;
   readonly onFenced: (incarnation: number) => void;
-  /** Called for a malformed message, which is dropped and counted. */
-  readonly dropped: (from: MemberId, cause: string) => void;
 }
 
 export class Peers {
@@ -39,17 +43,20 @@ export class Peers {
 
   constructor(options: PeersOptions) {
     this.#options = options;
-    const { transport, take } = options;
     this.failureDetector = new FailureDetector(options);
-    transport.listen({
-      received: (from, batch, incarnation) => this.#handleBatch(from, batch, incarnation),
+  }
+
+  listen(listener: PeersListener): void {
+    const { take, onDiscovery, onFenced } = listener;
+    this.#options.transport.listen({
+      received: (from, batch, incarnation) => this.#handleBatch(listener, from, batch, incarnation),
       unreachable: (peer) => take({ type: 'unreachable', peer }),
       absent: (peer) => {
         this.failureDetector.forget(peer);
         take({ type: 'absent', peer });
       },
-      onDiscovery: (message) => options.onDiscovery(message),
-      onFenced: (incarnation) => options.onFenced(incarnation),
+      onDiscovery,
+      onFenced,
     });
   }
 
@@ -129,8 +136,13 @@ export class Peers {
     }
   }
 
-  #handleBatch(from: MemberId, { raft, notes, clockMs, clusterMs }: PeerBatch, incarnation?: number): void {
-    const { clock, take, onMessage, dropped } = this.#options;
+  #handleBatch(
+    { take, onMessage }: PeersListener,
+    from: MemberId,
+    { raft, notes, clockMs, clusterMs }: PeerBatch,
+    incarnation?: number,
+  ): void {
+    const { clock, dropped } = this.#options;
     this.failureDetector.recordContact(from, incarnation);
     if (!clock.addSample(from, clockMs, raft.some(isLeaderMessage) ? clusterMs : null))
       dropped(from, 'invalid timestamp');

@@ -1,7 +1,6 @@
 import { hash } from 'node:crypto';
 import type { Clock, Timer } from '../clock.ts';
 import { createHistogram, type HistogramRecorder } from '../histogram.ts';
-import type { SharedDeps } from '../node/context.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
 import { nominalFireMs } from '../schedule/next-fire.ts';
@@ -42,7 +41,7 @@ interface DispatcherOptions {
   readonly sender: Sender;
   readonly clock: Clock;
   readonly self: Required<ClaimHolder>;
-  readonly identity: Pick<SharedDeps['identity'], 'clusterId'>;
+  readonly identity: { readonly clusterId: string };
   readonly lease: Lease;
   readonly health: { breakerOf(definition: Task['definition']): object | null };
   readonly planner: Pick<SchedulePlanner, 'resolveCalendars'>;
@@ -57,7 +56,7 @@ interface DispatcherOptions {
   readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean) => void;
   readonly failed: (error: Error) => void;
   /** This node's in-flight request limit. */
-  readonly maxInFlight?: number;
+  readonly maxInFlight?: number | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
   /** Returns this node's advertised HTTP URL, or null if it has none. */

@@ -13,8 +13,6 @@ interface SendLeaseOptions {
   readonly confirm: () => Promise<boolean>;
   /** Whether this is a single-node cluster, which has no failover and needs no lease. */
   readonly isSingleNode: () => boolean;
-  /** Whether there is anything to send. */
-  readonly isNeeded: () => boolean;
 }
 
 export class SendLease {
@@ -23,9 +21,15 @@ export class SendLease {
   #isRenewing = false;
   #timer: Timer | null = null;
   #waiting: ((held: boolean) => void)[] = [];
+  #isNeeded = (): boolean => false;
 
   constructor(options: SendLeaseOptions) {
     this.#options = options;
+  }
+
+  /** Keeps the lease renewed in the background while there is anything to send. */
+  renewWhile(isNeeded: () => boolean): void {
+    this.#isNeeded = isNeeded;
   }
 
   get isHeld(): boolean {
@@ -75,7 +79,7 @@ export class SendLease {
     if (this.#timer !== null) return;
     this.#timer = this.#options.clock.setTimer(SEND_LEASE_RENEW_MS, () => {
       this.#timer = null;
-      if (!this.#options.isNeeded()) return;
+      if (!this.#isNeeded()) return;
       this.#renew();
       this.#armTimer();
     });

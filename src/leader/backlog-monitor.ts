@@ -1,6 +1,7 @@
 import type { Clock } from '../clock.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
+import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
 /** A queue counts as backlogged once its oldest run is overdue by this much. */
 export const BACKLOG_AGE_MS = 10_000;
@@ -15,42 +16,29 @@ interface BacklogMonitorOptions {
   readonly onQueueBehind: (queue: QueueStats, ageMs: number) => void;
 }
 
-/**
- * Reports a backlogged queue, at most once a minute. It is polled after each turn of the leader, so it needs no timer.
- */
-export class BacklogMonitor {
+/** Leader service that reports a backlogged queue, at most once a minute. */
+export class BacklogMonitor implements LeaderService {
+  readonly name = 'backlog-monitor';
+  readonly intervalMs = BACKLOG_POLL_INTERVAL_MS;
   readonly #options: BacklogMonitorOptions;
-  #isLeader = false;
-  /** The time of the next poll, by the monotonic clock. */
-  #nextPollAtMs = Number.NEGATIVE_INFINITY;
+  /** The time of the last warning, by the monotonic clock. */
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: BacklogMonitorOptions) {
     this.#options = options;
   }
 
-  start(): void {
-    this.#isLeader = true;
-    // After downtime, every missed run is overdue. A new leader gets time to send these runs before it warns.
-    this.#nextPollAtMs = Math.max(this.#nextPollAtMs, this.#options.clock.monotonicMs() + BACKLOG_AGE_MS);
+  /** After downtime, every missed run is overdue. A new leader gets time to send these runs before it warns. */
+  get firstDelayMs(): number {
+    return Math.max(BACKLOG_AGE_MS, this.#warnedAtMs + BACKLOG_WARNING_INTERVAL_MS - this.#options.clock.monotonicMs());
   }
 
-  stop(): void {
-    this.#isLeader = false;
-  }
-
-  afterTurn(): void {
-    if (!this.#isLeader) return;
-    const monotonicMs = this.#options.clock.monotonicMs();
-    if (monotonicMs >= this.#nextPollAtMs) this.#nextPollAtMs = monotonicMs + this.#poll();
-  }
-
-  /** Returns the delay until the next poll. */
-  #poll(): number {
+  run(): NextDelayMs {
     const { clock, scheduler, onQueueBehind } = this.#options;
     const nowMs = clock.nowMs();
     const cutoffMs = nowMs - BACKLOG_AGE_MS;
     const { oldestQueuedAtMs } = scheduler;
-    if (oldestQueuedAtMs === null || oldestQueuedAtMs > cutoffMs) return BACKLOG_POLL_INTERVAL_MS;
+    if (oldestQueuedAtMs === null || oldestQueuedAtMs > cutoffMs) return;
     const behind = scheduler
       .queueStats()
       .filter((queue) => queue.oldestDueAtMs <= cutoffMs && !isReportedElsewhere(queue));
@@ -58,6 +46,7 @@ export class BacklogMonitor {
     const queue = findOldest(behind.filter((candidate) => !isThrottled(candidate))) ?? findOldest(behind);
     if (queue === undefined) return BACKLOG_SCAN_INTERVAL_MS;
     onQueueBehind(queue, nowMs - queue.oldestDueAtMs);
+    this.#warnedAtMs = clock.monotonicMs();
     return BACKLOG_WARNING_INTERVAL_MS;
   }
 }

@@ -14,6 +14,7 @@ import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TaskEvent } from '../tasks/event.ts';
 import { diffMembers, findRequester } from '../tasks/member-changes.ts';
 import { HISTORY_POLL_INTERVAL_MS, MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from './limits.ts';
+import type { LeaderService } from './service-runner.ts';
 
 export interface HistoryRecorderOptions {
   readonly identity: NodeDeps['identity'];
@@ -28,14 +29,10 @@ export interface HistoryRecorderOptions {
  * diffs the committed configuration against the recorded members, so a new leader records whatever its predecessor
  * missed. No other operation waits for these records.
  */
-export class HistoryRecorder {
+export class HistoryRecorder implements LeaderService {
+  readonly name = 'history-recorder';
+  readonly intervalMs = HISTORY_POLL_INTERVAL_MS;
   readonly #options: HistoryRecorderOptions;
-  /** Incremented on each start and stop, which cancels the work of an earlier term. */
-  #epoch = 0;
-  /** True while this node is not the leader, or a proposal is in flight. */
-  #isSuspended = true;
-  /** The time of the next poll, unless the configuration changes first. */
-  #nextPollAtMs = 0;
   #lastConfiguration: Configuration | null = null;
   #nextPresencePollAtMs = 0;
   #isElectionRecorded = false;
@@ -46,39 +43,33 @@ export class HistoryRecorder {
     this.#options = options;
   }
 
-  start(): void {
-    this.#epoch += 1;
-    this.#isSuspended = false;
-    this.#nextPollAtMs = 0;
+  onTermStarted(): void {
     this.#nextPresencePollAtMs = 0;
     this.#isElectionRecorded = false;
     this.#respondingAgain.clear();
   }
 
-  stop(): void {
-    this.#epoch += 1;
-    this.#isSuspended = true;
+  /** A membership change is recorded at once, because the next one may follow within the interval. */
+  isDue(): boolean {
+    return this.#committedConfiguration !== this.#lastConfiguration;
   }
 
-  afterTurn(): void {
+  run(signal: AbortSignal): Promise<void> | undefined {
     const { replica, identity } = this.#options;
-    const { core } = replica;
-    if (this.#isSuspended) return;
-    const configuration = configurationAt(core.configurations, core.commitIndex)?.configuration ?? null;
-    if (configuration === this.#lastConfiguration && core.monotonicMs < this.#nextPollAtMs) return;
-    this.#nextPollAtMs = core.monotonicMs + HISTORY_POLL_INTERVAL_MS;
+    const configuration = this.#committedConfiguration;
     this.#lastConfiguration = configuration;
     // Members below this feature level cannot apply history events.
-    if (configuration === null || featureLevelOf(configuration) < FEATURE_LEVELS.clusterHistory) return;
+    if (configuration === null || featureLevelOf(configuration) < FEATURE_LEVELS.clusterHistory) return undefined;
     const events = [...this.#electionEvents(configuration), ...this.#membershipEvents(configuration)];
-    if (events.length === 0) return;
-    const epoch = this.#epoch;
-    this.#isSuspended = true;
-    void proposeAsync(replica, { requires: [], events, by: `node:${identity.nodeId}` }).then(({ kind }) => {
-      if (this.#epoch !== epoch) return;
-      this.#isSuspended = false;
-      if (kind === 'applied') this.#isElectionRecorded = true;
+    if (events.length === 0) return undefined;
+    return proposeAsync(replica, { requires: [], events, by: `node:${identity.nodeId}` }).then(({ kind }) => {
+      if (kind === 'applied' && !signal.aborted) this.#isElectionRecorded = true;
     });
+  }
+
+  get #committedConfiguration(): Configuration | null {
+    const { configurations, commitIndex } = this.#options.replica.core;
+    return configurationAt(configurations, commitIndex)?.configuration ?? null;
   }
 
   #electionEvents({ members }: Configuration): readonly TaskEvent[] {

@@ -47,19 +47,7 @@ export const PRECLAIM_MARK_DUE_AFTER_MS = 1_000;
 export const RECLAIM_BATCH_SIZE = 256;
 /** The page size for listing open claims. One node cannot have more. */
 export const OPEN_CLAIMS_PAGE_SIZE = 1_024;
-export const HOUSEKEEPING_INTERVAL_MS = 5_000;
 export const RETENTION_BATCH_SIZE = 100;
-/**
- * The log is compacted when it exceeds both LOG_BYTES_MAX and this fraction of the state's size. Each compaction copies
- * the state, so the fraction keeps compactions rare.
- */
-export const LOG_SHARE_MAX = 1 / 4;
-export const LOG_BYTES_MAX = 64 * 1_024 * 1_024;
-export const COMPACT_ROWS = 2_000;
-/** The state is snapshotted, and thereby verified, at least this often. */
-export const SNAPSHOT_INTERVAL_MS = 24 * 3_600_000;
-/** The delay after a failed snapshot, whose most likely cause is a full disk. */
-export const COMPACTION_RETRY_MS = 60_000;
 /** The maximum number of dead letters retained per task, regardless of their age. */
 export const DEAD_LETTERS_PER_TASK_MAX = 1_000;
 /** The maximum number of tasks that are tracked for having too many dead letters. */

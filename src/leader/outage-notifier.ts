@@ -1,17 +1,21 @@
-import type { SharedDeps } from '../node/context.ts';
+import type { Clock } from '../clock.ts';
+import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
 import type { RetryQueues, WatchedRun } from '../scheduler/breaker/retry-queues.ts';
 import { Route } from '../scheduler/breaker/route.ts';
+import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
-import type { RecordedOutage } from '../tasks/entities.ts';
+import type { RecordedOutage, StateMeta } from '../tasks/entities.ts';
 import type { Precondition } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TargetsChanged, TaskCreated, WaitingTold } from '../tasks/event.ts';
+import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { OUTAGES_KEPT } from '../tasks/limits.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/outage.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../tasks/outage-notification.ts';
-import type { TaskDefinition } from '../tasks/task.ts';
+import type { TaskDefinition, TaskId } from '../tasks/task.ts';
 import {
   BACKLOG_NOTIFY_AFTER_MS,
   BACKLOG_RECIPIENTS_MAX,
@@ -21,12 +25,18 @@ import {
   RECOVERY_NOTIFY_AFTER_MS,
   ROUTE_NOTIFICATION_INTERVAL_MS,
 } from './limits.ts';
+import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
-interface OutageNotifierOptions
-  extends Pick<
-    SharedDeps,
-    'clock' | 'events' | 'identity' | 'meta' | 'notificationFormat' | 'onTargetUrl' | 'health' | 'replica' | 'taskIdAt'
-  > {
+interface OutageNotifierOptions {
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly events: Pick<NodeEvents, 'targetsChanged'>;
+  readonly identity: { readonly nodeId: string };
+  readonly meta: () => StateMeta;
+  readonly notificationFormat: NotificationFormat;
+  readonly onTargetUrl: string | null;
+  readonly health: TargetHealth;
+  readonly replica: Replica;
+  readonly taskIdAt: (nowMs: number) => TaskId;
   readonly retries: Pick<RetryQueues, 'listWatched'>;
 }
 
@@ -37,23 +47,19 @@ const ROUTE_OUTAGES_MAX = (3 / 4) * OUTAGES_KEPT;
  * Leader service that records outages and recoveries of targets in the log, and creates their notifications. It diffs
  * the in-memory target health against the stored outages, so each change is reported once, even across a failover.
  */
-export class OutageNotifier {
+export class OutageNotifier implements LeaderService {
+  readonly name = 'outage-notifier';
+  readonly intervalMs = OUTAGE_POLL_INTERVAL_MS;
   readonly #options: OutageNotifierOptions;
-  /** Incremented on each start and stop, which cancels the work of an earlier term. */
-  #epoch = 0;
-  #nextPollAtMs = Number.POSITIVE_INFINITY;
   #ownersCheckedAtMs = 0;
   /** When the routes of each origin last caused a notification. */
   readonly #routesNotifiedAtMs = { down: new Map<string, number>(), back: new Map<string, number>() };
-  isProposing = false;
 
   constructor(options: OutageNotifierOptions) {
     this.#options = options;
   }
 
-  start(): void {
-    this.#epoch += 1;
-    this.#nextPollAtMs = 0;
+  onTermStarted(): void {
     const stored = this.#options.meta().outages ?? [];
     const nowMs = this.#options.clock.nowMs();
     // The time of a notification is not stored, and the rate limit may have delayed it by one interval.
@@ -64,35 +70,24 @@ export class OutageNotifier {
     }
   }
 
-  stop(): void {
-    this.#epoch += 1;
-    this.#nextPollAtMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** The time of the next recovery notification, by the wall clock. Null if none is pending. */
-  get nextAtMs(): number | null {
+  /** Whether the next run will report a recovery. */
+  get hasPendingRecovery(): boolean {
     const { clock, health } = this.#options;
-    const nowMs = clock.nowMs();
-    if (!health.isLeading || this.#findEndedOutages(health.outages, nowMs).back.length === 0) return null;
-    return Math.ceil(nowMs + Math.max(1, this.#nextPollAtMs - clock.monotonicMs()));
+    return health.isLeading && this.#findEndedOutages(health.outages, clock.nowMs()).back.length > 0;
   }
 
-  afterTurn(): void {
-    const { clock, events, meta, notificationFormat, onTargetUrl: url = null, health, replica } = this.#options;
+  run(): NextDelayMs | Promise<NextDelayMs> {
+    const { clock, events, meta, notificationFormat, onTargetUrl: url, health, replica } = this.#options;
     const { core } = replica;
     // Until `health` has restored the stored outages, they would appear to have ended.
-    if (core.monotonicMs < this.#nextPollAtMs || !health.isLeading) return;
-    this.#nextPollAtMs = core.monotonicMs + OUTAGE_POLL_INTERVAL_MS;
+    if (!health.isLeading) return 0;
     if (featureLevelOf(core.configuration) < FEATURE_LEVELS.outages) return;
     const nowMs = clock.nowMs();
     const { outages } = health;
     const { back, abandoned } = this.#findEndedOutages(outages, nowMs);
     const changes = { down: this.#findNewlyDown(outages, nowMs), back };
     const hasChanges = changes.down.length + back.length > 0;
-    if (!hasChanges && abandoned.length === 0) {
-      this.#notifyOwners(meta().outages ?? [], nowMs);
-      return;
-    }
+    if (!hasChanges && abandoned.length === 0) return this.#notifyOwners(meta().outages ?? [], nowMs);
     const notifications =
       url === null || !hasChanges
         ? []
@@ -104,7 +99,7 @@ export class OutageNotifier {
     const forsaken = abandoned.map(({ target }) => target);
     const down = [...changes.down, ...this.#findNested(changes.down, [...back, ...abandoned])];
     const event = { type: 'TargetsChanged', down, back, ...(forsaken.length === 0 ? {} : { forsaken }) } as const;
-    this.#propose(event, requires, notifications, () => {
+    return this.#propose(event, requires, notifications, () => {
       this.#recordRouteNotifications('down', changes.down, nowMs);
       this.#recordRouteNotifications('back', back, nowMs);
       events.targetsChanged(changes, nowMs);
@@ -205,8 +200,8 @@ export class OutageNotifier {
   }
 
   /** Notifies the owners of runs that have waited a long time, once per notification URL and outage. */
-  #notifyOwners(stored: readonly RecordedOutage[], nowMs: number): void {
-    if (Math.abs(nowMs - this.#ownersCheckedAtMs) < OUTAGE_NOTIFICATION_INTERVAL_MS) return;
+  #notifyOwners(stored: readonly RecordedOutage[], nowMs: number): Promise<NextDelayMs> | undefined {
+    if (Math.abs(nowMs - this.#ownersCheckedAtMs) < OUTAGE_NOTIFICATION_INTERVAL_MS) return undefined;
     this.#ownersCheckedAtMs = nowMs;
     for (const [target, runs] of Map.groupBy(this.#options.retries.listWatched(), (run) => run.target)) {
       const outage = stored.find((one) => one.target === target.name);
@@ -215,22 +210,25 @@ export class OutageNotifier {
       if (notifications.size === 0) continue;
       const urls = [...notifications.keys()];
       const requires = outage === undefined ? [] : [requireOutageKnown(true)(outage)];
-      this.#propose({ type: 'WaitingTold', target: target.name, urls }, requires, [...notifications.values()], () => {
-        for (const url of urls) target.notified.add(url);
-      });
-      return;
+      return this.#propose(
+        { type: 'WaitingTold', target: target.name, urls },
+        requires,
+        [...notifications.values()],
+        () => {
+          for (const url of urls) target.notified.add(url);
+        },
+      );
     }
+    return undefined;
   }
 
-  /**
-   * Proposes the event together with its notifications, which are tasks. Polling pauses until the proposal completes.
-   */
-  #propose(
+  /** Proposes the event together with its notifications, which are tasks. Resolves to the delay before the next run. */
+  async #propose(
     event: TargetsChanged | WaitingTold,
     requires: readonly Precondition[],
     notifications: readonly TaskDefinition[],
-    done: () => void = () => undefined,
-  ): void {
+    onApplied: () => void,
+  ): Promise<NextDelayMs> {
     const { clock, identity, replica, taskIdAt } = this.#options;
     const nowMs = clock.nowMs();
     const created = notifications.map(
@@ -238,15 +236,9 @@ export class OutageNotifier {
     );
     const areNew = created.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId }));
     const pair = { requires: [...requires, ...areNew], events: [event, ...created], by: `node:${identity.nodeId}` };
-    const epoch = this.#epoch;
-    this.#nextPollAtMs = Number.POSITIVE_INFINITY;
-    this.isProposing = true;
-    void proposeAsync(replica, pair).then(({ kind }) => {
-      this.isProposing = false;
-      if (kind === 'applied') done();
-      const delayMs = kind === 'applied' ? OUTAGE_NOTIFICATION_INTERVAL_MS : OUTAGE_POLL_INTERVAL_MS;
-      if (this.#epoch === epoch) this.#nextPollAtMs = replica.core.monotonicMs + delayMs;
-    });
+    if ((await proposeAsync(replica, pair)).kind !== 'applied') return;
+    onApplied();
+    return OUTAGE_NOTIFICATION_INTERVAL_MS;
   }
 }
 

@@ -1,12 +1,8 @@
-import { type Clock, type Timer, waitForNextTurn } from '../clock.ts';
-import { maxCompactableIndex } from '../raft/compaction.ts';
-import { configurationAt, featureLevelOf } from '../raft/membership.ts';
-import type { Configuration, LogIndex, Term } from '../raft/types.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import { HOUSEKEEPING_INTERVAL_MS } from '../replication/limits.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
-import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { ageCutoffMs } from '../tasks/clock-jumps.ts';
 import type { EntryContent, LogDecision } from '../tasks/entry.ts';
@@ -21,194 +17,44 @@ import {
 import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { excessTombstoneRange, rowOfTaskKey, taskKeyOf } from '../tasks/task-key.ts';
-import {
-  COMPACT_ROWS,
-  COMPACTION_RETRY_MS,
-  DEAD_LETTER_CANDIDATES_MAX,
-  DEAD_LETTERS_PER_TASK_MAX,
-  HOUSEKEEPING_INTERVAL_MS,
-  LOG_BYTES_MAX,
-  LOG_SHARE_MAX,
-  RETENTION_BATCH_SIZE,
-  SNAPSHOT_INTERVAL_MS,
-} from './limits.ts';
+import { DEAD_LETTER_CANDIDATES_MAX, DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE } from './limits.ts';
+import type { LeaderService } from './service-runner.ts';
 
-/**
- * Periodic maintenance. The leader enforces retention through committed events, and every node compacts its own log.
- */
-interface HousekeeperOptions {
-  readonly clock: Clock;
+interface RetentionOptions {
   readonly projection: Projection;
   readonly replica: Replica;
-  readonly leadership: Leadership;
+  readonly firstDelayMs: number | undefined;
+  /** Retention ends when a shutdown begins, although the term continues. */
+  readonly stopSignal: AbortSignal;
   /** Retention is suspended while the clock may be wrong. */
   readonly isClockReliable: () => boolean;
-  readonly compact: LogCompactor;
-  readonly failed: (error: Error) => void;
 }
 
-export class Housekeeper {
-  readonly #options: HousekeeperOptions;
-  readonly #deadLetters = new DeadLetterPruner();
-  #timer: Timer | null = null;
-  #round: Promise<void> = Promise.resolve();
-  #stopped = false;
+/** Leader service that deletes data past its retention period. */
+export class Retention implements LeaderService {
+  readonly name = 'retention';
+  readonly intervalMs = HOUSEKEEPING_INTERVAL_MS;
+  readonly firstDelayMs: number;
+  /** Every node passes it each applied entry, so that a new leader knows the candidates. */
+  readonly deadLetters = new DeadLetterPruner();
+  readonly #options: RetentionOptions;
 
-  constructor(options: HousekeeperOptions) {
+  constructor(options: RetentionOptions) {
     this.#options = options;
+    this.firstDelayMs = options.firstDelayMs ?? HOUSEKEEPING_INTERVAL_MS;
   }
 
-  /** Called on every node for each entry. */
-  applied(content: EntryContent): void {
-    this.#deadLetters.applied(content);
-  }
-
-  start(afterMs = HOUSEKEEPING_INTERVAL_MS): void {
-    const { clock, failed } = this.#options;
-    this.#timer = clock.setTimer(afterMs, () => {
-      this.#round = this.#runRound().then(
-        () => {
-          if (!this.#stopped) this.start();
-        },
-        (error: Error) => {
-          if (!this.#stopped) failed(error);
-        },
-      );
-    });
-  }
-
-  stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
-  }
-
-  /** Resolves when the current round has finished. */
-  idle(): Promise<void> {
-    return this.#round;
-  }
-
-  async #runRound(): Promise<void> {
-    const { projection, replica, leadership, isClockReliable } = this.#options;
-    while (
-      leadership.mayDecide &&
-      isClockReliable() &&
-      !this.#stopped &&
-      (await enforceRetention(projection, replica, this.#deadLetters))
-    ) {
-      // Repeat while a batch was not enough.
-    }
-    if (!this.#stopped) await this.#compact(false);
-  }
-
-  /** Compacts the log at an operator's request, after the current round. */
-  compactNow(): Promise<CompactionProblem> {
-    const compacted = this.#round.then(() => this.#compact(true));
-    this.#round = compacted.then(
-      () => {},
-      (error: Error) => this.#options.failed(error),
-    );
-    return compacted;
-  }
-
-  #compact(force: boolean): Promise<CompactionProblem> {
-    const { compact, replica } = this.#options;
-    const { core } = replica;
-    return compact(
-      {
-        compactableThrough: (index) => maxCompactableIndex(core, index),
-        configurationAt: (index) => configurationAt(core.configurations, index)?.configuration ?? { members: [] },
-        compacted: (index, term) => replica.enqueue({ type: 'compacted', index, term }),
-      },
-      () => this.#stopped,
-      force,
-    );
-  }
-}
-
-interface CompactionOptions {
-  readonly log: LogStore;
-  readonly projection: Projection;
-  readonly snapshotFile: string;
-  readonly stateBytes: () => number;
-  readonly clock: Clock;
-  /** Called if the snapshot failed. The log then stays as it is, and the node continues. */
-  readonly onPostponed: (error: Error) => void;
-}
-
-/**
- * The interface from log compaction to Raft: how much of the log other members still need, which configuration was in
- * effect at an index, and which entries have been deleted.
- */
-export interface CompactionBounds {
-  compactableThrough(index: LogIndex): LogIndex;
-  configurationAt(index: LogIndex): Configuration;
-  compacted(index: LogIndex, term: Term): void;
-}
-
-/** The reason why the log was not compacted. Null if it was, or if it is small enough. */
-type CompactionProblem = string | null;
-
-/**
- * Compacts the log. `isStopping` is checked between batches. `force` compacts regardless of the log's size, for an
- * operator.
- */
-export type LogCompactor = (
-  bounds: CompactionBounds,
-  isStopping: () => boolean,
-  force?: boolean,
-) => Promise<CompactionProblem>;
-
-/**
- * Log compaction. Before entries are deleted, a snapshot of the resulting state is on disk, so a lost state file can be
- * rebuilt from the snapshot and the remaining log. A snapshot's cost grows with the state, so a larger state allows a
- * longer log.
- *
- * A snapshot is also taken soon after each start, and daily. Each one is verified before it gets its final name, which
- * verifies the state too. This finds and repairs corruption that no read would detect, for example in the index of due
- * tasks.
- */
-export function createCompaction(options: CompactionOptions): LogCompactor {
-  const { log, projection, snapshotFile, stateBytes, clock, onPostponed } = options;
-  let notBeforeMs = 0;
-  let nextSnapshotAtMs = 0;
-  let snapshotIndex = 0;
-  return async (bounds, isStopping, force = false) => {
-    const isShort = log.sizeBytes <= Math.max(LOG_BYTES_MAX, stateBytes() * LOG_SHARE_MAX);
-    const nowMs = clock.monotonicMs();
-    if (!force && nowMs < notBeforeMs) return null;
-    // Do not compact while a member still needs these entries: that would copy the whole state each time, and free
-    // nothing.
-    const shouldCompact = (force || !isShort) && bounds.compactableThrough(projection.appliedIndex) > log.base.index;
-    // Installing another member's snapshot restarts the log, which older local snapshots no longer reach. Without a new
-    // snapshot, the state would be the only copy on this disk.
-    const hasSnapshot = nowMs < nextSnapshotAtMs && snapshotIndex >= log.base.index;
-    if (!shouldCompact && hasSnapshot) return null;
-    let index: LogIndex;
+  async run(signal: AbortSignal): Promise<void> {
+    const { projection, replica, isClockReliable, stopSignal } = this.#options;
+    const mayDelete = (): boolean => !signal.aborted && !stopSignal.aborted && isClockReliable();
     try {
-      ({ index } = await projection.copyTo(snapshotFile));
+      while (mayDelete() && (await enforceRetention(projection, replica, this.deadLetters))) {
+        // Repeat while a batch was not enough.
+      }
     } catch (error) {
-      notBeforeMs = clock.monotonicMs() + COMPACTION_RETRY_MS;
-      const problem = error instanceof Error ? error : new Error(String(error));
-      if (!isStopping()) onPostponed(problem);
-      return problem.message;
+      if (!stopSignal.aborted) throw error;
     }
-    nextSnapshotAtMs = nowMs + SNAPSHOT_INTERVAL_MS;
-    snapshotIndex = index;
-    if (!shouldCompact) return null;
-    const through = bounds.compactableThrough(index);
-    const term = log.termAt(through);
-    if (isStopping()) return 'the node is stopping';
-    if (term === undefined || through <= log.base.index) return null;
-    const configuration = bounds.configurationAt(through);
-    let more = log.compact(through, configuration, COMPACT_ROWS);
-    // The log's base advances with the first deleted batch. From now on, Raft must not request older entries.
-    bounds.compacted(through, term);
-    while (more && !isStopping()) {
-      await waitForNextTurn(clock);
-      more = log.compact(through, configuration, COMPACT_ROWS);
-    }
-    return null;
-  };
+  }
 }
 
 /**

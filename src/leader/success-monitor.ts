@@ -1,5 +1,9 @@
-import type { SharedDeps } from '../node/context.ts';
+import type { Clock } from '../clock.ts';
+import type { NotificationAppender } from '../delivery/outcome-deciders.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
 import {
   DEADLINE_ROWS_FROM_MS,
@@ -15,25 +19,31 @@ import {
 } from '../tasks/success-deadline.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { SUCCESS_CHECK_PAGE_SIZE, SUCCESS_CHECK_RETRY_MS, SUCCESS_CHECK_RUNS_MAX } from './limits.ts';
+import type { LeaderService } from './service-runner.ts';
 
-type SuccessMonitorOptions = Pick<
-  SharedDeps,
-  'clock' | 'failed' | 'identity' | 'planner' | 'projection' | 'replica' | 'appendNotifications'
->;
+interface SuccessMonitorOptions {
+  readonly clock: Clock;
+  readonly planner: SchedulePlanner;
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly appendNotifications: NotificationAppender;
+}
+
+export const SUCCESS_MONITOR = 'success-monitor';
 
 /**
  * Leader service that monitors success deadlines (a dead man's switch): it creates a notification when a task has not
  * succeeded by the expected time. The check times are in the replicated state, so they survive a failover, and a new
  * leader first runs the checks that became due during the downtime.
  */
-export class SuccessMonitor {
+export class SuccessMonitor implements LeaderService {
+  readonly name = SUCCESS_MONITOR;
+  readonly intervalMs = Number.POSITIVE_INFINITY;
+  /** The leader starts the first run of a term itself, before it sends missed runs. */
+  readonly firstDelayMs = Number.POSITIVE_INFINITY;
   readonly #options: SuccessMonitorOptions;
-  /** Incremented on each start and stop, which cancels the work of an earlier term. */
-  #epoch = 0;
-  /** The time of the next check, by the wall clock. */
-  #nextAtMs = Number.POSITIVE_INFINITY;
-  #isLeading = false;
-  isPolling = false;
+  /** The time of the next check, by the wall clock. Null outside a term, and before its first run. */
+  #nextAtMs: number | null = null;
 
   constructor(options: SuccessMonitorOptions) {
     this.#options = options;
@@ -44,24 +54,18 @@ export class SuccessMonitor {
     return Number.isFinite(this.#nextAtMs) ? this.#nextAtMs : null;
   }
 
-  start(): void {
-    this.#epoch += 1;
+  onTermStarted(signal: AbortSignal): void {
+    signal.addEventListener('abort', () => {
+      this.#nextAtMs = null;
+    });
   }
 
-  stop(): void {
-    this.#epoch += 1;
-    this.#isLeading = false;
-    this.#nextAtMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** Runs all overdue checks. The leader waits for this before it sends missed runs. */
-  async runInitialPoll(): Promise<void> {
-    this.#isLeading = true;
-    await this.#poll();
+  isDue(): boolean {
+    return this.#nextAtMs !== null && this.#options.clock.nowMs() >= this.#nextAtMs;
   }
 
   onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
-    if (!this.#isLeading) return;
+    if (this.#nextAtMs === null) return;
     for (const [index, { events }] of pairs.entries()) {
       if (results[index]?.applied !== true) continue;
       for (const event of events) {
@@ -71,38 +75,23 @@ export class SuccessMonitor {
     }
   }
 
-  afterTurn(): void {
-    if (this.isPolling || this.#options.clock.nowMs() < this.#nextAtMs) return;
-    const epoch = this.#epoch;
-    this.#poll().catch((error: Error) => {
-      // During a shutdown, the store may already be closed.
-      if (this.#epoch === epoch) this.#options.failed(error);
-    });
-  }
-
-  async #poll(): Promise<void> {
+  async run(signal: AbortSignal): Promise<void> {
     const { clock, projection } = this.#options;
-    const epoch = this.#epoch;
-    this.isPolling = true;
     this.#nextAtMs = Number.POSITIVE_INFINITY;
-    try {
-      for (;;) {
-        const untilMs = DEADLINE_ROWS_FROM_MS + clock.nowMs() + 1;
-        const rows = await projection.keysExpiredBefore(untilMs, SUCCESS_CHECK_PAGE_SIZE, DEADLINE_ROWS_FROM_MS);
-        const committed = await Promise.all(rows.map((row) => this.#checkTask(taskIdOfDeadlineRow(row), row)));
-        if (this.#epoch !== epoch) return;
-        // Retry later: the state changed during a check, or this node cannot commit now.
-        if (committed.includes(false)) this.#nextAtMs = clock.nowMs() + SUCCESS_CHECK_RETRY_MS;
-        // After downtime, a task can be due again right after its check, so loop until no check is due.
-        if (rows.length === 0 || committed.includes(false)) break;
-      }
-      const [next] = await projection.keysExpiredBefore(DEADLINE_ROWS_THROUGH_MS, 1, DEADLINE_ROWS_FROM_MS);
-      const record = next === undefined ? undefined : await projection.readKey(next);
-      if (this.#epoch === epoch && record !== undefined)
-        this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(deadlineWatchOf(record).checkAtMs, clock.nowMs() + 1));
-    } finally {
-      this.isPolling = false;
+    for (;;) {
+      const untilMs = DEADLINE_ROWS_FROM_MS + clock.nowMs() + 1;
+      const rows = await projection.keysExpiredBefore(untilMs, SUCCESS_CHECK_PAGE_SIZE, DEADLINE_ROWS_FROM_MS);
+      const committed = await Promise.all(rows.map((row) => this.#checkTask(taskIdOfDeadlineRow(row), row)));
+      if (signal.aborted) return;
+      // Retry later: the state changed during a check, or this node cannot commit now.
+      if (committed.includes(false)) this.#nextAtMs = clock.nowMs() + SUCCESS_CHECK_RETRY_MS;
+      // After downtime, a task can be due again right after its check, so loop until no check is due.
+      if (rows.length === 0 || committed.includes(false)) break;
     }
+    const [next] = await projection.keysExpiredBefore(DEADLINE_ROWS_THROUGH_MS, 1, DEADLINE_ROWS_FROM_MS);
+    const record = next === undefined ? undefined : await projection.readKey(next);
+    if (!signal.aborted && record !== undefined)
+      this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(deadlineWatchOf(record).checkAtMs, clock.nowMs() + 1));
   }
 
   /** Checks one task's success deadline and proposes the result. Returns whether it was committed. */

@@ -1,9 +1,18 @@
-import type { SharedDeps } from '../node/context.ts';
+import type { Clock } from '../clock.ts';
+import type { Sender } from '../delivery/http/sender.ts';
+import type { NodeEvents } from '../node/dependencies.ts';
+import type { Replica } from '../replication/replica.ts';
 import { createProbeRequest } from '../scheduler/breaker/prober.ts';
 import type { SenderPool } from '../scheduler/sender-pool.ts';
 import { WATCHDOG_PING_INTERVAL_MS, WATCHDOG_PING_TIMEOUT_MS } from './limits.ts';
+import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
-interface WatchdogPingOptions extends Pick<SharedDeps, 'clock' | 'events' | 'heartbeatUrl' | 'replica' | 'sender'> {
+interface WatchdogPingOptions {
+  readonly url: string;
+  readonly clock: Clock;
+  readonly events: Pick<NodeEvents, 'watchdogPingChanged'>;
+  readonly replica: Pick<Replica, 'readBarrier'>;
+  readonly sender: Sender;
   readonly senders: Pick<SenderPool, 'eligibleCount'>;
 }
 
@@ -11,11 +20,10 @@ interface WatchdogPingOptions extends Pick<SharedDeps, 'clock' | 'events' | 'hea
  * Leader service that pings an external monitor once a minute while callbacks can be sent (a dead man's switch).
  * Missing pings alert the monitor even if no node is left to report the failure. This is not the Raft heartbeat.
  */
-export class WatchdogPing {
+export class WatchdogPing implements LeaderService {
+  readonly name = 'watchdog-ping';
+  readonly intervalMs = WATCHDOG_PING_INTERVAL_MS;
   readonly #options: WatchdogPingOptions;
-  /** Incremented on each start and stop, which cancels the work of an earlier term. */
-  #epoch = 0;
-  #nextAtMs = Number.POSITIVE_INFINITY;
   #pings = 0;
   #isHealthy = true;
 
@@ -23,26 +31,13 @@ export class WatchdogPing {
     this.#options = options;
   }
 
-  start(): void {
-    this.#epoch += 1;
-    this.#nextAtMs = 0;
-  }
-
-  stop(): void {
-    this.#epoch += 1;
-    this.#nextAtMs = Number.POSITIVE_INFINITY;
-  }
-
-  afterTurn(): void {
-    const { heartbeatUrl = null, replica, senders } = this.#options;
-    const { monotonicMs } = replica.core;
+  run(signal: AbortSignal): NextDelayMs {
+    const { url, replica, senders } = this.#options;
     // No ping is sent while scheduling is paused or all nodes are drained.
-    if (heartbeatUrl === null || monotonicMs < this.#nextAtMs || senders.eligibleCount === 0) return;
-    this.#nextAtMs = monotonicMs + WATCHDOG_PING_INTERVAL_MS;
-    const epoch = this.#epoch;
+    if (senders.eligibleCount === 0) return 0;
     // Confirm leadership first: a leader without a quorum cannot send callbacks either.
     void replica.readBarrier().then((isLeader) => {
-      if (isLeader && this.#epoch === epoch) this.#ping(heartbeatUrl);
+      if (isLeader && !signal.aborted) this.#ping(url);
     });
   }
 

@@ -2,9 +2,7 @@ import type { Clock } from '../clock.ts';
 import type { LocalWorkers } from '../delivery/http/receivers.ts';
 import type { Secrets } from '../delivery/http/secrets.ts';
 import type { Sender } from '../delivery/http/sender.ts';
-import type { LogCompactor } from '../leader/retention.ts';
 import type { JoinIntent } from '../raft/bootstrap.ts';
-import type { SnapshotMetadata } from '../raft/messages.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type {
   ClusterId,
@@ -12,13 +10,13 @@ import type {
   Incarnation,
   IndexedConfiguration,
   InstanceId,
-  LogIndex,
   Member,
   MemberId,
   NodeId,
 } from '../raft/types.ts';
 import type { OnlineBackup } from '../recovery/online-backup.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { StateRepairer } from '../recovery/repair-workspace.ts';
+import type { LogCompactor } from '../replication/log-compaction.ts';
 import type { LogWriter } from '../replication/write-queue.ts';
 import type { ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
 import type { QueueLimits } from '../scheduler/limits.ts';
@@ -26,8 +24,6 @@ import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { LostTasks } from '../store/state/projection-repair.ts';
-import type { GroupPaths } from '../store/store-layout.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ClockJump } from '../tasks/entities.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
@@ -100,7 +96,7 @@ export interface NodeDeps {
   readonly events: NodeEvents;
   /** Compacts the log. Called periodically while the node runs. */
   readonly compact: LogCompactor;
-  /** The delay before the first housekeeping pass. Defaults to the housekeeping interval. */
+  /** The delay before the first log compaction, and before the first retention pass of a term. Defaults to the housekeeping interval. */
   readonly firstHousekeepingMs?: number;
   readonly backUp: OnlineBackup;
   /** Omitted if the state cannot become corrupt, as with an in-memory state. */
@@ -110,22 +106,6 @@ export interface NodeDeps {
   readonly setIncarnationFloor: (incarnation: number) => void;
   /** Called after the log and the state have been closed. */
   readonly onClosed: () => void;
-}
-
-/** Rebuilds a corrupt state while the node keeps running. */
-export interface StateRepairer {
-  /** Resolves when the rebuilt state is installed. */
-  repair(context: RepairContext): Promise<void>;
-  lostTasks(): LostTasks;
-}
-
-export interface RepairContext {
-  readonly replica: Pick<Replica, 'appliedIndex' | 'core' | 'pauseApplyingWhile'>;
-  readonly isStopping: () => boolean;
-  /** Whether this is a single-node cluster, in which no other member has the lost data. */
-  readonly isSingleNode: () => boolean;
-  /** Fetches an intact state from another member into `paths.partial`. Resolves to null if the node stops first. */
-  readonly fetch: (paths: GroupPaths, fromIndex: LogIndex, why: Error) => Promise<SnapshotMetadata | null>;
 }
 
 /** The result of replanning: `tasks` is the number of tasks whose due times changed. */

@@ -1,105 +1,76 @@
-import type { Leader } from '../leader/leader.ts';
-import type { Housekeeper } from '../leader/retention.ts';
-import type { LeaderClient } from '../rpc/leader-rpc.ts';
+import { createHostedActor, runToCompletion, step } from '../../machines/host.ts';
+import { shutdownMachine } from '../../machines/shutdown.ts';
+import { sleep } from '../clock.ts';
+import { DRAIN_ACK_TIMEOUT_MS, DRAIN_PROPAGATION_MS } from '../cluster/limits.ts';
 import { SHUTDOWN_POLL_INTERVAL_MS } from '../scheduler/limits.ts';
-import type { Scheduler } from '../scheduler/scheduler.ts';
-import type { SharedDeps } from './context.ts';
-import type { Delivery } from './create-delivery.ts';
-import type { Members } from './create-membership.ts';
-import type { RequestServices } from './create-service.ts';
+import type { NodeDeps } from './dependencies.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from './limits.ts';
+import type { Subsystems } from './subsystems.ts';
 
-interface ShutdownDeps
-  extends Omit<SharedDeps, 'sender'>,
-    Pick<Delivery, 'sender' | 'dispatcher' | 'lease' | 'resultHandler'> {
-  readonly leader: Leader;
-  readonly scheduler: Scheduler;
-  readonly members: Members;
-  readonly requests: RequestServices;
-  readonly leaderClient: LeaderClient;
-  readonly feed: { stop(): void };
-  readonly housekeeping: Housekeeper;
-}
-
-export interface ShutdownOptions {
-  /** Whether the disk has failed. */
-  readonly failed: boolean;
-  /** Whether this is a single-node cluster, with no node to take over leadership and no follower to serve. */
-  readonly isSingleNode: boolean;
-  /** Called when only closing the files remains. */
-  readonly onDrained: () => void;
-}
-
-/**
- * Graceful shutdown: the node stops taking claims, transfers leadership, sends the callbacks that it holds, and closes
- * its files.
- */
-export async function gracefulShutdown(
-  deps: ShutdownDeps,
-  { failed, isSingleNode, onDrained }: ShutdownOptions,
-): Promise<void> {
-  const {
-    members,
-    leader,
-    housekeeping,
-    replica,
-    leadership,
-    dispatcher,
-    lease,
-    resultHandler,
-    requests,
-    leaderClient,
-  } = deps;
-  const { clock, sender, transport, projection, log, stopTimeoutMs = STOP_TIMEOUT_MS } = deps;
-  housekeeping.stop();
-  members.joinHandler.stop();
-  members.duplicateMonitor.stop();
-  const stopAtMs = clock.monotonicMs() + stopTimeoutMs;
-  if (isSingleNode && !failed) await drainSlowRequests(deps, stopTimeoutMs / 2);
-  // A cluster leader keeps working until another node leads, so that writes and claims are not interrupted.
-  if (isSingleNode || failed) leader.stop();
-  else await members.drainer.start();
-  dispatcher.returnUnsentClaims(isSingleNode);
-  // Apply committed claims first. The sender then either holds or has released them, and their results get committed
-  // too.
-  await replica.idle();
-  await sender.close(failed ? 0 : Math.max(0, stopAtMs - clock.monotonicMs()));
-  if (failed) dispatcher.stop();
-  // If all nodes stop at once, there is no majority left to commit the final results.
-  const deadline = clock.setTimer(FINAL_RESULTS_TIMEOUT_MS, () => dispatcher.stop());
-  await dispatcher.idle();
-  deadline.cancel();
-  leader.stop();
-  members.drainer.stop();
-  lease.stop();
-  replica.stop();
-  // From now on, requests go to the next leader.
-  leadership.stop();
-  resultHandler.stop();
-  requests.changeBarrier.stop();
-  leaderClient.stop();
-  await replica.idle();
-  await transport.close();
-  await replica.close();
-  // Event subscribers receive all applied events before the log is closed.
-  deps.feed.stop();
-  onDrained();
-  // Closing also aborts a snapshot in progress, so that housekeeping does not wait for it. A failed final flush has
-  // already been reported, and the log contains whatever the state lacks.
-  await projection.close({ flush: !failed }).catch(() => {});
-  await housekeeping.idle();
-  log.close();
-}
-
-/**
- * While a single node waits for a slow target, no other node can send the runs that become due. It therefore keeps
- * scheduling the other tasks until the requests in flight at the start have finished. Requests that it starts meanwhile
- * need time to finish too.
- */
-async function drainSlowRequests({ clock, scheduler }: ShutdownDeps, maxMs: number): Promise<void> {
-  const sinceMs = clock.monotonicMs();
-  for (let nowMs = sinceMs; nowMs - sinceMs < maxMs; nowMs = clock.monotonicMs()) {
-    if (!scheduler.claimer.drainSlowRequests(sinceMs, nowMs)) return;
-    await new Promise<void>((resolve) => clock.setTimer(SHUTDOWN_POLL_INTERVAL_MS, resolve));
-  }
+/** Graceful shutdown (`machines/shutdown.ts`): stop taking claims, transfer leadership, finish callbacks, close the files. */
+export function shutDown(node: Subsystems, deps: NodeDeps): Promise<void> {
+  const { clock, lifecycle, replica, leader, drainer, scheduler, dispatcher, compaction } = node;
+  const { transport, projection, log, stopTimeoutMs = STOP_TIMEOUT_MS } = deps;
+  const hasFailed = lifecycle.hasFailed || node.duplicateMonitor.isFenced;
+  const isSingleNode = node.isSingleNode();
+  const startedAtMs = clock.monotonicMs();
+  lifecycle.send('STOP');
+  compaction.stop();
+  node.joinHandler.stop();
+  const machine = shutdownMachine.provide({
+    guards: { hasFailed: () => hasFailed, isSingleNode: () => isSingleNode },
+    delays: {
+      // Requests that start meanwhile need time to finish too.
+      slowRequestTimeout: stopTimeoutMs / 2,
+      propagationDelay: DRAIN_PROPAGATION_MS,
+      ackTimeout: DRAIN_ACK_TIMEOUT_MS,
+      resultTimeout: FINAL_RESULTS_TIMEOUT_MS,
+    },
+    actions: {
+      announceDrain: () => drainer.announceShutdown(),
+      endTerm: () => leader.stop(),
+      abandonResults: () => dispatcher.stop(),
+    },
+    actors: {
+      finishSlowRequests: step(async (signal) => {
+        while (!signal.aborted && scheduler.claimer.drainSlowRequests(startedAtMs, clock.monotonicMs()))
+          await sleep(clock, SHUTDOWN_POLL_INTERVAL_MS);
+      }),
+      transferLeadership: step(() => drainer.transferLeadership()),
+      awaitClaims: step((signal) => drainer.awaitClaims(signal)),
+      drainCallbacks: step(async () => {
+        dispatcher.returnUnsentClaims(isSingleNode);
+        // Apply committed claims first. The sender then either holds or has released them, and their results get
+        // committed too.
+        await replica.idle();
+        await node.sender.close(hasFailed ? 0 : Math.max(0, startedAtMs + stopTimeoutMs - clock.monotonicMs()));
+        if (hasFailed) dispatcher.stop();
+      }),
+      commitResults: step(() => dispatcher.idle()),
+      disconnect: step(async () => {
+        drainer.stop();
+        node.lease.stop();
+        replica.stop();
+        node.leadership.stop();
+        node.resultHandler.stop();
+        node.requests.changeBarrier.stop();
+        node.leaderClient.stop();
+        await replica.idle();
+        await transport.close();
+        await replica.close();
+      }),
+      closeFiles: step(async () => {
+        // Event subscribers receive all applied events before the log is closed.
+        node.observability.feed.stop();
+        node.tracer.stop();
+        lifecycle.send('DRAINED');
+        // Closing also aborts a snapshot in progress, so that compaction does not wait for it. A failed final flush has
+        // already been reported, and the log contains whatever the state lacks.
+        await projection.close({ flush: !hasFailed }).catch(() => {});
+        await compaction.idle();
+        log.close();
+      }),
+    },
+  });
+  return runToCompletion(createHostedActor(machine, node.machineHost));
 }

@@ -2,6 +2,7 @@ import type { Clock } from '../clock.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { OutageNotifier } from '../leader/outage-notifier.ts';
+import type { ServiceRunner } from '../leader/service-runner.ts';
 import type { SuccessMonitor } from '../leader/success-monitor.ts';
 import type { Leadership } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
@@ -15,6 +16,7 @@ interface IdleWaiterOptions {
   readonly leadership: Leadership;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  readonly services: ServiceRunner;
   readonly notifier: OutageNotifier;
   readonly successMonitor: SuccessMonitor;
   readonly dispatcher: Dispatcher;
@@ -43,9 +45,13 @@ export class IdleWaiter {
    * due time, or null if that is after `untilMs`.
    */
   async waitUntilIdle(untilMs: number): Promise<number | null> {
-    const { projection, replica, leadership, clock, scheduler, notifier, successMonitor, dispatcher } = this.#options;
+    const { projection, replica, leadership, clock, scheduler, services, notifier, successMonitor, dispatcher } =
+      this.#options;
     const isBusy = (): boolean =>
-      scheduler.isBusy || notifier.isProposing || successMonitor.isPolling || dispatcher.inFlightCount > 0;
+      scheduler.isBusy ||
+      services.isRunning(notifier.name) ||
+      services.isRunning(successMonitor.name) ||
+      dispatcher.inFlightCount > 0;
     for (let wasBusy = true; wasBusy; ) {
       // The barrier forces a turn, which claims the due runs.
       await replica.readBarrier();
@@ -58,8 +64,11 @@ export class IdleWaiter {
       wasBusy ||= await this.#waitForJobReports();
     }
     const [next] = await projection.scanDue(lastDuePositionAt(clock.nowMs()), untilMs, 1);
+    const recoveryAtMs = notifier.hasPendingRecovery
+      ? Math.ceil(clock.nowMs() + Math.max(1, services.msUntilRun(notifier.name)))
+      : null;
     const nextAtMs = Math.min(
-      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, notifier.nextAtMs, successMonitor.nextAtMs].map(
+      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, recoveryAtMs, successMonitor.nextAtMs].map(
         (atMs) => atMs ?? Number.POSITIVE_INFINITY,
       ),
     );

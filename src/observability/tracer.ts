@@ -1,4 +1,3 @@
-import type { InspectionEvent } from 'xstate';
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import type { Clock, Timer } from '../clock.ts';
 import type { RaftCore } from '../raft/core.ts';
@@ -29,7 +28,8 @@ export class Tracer {
   #bytes = 0;
   #next = 1;
   #refused: RejectedDecision[] = [];
-  #lifecycleState: string | null = null;
+  /** The current state of each lifecycle machine that has run. */
+  readonly #lifecycleStates = new Map<string, string>();
   #isPinned = false;
   #lease: Timer | null = null;
   /** Called with each new record, for callers that persist the trace. */
@@ -61,12 +61,18 @@ export class Tracer {
     this.#updateEnabled();
   }
 
+  /** Ends a watcher's lease, whose timer would keep the process of a stopped node alive. */
+  stop(): void {
+    this.#lease?.cancel();
+  }
+
   #updateEnabled(): void {
     const wasOn = this.isOn;
     this.isOn = this.#isPinned || this.#lease !== null;
     if (!this.isOn) this.#clear();
-    else if (!wasOn && this.#lifecycleState !== null)
-      this.recordTransition('node', this.node, 'watched', this.#lifecycleState, this.#lifecycleState);
+    else if (!wasOn)
+      for (const [machine, state] of this.#lifecycleStates)
+        this.recordTransition(machine, this.node, 'watched', state, state);
   }
 
   /** Steps the Raft core, and records the step if tracing is enabled or the history samples it. */
@@ -116,24 +122,20 @@ export class Tracer {
     }
   }
 
-  /**
-   * Records a transition of the node's lifecycle machine. The state is always tracked, so that later watchers see it
-   * too.
-   */
-  recordLifecycle(inspection: InspectionEvent): void {
-    if (inspection.type !== '@xstate.snapshot') return;
-    const to = String((inspection.snapshot as { readonly value?: unknown }).value);
-    const from = this.#lifecycleState ?? to;
-    this.#lifecycleState = to;
+  /** Records a transition of a lifecycle machine. The state is always tracked, so that later watchers see it too. */
+  readonly recordLifecycle = (machine: string, event: string, to: string): void => {
+    const from = event === 'xstate.init' ? to : (this.#lifecycleStates.get(machine) ?? to);
+    this.#lifecycleStates.set(machine, to);
     const atMs = this.#clock.nowMs();
     const { node } = this;
     this.#history.add(
-      { what: 'move', line: 0, atMs, node, machine: 'node', of: node, event: inspection.event.type, from, to },
-      true,
+      { what: 'move', line: 0, atMs, node, machine, of: node, event, from, to },
+      // The other machines can repeat transitions, which must not evict elections.
+      machine === 'node',
       this.#clock.monotonicMs(),
     );
-    if (this.isOn) this.recordTransition('node', this.node, inspection.event.type, from, to);
-  }
+    if (this.isOn) this.recordTransition(machine, node, event, from, to);
+  };
 
   recordTransition(machine: TransitionLine['machine'], of: string, event: string, from: string, to: string): void {
     const atMs = this.#clock.nowMs();

@@ -65,3 +65,16 @@ export const MESSAGE_DELAY_MS_MAX = 500;
 export const NO_LEADER_WAIT_MS = 3_000;
 /** How long a read waits for this node to apply the index that the leader confirmed. */
 export const READ_DEADLINE_MS = 5_000;
+
+export const HOUSEKEEPING_INTERVAL_MS = 5_000;
+/**
+ * The log is compacted when it exceeds both LOG_BYTES_MAX and this fraction of the state's size. Each compaction copies
+ * the state, so the fraction keeps compactions rare.
+ */
+export const LOG_SHARE_MAX = 1 / 4;
+export const LOG_BYTES_MAX = 64 * 1_024 * 1_024;
+export const COMPACT_ROWS = 2_000;
+/** The state is snapshotted, and thereby verified, at least this often. */
+export const SNAPSHOT_INTERVAL_MS = 24 * 3_600_000;
+/** The delay after a failed snapshot, whose most likely cause is a full disk. */
+export const COMPACTION_RETRY_MS = 60_000;

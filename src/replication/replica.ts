@@ -53,10 +53,9 @@ interface ReplicaOptions {
   readonly projection: Projection;
   readonly snapshots: SnapshotStore;
   /** The peers. They get a turn's messages before its disk write starts. */
-  readonly peers: () => { sendRaft(messages: readonly Message[]): void; lookFor(peer: MemberId): void };
+  readonly peers: { sendRaft(messages: readonly Message[]): void; lookFor(peer: MemberId): void };
   readonly clock: Clock;
   readonly random: () => number;
-  readonly listener: ReplicaListener;
   readonly tracer: {
     readonly isOn: boolean;
     step(core: RaftCore, applied: LogIndex, inputs: readonly Input[]): readonly Effect[];
@@ -68,7 +67,8 @@ export class Replica {
   readonly #options: ReplicaOptions;
   readonly #core: RaftCore;
   readonly #log: LogStore;
-  readonly #listener: ReplicaListener;
+  /** Null until `start`. */
+  #listener: ReplicaListener | null = null;
   readonly #proposals: ProposalQueue;
   readonly #reads: ReadBarriers;
   readonly #changes = new PendingRequests<ChangeOutcome>();
@@ -92,7 +92,6 @@ export class Replica {
     this.#options = options;
     this.#core = options.core;
     this.#log = options.log;
-    this.#listener = options.listener;
     this.#proposals = new ProposalQueue(() =>
       Math.max(FIRST_RELEASED_ENTRY_VERSION, Math.min(ENTRY_VERSION, featureLevelOf(this.#core.configuration))),
     );
@@ -118,7 +117,7 @@ export class Replica {
       ...options,
       proposals: this.#proposals,
       onApplied: (index) => this.#reads.onApplied(index),
-      termStarted: options.listener.termStarted,
+      termStarted: (term) => this.#listener?.termStarted(term),
       onReplaced: (index) => {
         this.#onStateReplaced(index);
         this.enqueue({ type: 'applied', index });
@@ -129,7 +128,8 @@ export class Replica {
   }
 
   /** Ticks immediately, because a single node has no election timeout to wait for. */
-  start(): void {
+  start(listener: ReplicaListener): void {
+    this.#listener = listener;
     this.ticker.tick();
   }
 
@@ -256,7 +256,7 @@ export class Replica {
     this.#inTurn = true;
     try {
       this.counters.turns += 1;
-      this.#listener.turn(time);
+      this.#listener?.turn(time);
       this.ticker.afterTurn();
     } catch (error) {
       this.#handleFailure(error);
@@ -288,7 +288,7 @@ export class Replica {
 
   #handleFailure(error: unknown): void {
     this.fail();
-    this.#listener.failed(error instanceof Error ? error : new Error(String(error)));
+    this.#listener?.failed(error instanceof Error ? error : new Error(String(error)));
   }
 
   /** Removes and returns the inputs that have arrived since the previous turn. */
@@ -339,10 +339,10 @@ export class Replica {
   #executeEffect(effect: Effect, completed: Input[]): void {
     switch (effect.type) {
       case 'send':
-        this.#options.peers().sendRaft(effect.messages);
+        this.#options.peers.sendRaft(effect.messages);
         return;
       case 'look-for':
-        this.#options.peers().lookFor(effect.peer);
+        this.#options.peers.lookFor(effect.peer);
         return;
       case 'persist':
         this.#disk.persist(effect, completed);
@@ -368,7 +368,7 @@ export class Replica {
         if (effect.role === 'candidate') this.counters.elections += 1;
         this.#proposals.onRoleChanged(effect.role);
         this.#persistRecovering(effect.role);
-        this.#listener.roleChanged(effect.role, effect.term, effect.leader);
+        this.#listener?.roleChanged(effect.role, effect.term, effect.leader);
         return;
       case 'committed':
       case 'configuration-changed':
@@ -394,7 +394,7 @@ export class Replica {
         this.#disk.install(effect.head);
         return;
       case 'dropped':
-        this.#listener.dropped(effect.from, effect.cause);
+        this.#listener?.dropped(effect.from, effect.cause);
         return;
       default:
         unreachable(effect);
@@ -429,7 +429,7 @@ export class Replica {
   #onStateReplaced(index: LogIndex): void {
     this.#applier.onStateReplaced(index);
     this.#reads.onApplied(index);
-    this.#listener.replaced();
+    this.#listener?.replaced();
   }
 
   /** Called when the applier is no longer blocked. */

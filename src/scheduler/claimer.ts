@@ -572,7 +572,7 @@ export interface JobDeciders {
   readonly decideResult: OutcomeDecider;
   readonly appendNotifications: NotificationAppender;
   /** Generates the key that signs report tokens. Defaults to a random key. */
-  readonly generateKey?: () => string;
+  readonly generateKey?: (() => string) | undefined;
 }
 
 /** Extends or fails a job whose deadline has passed without a report. Returns null if there is nothing to decide. */

@@ -77,7 +77,7 @@ interface SchedulerOptions extends JobDeciders {
   readonly self: ClaimHolder;
   /** How long before its due time a run may be preclaimed. 0 disables preclaims. */
   readonly lookAheadMs: number;
-  readonly queueLimits?: QueueLimits;
+  readonly queueLimits?: QueueLimits | undefined;
   /** Creates the pool of nodes that may get claims. `openClaimsOf` returns the number of open claims of a node. */
   readonly senders: (openClaimsOf: (nodeId: string) => number) => SenderPool;
   readonly health: TargetHealth;
@@ -105,9 +105,8 @@ export class Scheduler {
   readonly #workers: WorkerSlots;
   readonly #receiverCapacity: NonNullable<SchedulerOptions['receiverCapacity']>;
   readonly claimer: Claimer;
-  /** Whether open claims are being counted. Counting starts before this leader makes any claim. */
-  #isCounting = false;
-  #isActive = false;
+  /** Follows the leader's term (`machines/leader-term.ts`): claims are counted from `adopting`, and made from `active`. */
+  #phase: 'stopped' | 'counting' | 'active' = 'stopped';
   #activeSinceMs = 0;
   #turnAtMs = 0;
   /** The end of the last downtime, by the wall clock. A pause of all scheduling counts as downtime (decision 0013). */
@@ -231,7 +230,7 @@ export class Scheduler {
   }
 
   queueStats(): readonly QueueStats[] {
-    if (!this.#isActive) return [];
+    if (this.#phase !== 'active') return [];
     const queues = [...this.#queues.list(this.#clock.nowMs()), ...this.#limiter.listQueuedAtSenders()];
     return collectQueueStats(queues, this.#hasSender);
   }
@@ -269,7 +268,7 @@ export class Scheduler {
   /** The number of nodes that share the concurrency of one target. Preclaims go to nodes other than the leader. */
   get senderCount(): number {
     const { memberCount } = this.#senders;
-    return this.#aheadMs === 0 || this.#isActive ? memberCount : Math.max(1, memberCount - 1);
+    return this.#aheadMs === 0 || this.#phase === 'active' ? memberCount : Math.max(1, memberCount - 1);
   }
   /** The node incarnations that have open claims. */
   get holders(): readonly ClaimHolder[] {
@@ -282,7 +281,7 @@ export class Scheduler {
    */
   holdersOf(taskId: TaskId | null): readonly string[] | null {
     const nowMs = this.#clock.monotonicMs();
-    if (!this.#isActive || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_EXPIRY_WAIT_MS) return null;
+    if (this.#phase !== 'active' || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_EXPIRY_WAIT_MS) return null;
     return [...this.#formerHolders.holdersOf(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
   }
 
@@ -291,7 +290,7 @@ export class Scheduler {
    * leaders are counted.
    */
   claimsBetween(afterMs: number, throughMs: number): readonly RunRef[] | null {
-    return this.#isActive ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
+    return this.#phase === 'active' ? this.#limiter.claimsBetween(afterMs, throughMs) : null;
   }
 
   /** The workers that are connected to eligible nodes. */
@@ -301,7 +300,7 @@ export class Scheduler {
 
   /** Updates circuit breakers and queues after workers have connected or disconnected. */
   onWorkersChanged(): void {
-    if (!this.#isActive) return;
+    if (this.#phase !== 'active') return;
     this.#health.onWorkersChanged((target) => this.#workers.of(receiverNameOf(target) ?? '') > 0, this.#clock.nowMs());
     this.#queues.wakeWhere(({ target }) => target !== null && isReceiverUrl(target));
     this.#armTimer();
@@ -319,12 +318,12 @@ export class Scheduler {
 
   /** Starts subtracting the claims that end. The caller must add the existing open claims with `adopt`. */
   startCounting(): void {
-    this.#isCounting = true;
+    this.#phase = 'counting';
   }
 
   /** Counts a claim that was already open when this node became the leader. */
   adopt(task: Task, execution: Execution): void {
-    if (!this.#isCounting) return;
+    if (this.#phase === 'stopped') return;
     const holder = execution.attempts.at(-1);
     if (holder === undefined) return;
     const { taskId, definition } = task;
@@ -345,7 +344,7 @@ export class Scheduler {
 
   /** Starts scheduling. The leader calls this after it has reclaimed the claims of earlier incarnations. */
   start(): void {
-    this.#isActive = true;
+    this.#phase = 'active';
     this.#presentSinceMs = this.#clock.nowMs();
     this.#activeSinceMs = this.#clock.monotonicMs();
     this.#health.start(
@@ -360,8 +359,7 @@ export class Scheduler {
   }
 
   stop(): void {
-    this.#isCounting = false;
-    this.#isActive = false;
+    this.#phase = 'stopped';
     this.#timer.stop();
     this.#scanner.stop();
     this.#limiter.clear();
@@ -378,7 +376,7 @@ export class Scheduler {
   /** Proposes the claims for this turn's log entry. */
   proposeClaims(nowMs: number): void {
     // During a leadership transfer the log rejects proposals. The queues are kept in case the transfer fails.
-    if (!this.#isActive || this.#replica.core.transfer !== null) return;
+    if (this.#phase !== 'active' || this.#replica.core.transfer !== null) return;
     this.#timer.checkStall(nowMs);
     this.#turnAtMs = nowMs;
     this.#senders.refresh();
@@ -460,7 +458,7 @@ export class Scheduler {
   /** Frees the slot of an attempt whose request has ended or was never sent. */
   onRequestEnded(taskId: TaskId, run: number, didRespond: boolean, nodeId: string = this.#self.nodeId): void {
     // A long local queue needs no extra turn: the results of its requests soon cause one, which refills it.
-    if (!this.#isCounting || !this.#limiter.release(taskId, run, { nodeId, didRespond })) return;
+    if (this.#phase === 'stopped' || !this.#limiter.release(taskId, run, { nodeId, didRespond })) return;
     this.#areSendersFull = false;
     this.#arePreclaimsFull = false;
     this.#armTimer();
@@ -470,8 +468,8 @@ export class Scheduler {
     this.claimer.onApplied(content, results);
     for (const [index, { events }] of content.pairs.entries())
       if (results[index]?.applied === true) for (const event of events) this.#recordResult(event, content.atMs);
-    if (!this.#isActive) this.#health.sweep(content.atMs);
-    if (!this.#isCounting) return;
+    if (this.#phase !== 'active') this.#health.sweep(content.atMs);
+    if (this.#phase === 'stopped') return;
     this.#formerHolders.startEntry();
     this.#areSendersFull = false;
     this.#arePreclaimsFull = false;
@@ -491,7 +489,7 @@ export class Scheduler {
     if (task === undefined || execution === undefined) return;
     if (result.kind === 'success') this.#health.recordSuccessTime(task.definition, atMs);
     if (result.kind === 'success' && this.#health.isIdle) return;
-    if (this.#isActive) this.retries.onResult(task, execution, result, atMs);
+    if (this.#phase === 'active') this.retries.onResult(task, execution, result, atMs);
     this.#health.record(task, execution, result, atMs);
     if (task.state === 'completed') this.#health.forgetTask(task.taskId);
   }
@@ -609,7 +607,7 @@ export class Scheduler {
   get nextUnblockAtMs(): number | null {
     const nowMs = this.#clock.nowMs();
     const targetsAtMs = Math.min(
-      this.#isActive ? this.#health.nextAtMs : Number.POSITIVE_INFINITY,
+      this.#phase === 'active' ? this.#health.nextAtMs : Number.POSITIVE_INFINITY,
       this.retries.nextAtMs(nowMs),
     );
     let nextMs = earlier(Number.isFinite(targetsAtMs) ? targetsAtMs : null, this.#queues.nextGateAtMs);
@@ -633,7 +631,7 @@ export class Scheduler {
 
   /** Sets the timer. While all senders are full, no timer is needed: the next attempt that ends sets it again. */
   #armTimer(): void {
-    if (this.#timer.set(this.#isActive && !this.#areSendersFull ? this.#nextAtMs : null)) this.#replica.wake();
+    if (this.#timer.set(this.#phase === 'active' && !this.#areSendersFull ? this.#nextAtMs : null)) this.#replica.wake();
   }
 }
 

@@ -1,13 +1,15 @@
 import type { QueueBacklog, ReadOutcome, TargetStatus, TargetStatusList, UnavailableReason } from '../node/api.ts';
-import type { SharedDeps } from '../node/context.ts';
+import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { ok } from '../result.ts';
 import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import { estimateJsonBytes } from '../rpc/messages.ts';
+import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
+import type { CommandId } from '../tasks/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
@@ -17,7 +19,11 @@ import { RETRY_AFTER_MS, TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from './limits
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;
 
-interface TargetQueriesOptions extends Pick<SharedDeps, 'core' | 'meta' | 'nextRpcId' | 'health'> {
+interface TargetQueriesOptions {
+  readonly core: RaftCore;
+  readonly meta: () => StateMeta;
+  readonly nextRpcId: () => CommandId;
+  readonly health: TargetHealth;
   readonly leaderForwarder: LeaderForwarder;
   readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'retryTargets'>;
 }

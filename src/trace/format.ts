@@ -92,13 +92,14 @@ export interface StepLine extends TracedRole {
   readonly also?: readonly Readonly<Record<string, unknown>>[];
 }
 
-/** A transition of the node lifecycle machine or of an attempt machine. */
+/** A transition of one of the node's lifecycle machines, or of an attempt machine. */
 export interface TransitionLine {
   readonly what: 'move';
   readonly line: number;
   readonly atMs: number;
   readonly node: string;
-  readonly machine: 'node' | 'attempt';
+  /** A name in `machines/all.ts`. */
+  readonly machine: string;
   /** The machine's subject. For an attempt, this is its execution and attempt number. */
   readonly of: string;
   readonly event: string;

@@ -48,9 +48,6 @@ function createPeers() {
       nowMs: () => 0,
       monotonicMs: () => 0,
     } as never,
-    take() {},
-    onMessage() {},
-    onDiscovery() {},
     dropped: (_from, cause) => assert.fail(cause),
   });
   const turn = (): void => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { toActorClock } from '../../src/clock.ts';
 import { DuplicateProcessMonitor } from '../../src/cluster/duplicate-process.ts';
 import { DUPLICATE_PROCESS_POLL_INTERVAL_MS } from '../../src/cluster/limits.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../src/raft/types.ts';
@@ -14,6 +15,7 @@ function createMonitor(...duplicateRuns: boolean[]) {
   const nodes: Nodes = {};
   const disk = { isWritable: true };
   const clock = createSteppedClock(0);
+  const stopping = new AbortController();
   const monitor = new DuplicateProcessMonitor({
     identity: {
       clusterId: 'c' as ClusterId,
@@ -24,6 +26,9 @@ function createMonitor(...duplicateRuns: boolean[]) {
     meta: () => ({ nodes }) as unknown as StateMeta,
     transport: { detectDuplicateProcess: async () => duplicateRuns.shift() ?? false },
     clock,
+    machineHost: { clock: toActorClock(clock), onTransition() {} },
+    stopSignal: stopping.signal,
+    failed: assert.fail,
     fence(incarnation) {
       events.push(`above ${incarnation}`);
       return disk.isWritable;
@@ -38,7 +43,7 @@ function createMonitor(...duplicateRuns: boolean[]) {
     clock.pass(DUPLICATE_PROCESS_POLL_INTERVAL_MS);
     await new Promise((resolve) => setImmediate(resolve));
   }
-  return { monitor, events, nodes, disk, poll };
+  return { monitor, stopping, events, nodes, disk, poll };
 }
 
 test('a node restarts with a higher incarnation if the cluster has recorded a later start of the same data directory', async () => {
@@ -71,10 +76,10 @@ test('a node that is fenced by a duplicate process waits while that process is r
 });
 
 test('a node that is fenced by a duplicate process does not restart after it has been stopped', async () => {
-  const { monitor, events, poll } = createMonitor(true, false);
+  const { monitor, stopping, events, poll } = createMonitor(true, false);
   monitor.handleDuplicate(7);
   await poll();
-  monitor.stop();
+  stopping.abort();
   await poll();
   assert.deepEqual(events, ['above 7', 'wait']);
 });

@@ -176,9 +176,6 @@ function createPeers(sent: PeerBatch[], dropped: string[]): Peers {
   return new Peers({
     transport,
     clock: { ...systemClock, addSample: () => true, ownMs: () => 0, implausibleMs: null },
-    take() {},
-    onMessage() {},
-    onDiscovery() {},
     dropped: (_from, cause) => dropped.push(cause),
   });
 }

@@ -12,12 +12,12 @@ function createLease(clock = createSteppedClock(START_MS)) {
   const lease = new SendLease({
     clock,
     isSingleNode: () => false,
-    isNeeded: () => fixture.isNeeded,
     confirm() {
       fixture.confirmations += 1;
       return Promise.resolve(fixture.hasQuorum);
     },
   });
+  lease.renewWhile(() => fixture.isNeeded);
   return { fixture, lease };
 }
 

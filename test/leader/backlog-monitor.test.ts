@@ -8,6 +8,7 @@ import {
   BacklogMonitor,
 } from '../../src/leader/backlog-monitor.ts';
 import type { QueueStats } from '../../src/scheduler/queues/queue-stats.ts';
+import { driveService } from '../support/leader-services.ts';
 import { createQueueStats } from '../support/queue-stats-fixture.ts';
 
 const TURN_INTERVAL_MS = 100;
@@ -17,7 +18,7 @@ function startMonitor(...queues: readonly QueueStats[]) {
   let nowMs = 0;
   const calls = { polls: 0, scans: 0 };
   const warnings: [target: string | null, ageMs: number][] = [];
-  const monitor = new BacklogMonitor({
+  const service = new BacklogMonitor({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs + 1e6 },
     scheduler: {
       get oldestQueuedAtMs() {
@@ -31,7 +32,8 @@ function startMonitor(...queues: readonly QueueStats[]) {
     },
     onQueueBehind: ({ target }, ageMs) => warnings.push([target, ageMs]),
   });
-  monitor.start();
+  const monitor = driveService(service, () => nowMs + 1e6);
+  monitor.startTerm();
   const runUntil = (endMs: number): void => {
     for (; nowMs <= endMs; nowMs += TURN_INTERVAL_MS) monitor.afterTurn();
   };
@@ -78,9 +80,9 @@ test('the backlog monitor reports the oldest queue that is not blocked by a shar
 
 test('the backlog monitor does not warn on a follower, and gives a new leader time to catch up', () => {
   const { monitor, warnings, runUntil } = startMonitor(createQueueStats());
-  monitor.stop();
+  monitor.endTerm();
   runUntil(100_000 - 1);
-  monitor.start();
+  monitor.startTerm();
   runUntil(100_000 + BACKLOG_AGE_MS - 1);
   assert.equal(warnings.length, 0);
   runUntil(100_000 + BACKLOG_AGE_MS);

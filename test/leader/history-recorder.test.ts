@@ -10,6 +10,7 @@ import type { CommandId } from '../../src/tasks/command.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../src/tasks/operation.ts';
+import { driveService } from '../support/leader-services.ts';
 import { Scenario } from '../tasks/scenario.ts';
 
 const NO_PREDECESSOR: LeaderPredecessor = { before: null, wasHandedOver: false, isGone: false, silentMs: 0 };
@@ -32,7 +33,7 @@ function createLeader(...names: readonly string[]) {
     leading: { peers, predecessor: NO_PREDECESSOR },
     role: { context: { term: 1 } },
   };
-  const history = new HistoryRecorder({
+  const recorder = new HistoryRecorder({
     identity: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     projection: { entities: scenario.state },
     isDraining: ({ nodeId }: { readonly nodeId: string }) => stopping.has(nodeId),
@@ -44,6 +45,7 @@ function createLeader(...names: readonly string[]) {
       },
     },
   } as unknown as HistoryRecorderOptions);
+  const history = driveService(recorder, () => core.monotonicMs);
   let seenCount = 0;
   const leader = {
     reachable,
@@ -59,7 +61,7 @@ function createLeader(...names: readonly string[]) {
     },
     predecessor(elect: Partial<LeaderPredecessor>) {
       core.leading.predecessor = { ...NO_PREDECESSOR, ...elect };
-      history.start();
+      history.startTerm();
     },
     requestOperation(operation: ClusterOperation) {
       const requestId = `${core.monotonicMs}` as CommandId;
@@ -77,7 +79,7 @@ function createLeader(...names: readonly string[]) {
         for (const [id, progress] of peers)
           if (reachable.has(id.split('/')[0] ?? '')) progress.lastContactAtMs = core.monotonicMs;
         history.afterTurn();
-        await Promise.resolve();
+        await new Promise((resolve) => setImmediate(resolve));
       }
       const records = scenario.state.meta().history ?? [];
       const descriptions = records.slice(seenCount).map((record) => {
@@ -89,7 +91,7 @@ function createLeader(...names: readonly string[]) {
     },
   };
   leader.setMembers(...names);
-  history.start();
+  history.startTerm();
   return leader;
 }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock, toActorClock } from '../../src/clock.ts';
 import { Leader, type LeaderOptions } from '../../src/leader/leader.ts';
 import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
 import type { Replica } from '../../src/replication/replica.ts';
@@ -17,7 +17,7 @@ import { Scenario } from '../tasks/scenario.ts';
 /** Creates a leader that has no claims of its own. `overrides` supplies the remaining dependencies. */
 function createLeader(overrides: Pick<LeaderOptions, 'projection' | 'replica' | 'scheduler' | 'onStarted'>): Leader {
   return new Leader({
-    successMonitor: { runInitialPoll: async () => {} },
+    machineHost: { clock: toActorClock(systemClock), onTransition() {} },
     identity: { nodeId: 'n1', instance: 'i1', incarnation: 1 } as unknown as LeaderOptions['identity'],
     planner: { tzdata: 'of this node' },
     clock: systemClock,
@@ -76,7 +76,7 @@ test('the leader retries reclaiming a lost node’s runs if its proposal was rej
   assert.deepEqual([adopted, proposed], [['n9'], ['NodeStarted taken', 'AttemptLost refused']]);
   isTransferring = false;
   core.monotonicMs = 1_000;
-  leader.afterTurn();
+  leader.services.afterTurn();
   await until(
     () => proposed.length === 3,
     () => proposed.join(),

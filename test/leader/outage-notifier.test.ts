@@ -8,6 +8,7 @@ import { applyEntry, type LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { until } from '../e2e/node-process.ts';
 import { openSink } from '../e2e/sink.ts';
+import { driveService } from '../support/leader-services.ts';
 import { by, createShiftableClock, createTaskOn, withNode } from '../support/running-node.ts';
 import {
   SchedulerSimulator,
@@ -33,7 +34,7 @@ interface Notification {
 /** A `SchedulerSimulator` whose leader runs an outage notifier. Notifications are recorded instead of sent. */
 class NotifierSimulator extends SchedulerSimulator {
   readonly notifications: Notification[] = [];
-  #notifier: OutageNotifier;
+  #notifier: ReturnType<typeof driveService>;
 
   constructor(options: SchedulerSimulatorOptions) {
     super({ tickMs: SECOND_MS, ...options });
@@ -50,7 +51,7 @@ class NotifierSimulator extends SchedulerSimulator {
   }
 
   elect(at: number): void {
-    this.#notifier.stop();
+    this.#notifier.endTerm();
     this.lead(at);
     this.#notifier = this.#startNotifier();
   }
@@ -59,7 +60,7 @@ class NotifierSimulator extends SchedulerSimulator {
     while (this.passedMs < atMs) {
       this.advance(SECOND_MS);
       this.#notifier.afterTurn();
-      await Promise.resolve();
+      await new Promise((resolve) => setImmediate(resolve));
     }
   }
 
@@ -72,7 +73,7 @@ class NotifierSimulator extends SchedulerSimulator {
       });
   }
 
-  #startNotifier(): OutageNotifier {
+  #startNotifier() {
     const meta = () => this.state.meta();
     const monotonicMs = () => this.passedMs;
     const core = {
@@ -95,8 +96,9 @@ class NotifierSimulator extends SchedulerSimulator {
       },
       taskIdAt: createTaskIdGenerator({ meta, group: 0 }),
     } as unknown as ConstructorParameters<typeof OutageNotifier>[0]);
-    notifier.start();
-    return notifier;
+    const driver = driveService(notifier, monotonicMs);
+    driver.startTerm();
+    return driver;
   }
 
   #commit(pair: LogDecision): ProposeOutcome {

@@ -32,7 +32,7 @@ export const SUBSYSTEMS = [
 ];
 
 /** The interfaces that a node offers and needs. Every subsystem may import types from these files. */
-export const NODE_INTERFACE_FILES = ['src/node/api.ts', 'src/node/context.ts', 'src/node/dependencies.ts'];
+export const NODE_INTERFACE_FILES = ['src/node/api.ts', 'src/node/dependencies.ts'];
 
 /** The rule for every directory of production code. */
 export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {

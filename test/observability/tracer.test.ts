@@ -181,4 +181,7 @@ test('tracing stops when the last client’s watch period expires, unless an ope
   assert.equal(tracer.isOn, true);
   tracer.setEnabled(false);
   assert.equal(tracer.isOn, false);
+  tracer.watch(10_000);
+  tracer.stop();
+  assert.equal(clock.timers, 0, 'a stopped tracer leaves no timer');
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
-import { buildChart, formatTransition } from '../../machines/chart.ts';
+import { buildChart, formatEventType, formatTransition } from '../../machines/chart.ts';
 import { drawAllCharts } from '../../ops/statecharts/all.ts';
 import { CHAR_WIDTH, LINE_HEIGHT } from '../../ops/statecharts/layout.ts';
 import type { ChartLayout } from '../../src/ui/debug/chart-layout.ts';
@@ -27,6 +27,8 @@ for (const [name, machine] of Object.entries(machines)) {
       ] as const) {
         for (const action of actions) {
           const { type } = (typeof action === 'string' ? { type: action } : action) as { readonly type: string };
+          // XState adds these for delayed transitions.
+          if (type.startsWith('xstate.')) continue;
           assert.ok(
             box.lines.some(({ text }) => text === `${at} / ${type}`),
             `${state.key} ${at} ${type}`,
@@ -39,7 +41,11 @@ for (const [name, machine] of Object.entries(machines)) {
           const names = actions.map((action) =>
             typeof action === 'string' ? action : (action as { type: string }).type,
           );
-          const lines = formatTransition({ event, guard: (guard as string | undefined) ?? null, actions: names });
+          const lines = formatTransition({
+            event: formatEventType(event),
+            guard: guard?.type ?? guard ?? null,
+            actions: names,
+          });
           for (const line of lines) assert.ok(texts(state.key, to).includes(line), `${state.key} → ${to}: ${line}`);
           transitionCount += 1;
         }
@@ -47,6 +53,7 @@ for (const [name, machine] of Object.entries(machines)) {
     }
     for (const [event, transitions] of machine.root.transitions) {
       for (const to of transitions.flatMap(({ target = [] }) => target)) {
+        transitionCount += 1;
         assert.ok(
           texts('', to.key).some((text) => text.startsWith(event)),
           event,

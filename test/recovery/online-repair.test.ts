@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock, toActorClock } from '../../src/clock.ts';
 import type { Configuration, MemberId } from '../../src/raft/types.ts';
 import { StateRepair, type StateRepairOptions } from '../../src/recovery/online-repair.ts';
 import type { RpcMessage } from '../../src/rpc/messages.ts';
@@ -24,12 +24,18 @@ test('a member serves its state to other members, but not while its own state is
       make: async () => ({ snapshotId: 's', index: 7, term: 1, bytes: 3 }),
       read: async () => ({ data: Buffer.from('abc'), checksum: 1 }),
     },
-    stateRepairer: { repair: () => new Promise(() => {}), lostTasks: () => ({ tasks: [], file: '' }) },
+    stateRepairer: {
+      withWorkspace: (_, work) => work({ restoreSnapshot: () => new Promise(() => {}) }),
+      lostTasks: () => ({ tasks: [], file: '' }),
+    },
     clock: systemClock,
     events: { stateRepair() {} },
-    isStopping: () => false,
+    machineHost: { clock: toActorClock(systemClock), onTransition() {} },
+    isSingleNode: () => false,
+    stopSignal: new AbortController().signal,
     send: (_: MemberId, note: RpcMessage) => sent.push(note),
   } as unknown as StateRepairOptions);
+  stateRepair.start(() => {});
   const requestState = async (from: string): Promise<readonly RpcMessage[]> => {
     sent.length = 0;
     stateRepair.handleMessage(from as MemberId, stateRequest);

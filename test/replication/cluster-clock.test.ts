@@ -273,10 +273,12 @@ test('a follower ignores the time of a restarted ex-leader until it acts as lead
       },
     },
     clock: time,
+    dropped: assert.fail,
+  }).listen({
     take: () => {},
     onMessage: assert.fail,
     onDiscovery: () => assert.fail(),
-    dropped: assert.fail,
+    onFenced: () => assert.fail(),
   });
   const wrong = { notes: [], clockMs: 1_000_000 + HOUR, clusterMs: 1_000_000 + HOUR };
   const vote = { type: 'vote-answer', from, to: core.self, term: 1, granted: false } as const;

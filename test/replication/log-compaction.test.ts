@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
-import { LOG_BYTES_MAX } from '../../src/leader/limits.ts';
-import { type CompactionBounds, createCompaction } from '../../src/leader/retention.ts';
+import { LOG_BYTES_MAX } from '../../src/replication/limits.ts';
+import { type CompactionBounds, createCompaction } from '../../src/replication/log-compaction.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 

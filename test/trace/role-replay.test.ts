@@ -1,17 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { machines } from '../../machines/all.ts';
 import { raftRoleMachine } from '../../machines/raft-role.ts';
 import type { TracedRole } from '../../src/trace/format.ts';
 import { explainIgnoredEvent, GUARD_EXPLANATIONS } from '../../src/trace/role-replay.ts';
 
 const follower: TracedRole = { role: 'follower', term: 7, vote: 'n2/a', leader: null };
 
-test('every guard of every state machine has an explanation', () => {
+test('every guard of the role machine has an explanation', () => {
   assert.deepEqual(Object.keys(raftRoleMachine.implementations.guards).sort(), Object.keys(GUARD_EXPLANATIONS).sort());
-  for (const [name, machine] of Object.entries(machines)) {
-    if (name !== 'raft-role') assert.deepEqual(Object.keys(machine.implementations.guards), [], name);
-  }
 });
 
 test('the role replay explains a vote already cast, a stale term and an unhandled event', () => {

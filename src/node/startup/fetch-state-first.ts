@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs';
 import type { Clock } from '../../clock.ts';
+import { toActorClock } from '../../clock.ts';
 import { PendingNode } from '../../cluster/discovery.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
@@ -8,7 +9,7 @@ import { Tracer } from '../../observability/tracer.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import { type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
-import { StateFetcher } from '../../recovery/online-repair.ts';
+import { StateFetcher } from '../../recovery/state-transfer.ts';
 import { parseRpcMessage } from '../../rpc/messages.ts';
 import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
@@ -69,14 +70,15 @@ export async function fetchStateFirst(
 ): Promise<SchedulerNode> {
   const { directory, clock, events, why, connect, restart } = options;
   const transport = await connect();
-  let isStopping = false;
+  const stopping = new AbortController();
+  const tracer = new Tracer(directory.identity.nodeId, clock);
   let isClosed = false;
   const fetcher = new StateFetcher({
     others: () => others,
     send: (to, message) =>
       transport.send(to, { raft: [], notes: [message], clockMs: clock.nowMs(), clusterMs: clock.nowMs() }),
     clock,
-    isStopping: () => isStopping,
+    machineHost: { clock: toActorClock(clock), onTransition: tracer.recordLifecycle },
   });
   transport.listen({
     received(from, { notes }) {
@@ -94,7 +96,7 @@ export async function fetchStateFirst(
     directory.close();
   }
   async function fetchAndRestart(): Promise<SchedulerNode | null> {
-    const head = await fetcher.fetch(groupPaths(directory.path), fromIndex);
+    const head = await fetcher.fetch(groupPaths(directory.path), fromIndex, stopping.signal);
     if (head === null) return null;
     installFetchedState(directory, head);
     await close();
@@ -105,15 +107,13 @@ export async function fetchStateFirst(
   const names = others.map((one) => one.split('/')[0]).join(', ');
   const node = new PendingNode({
     startedNode: fetchAndRestart(),
-    cancel: () => {
-      isStopping = true;
-    },
+    cancel: () => stopping.abort(),
     describeWait: () =>
       `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatTransportProblem(transport)}`,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
     statistics: (window) => new Statistics(EMPTY_ENTITIES).read(window, clock.nowMs()),
-    tracer: new Tracer(directory.identity.nodeId, clock),
+    tracer,
     planner: schedulePlanner,
     failed: (error) => events.failed('storage', error),
     close,

@@ -1,13 +1,22 @@
 import type { LocalWorkers } from '../../delivery/http/receivers.ts';
-import type { SharedDeps } from '../../node/context.ts';
+import type { NodeDeps } from '../../node/dependencies.ts';
+import type { RaftCore } from '../../raft/core.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { Leadership } from '../../replication/leadership.ts';
+import type { Replica } from '../../replication/replica.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import { type SizedRpcMessage, withSize } from '../../rpc/messages.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../../tasks/entry-version.ts';
 
-interface ReceiverCapacityOptions extends Pick<SharedDeps, 'core' | 'identity' | 'leadership' | 'meta' | 'replica'> {
+interface ReceiverCapacityOptions {
+  readonly core: RaftCore;
+  readonly identity: NodeDeps['identity'];
+  readonly leadership: Leadership;
+  readonly meta: () => StateMeta;
+  readonly replica: Replica;
   readonly receivers?: LocalWorkers | undefined;
   /** Unless `isUrgent` is set, the report may be sent along with the next message. */
   readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;

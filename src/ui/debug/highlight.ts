@@ -17,18 +17,16 @@ const NO_HIGHLIGHT: Highlight = { state: null, move: null, refused: false, key: 
 /** The maximum number of lines to scan backward for the last transition. */
 const LOOK_BACK_LINES = 20_000;
 
+/** Whether a machine has one actor per node, as opposed to one per task, run, attempt or target. */
+export const isNodeMachine = (machine: string): boolean =>
+  !['task', 'execution', 'attempt', 'target'].includes(machine);
+
 export function computeHighlight(machine: string, debug: Debugger): Highlight {
   const { trace } = debug;
   if (trace === null) return NO_HIGHLIGHT;
   switch (machine) {
     case 'raft-role':
       return highlightSelectedRole(debug) ?? highlightRole(trace, debug.node, debug.lineIndex);
-    case 'node':
-      return highlightLastTransition(
-        trace,
-        debug.lineIndex,
-        (line) => line.machine === 'node' && line.node === debug.node,
-      );
     case 'attempt':
       return highlightLastTransition(
         trace,
@@ -39,7 +37,11 @@ export function computeHighlight(machine: string, debug: Debugger): Highlight {
     case 'execution':
       return highlightEntity(machine, debug);
     default:
-      return NO_HIGHLIGHT;
+      return highlightLastTransition(
+        trace,
+        debug.lineIndex,
+        (line) => line.machine === machine && line.node === debug.node,
+      );
   }
 }
 
@@ -167,6 +169,7 @@ export function explainNoHighlight(
     return 'This trace only covers consensus, without tasks and the lifecycle of nodes. To simulate complete nodes: npm run sim -- --nodes --trace FILE';
   }
   if (machine === 'node') return null;
+  if (isNodeMachine(machine)) return 'This machine has not run on this node since the node started.';
   return machine === 'attempt' ? explainNoAttempt(isSimulated, seen.task) : explainNoTask(machine, isSimulated, seen);
 }
 

@@ -9,7 +9,7 @@ import {
   stateBoundsOf,
 } from './chart-layout.ts';
 import type { Debugger } from './debugger.ts';
-import { computeHighlight, explainNoHighlight, type Highlight } from './highlight.ts';
+import { computeHighlight, explainNoHighlight, type Highlight, isNodeMachine } from './highlight.ts';
 
 /** The diagram layouts of all state machines. */
 const charts = drawn as readonly ChartLayout[];
@@ -34,7 +34,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
   if (chart === undefined) return null;
   const explanation =
     highlight.state === null && debug.trace !== null ? explainNoHighlight(name, debug.trace.header, debug) : null;
-  const subject = name === 'raft-role' || name === 'node' ? debug.node : debug.task;
+  const subject = isNodeMachine(name) ? debug.node : debug.task;
   return (
     <section class="card machines" aria-label="Machines">
       <div class="tabs" role="tablist" aria-label="Machines">

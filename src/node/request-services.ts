@@ -1,12 +1,17 @@
+import type { Clock } from '../clock.ts';
 import { AdminService } from '../cluster/admin/admin-service.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { Leader } from '../leader/leader.ts';
+import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
+import type { Leadership } from '../replication/leadership.ts';
+import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import { ok } from '../result.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
 import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../rpc/messages.ts';
+import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { ChangeBarrier } from '../service/change-barrier.ts';
 import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service/command-handler.ts';
@@ -18,14 +23,25 @@ import { QueryService } from '../service/queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
 import type { DecisionContext } from '../tasks/decide.ts';
+import type { StateMeta } from '../tasks/entities.ts';
 import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { Consistency, DryRunResult, Overview, ReadOutcome, UnavailableReason } from './api.ts';
-import type { SharedDeps } from './context.ts';
+import type { NodeDeps } from './dependencies.ts';
 
 /** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
-interface RequestServicesOptions extends SharedDeps {
+interface RequestServicesOptions
+  extends Pick<NodeDeps, 'identity' | 'events' | 'projection' | 'planner' | 'group' | 'secrets' | 'signature'> {
+  readonly core: RaftCore;
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly leadership: Leadership;
+  readonly meta: () => StateMeta;
+  readonly health: TargetHealth;
+  readonly taskIdAt: (nowMs: number) => TaskId;
+  readonly nextRpcId: () => CommandId;
+  readonly isSingleNode: () => boolean;
   readonly leaderClient: LeaderClient;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
@@ -57,6 +73,8 @@ export class RequestServices {
 
   constructor(options: RequestServicesOptions) {
     const { core, identity, events, scheduler, isSingleNode, nextRpcId, clock, planner, projection } = options;
+    const { replica, leadership, leaderClient, meta, group, health, taskIdAt, resultHandler, send } = options;
+    const { secrets, signature = null } = options;
     this.#options = options;
     this.#contextOf = (by) => {
       const nowMs = clock.nowMs();
@@ -66,11 +84,20 @@ export class RequestServices {
     const changeBarrier = new ChangeBarrier(core);
     const level = (): number => featureLevelOf(core.configuration);
     const commandHandler = new CommandHandler({
-      ...options,
+      projection,
+      replica,
+      planner,
+      clock,
+      taskIdAt,
       level,
       waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.holdersOf(taskId)),
     });
-    const leaderForwarder = new LeaderForwarder({ ...options, onClosed: options.writeUnavailableReason });
+    const leaderForwarder = new LeaderForwarder({
+      clock,
+      leadership,
+      leaderClient,
+      onClosed: options.writeUnavailableReason,
+    });
     this.changeBarrier = changeBarrier;
     this.#commandHandler = commandHandler;
     this.commandRouter = new CommandRouter({
@@ -84,31 +111,57 @@ export class RequestServices {
       resolveUnknownCreation: (commandId, command, by) =>
         findCreationOutcome(commandId, command, this.#contextOf(by), options),
     });
-    const bulkCommandHandler = new BulkCommandHandler({ ...options, commandHandler });
+    const bulkCommandHandler = new BulkCommandHandler({
+      projection,
+      replica,
+      leadership,
+      taskIdAt,
+      group,
+      commandHandler,
+    });
     this.#bulkCommandHandler = bulkCommandHandler;
     this.bulkCommandRouter = new BulkCommandRouter({
-      ...options,
+      leaderClient,
+      nextRpcId,
       leaderForwarder,
       bulkCommandHandler,
       level,
       commandRouter: this.commandRouter,
     });
     this.adminService = new AdminService({
-      ...options,
+      events,
+      replica,
+      clock,
+      meta,
+      nextRpcId,
       leaderForwarder,
       nodeId: identity.nodeId,
       waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
-    this.queries = new QueryService({ ...options, onClosed: options.readUnavailableReason });
+    this.queries = new QueryService({
+      projection,
+      replica,
+      clock,
+      leadership,
+      isSingleNode,
+      onClosed: options.readUnavailableReason,
+    });
     this.overview = createOverview((...args) => this.queries.list(...args), projection, clock, planner);
     this.jobReports = new JobReportHandler({
-      ...options,
+      resultHandler,
+      clock,
+      projection,
+      secrets,
+      signature,
+      meta,
       queries: this.queries,
       onClosed: options.writeUnavailableReason,
     });
-    this.targets = new TargetQueries({ ...options, leaderForwarder });
+    this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
     this.rpcServer = new LeaderRpcServer({
-      ...options,
+      leadership,
+      clock,
+      send,
       handle: (rpcId, request) => this.#handleRpc(rpcId, request),
       failed: (from, error) => events.messageDropped(from, `an RPC request failed: ${String(error)}`),
     });

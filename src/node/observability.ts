@@ -12,12 +12,19 @@ import type { Tracer } from '../observability/tracer.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { Incarnation, LogIndex, MemberId } from '../raft/types.ts';
+import type { Replica } from '../replication/replica.ts';
 import { type RpcMessage, type SizedRpcMessage, withSize } from '../rpc/messages.ts';
+import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
 import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
-import type { SharedDeps } from './context.ts';
+import type { NodeDeps } from './dependencies.ts';
 
-interface ObservabilityOptions extends SharedDeps {
+interface ObservabilityOptions extends Pick<NodeDeps, 'identity' | 'log' | 'projection'> {
+  readonly core: RaftCore;
+  readonly clock: Clock;
+  readonly replica: Replica;
+  readonly health: TargetHealth;
+  readonly tracer: Tracer;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
@@ -28,14 +35,17 @@ export class Observability {
   readonly traces: PeerTraces;
 
   constructor(options: ObservabilityOptions) {
-    const { identity, replica, projection, health } = options;
+    const { identity, core, clock, log, replica, projection, health, tracer, send } = options;
     this.feed = new AppliedEventFeed({
-      ...options,
+      clock,
+      core,
+      log,
+      projection,
       clusterId: identity.clusterId,
       appliedIndex: () => replica.appliedIndex,
     });
     this.statistics = new Statistics(projection.entities, health);
-    this.traces = new PeerTraces({ ...options, incarnation: identity.incarnation });
+    this.traces = new PeerTraces({ core, clock, tracer, send, incarnation: identity.incarnation });
   }
 
   applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {

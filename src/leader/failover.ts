@@ -1,0 +1,117 @@
+import type { OutcomeDecider } from '../delivery/outcome-deciders.ts';
+import { proposeAsync } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import type { Projection, RunRef } from '../store/state/projection.ts';
+import { isFromEarlierIncarnation } from '../tasks/claim.ts';
+import { type LogDecision, refsOfRun } from '../tasks/entry.ts';
+import type { ClaimHolder } from '../tasks/event.ts';
+import { hasOpenAttempt } from '../tasks/execution.ts';
+import { OPEN_CLAIMS_PAGE_SIZE, RECLAIM_BATCH_SIZE } from './limits.ts';
+
+/** Failover of claims: a new leader adopts the claims of live nodes, and reclaims those of nodes that are gone. */
+
+/**
+ * Counts all open claims, and returns those of dead incarnations, which the caller reclaims. If a leadership transfer
+ * rejects that, the periodic poll for lost nodes finds them later.
+ */
+export async function adoptOpenClaims(
+  projection: Projection,
+  scheduler: Scheduler,
+  signal: AbortSignal,
+): Promise<readonly RunRef[]> {
+  // Start counting before the first claim is read, because other nodes report results in the meantime.
+  scheduler.startCounting();
+  const stale: RunRef[] = [];
+  for await (const claims of scanOpenClaims(projection)) {
+    if (signal.aborted) return [];
+    await projection.load(
+      claims.flatMap(({ taskId, run }) => refsOfRun(taskId, run)),
+      false,
+    );
+    for (const { taskId, run } of claims) {
+      // Large rows may have evicted this one from the cache.
+      const isLoaded = projection.findMissing(refsOfRun(taskId, run)).length === 0;
+      const task = isLoaded ? projection.entities.task(taskId) : await projection.readTask(taskId);
+      const execution = isLoaded
+        ? projection.entities.execution(taskId, run)
+        : await projection.readExecution(taskId, run);
+      if (signal.aborted) return [];
+      const lastAttempt = execution?.attempts.at(-1);
+      if (task === undefined || execution === undefined || lastAttempt === undefined) continue;
+      if (!hasOpenAttempt(execution) && execution.state !== 'running') continue;
+      scheduler.adopt(task, execution);
+      // The target is running the job, so the fate of the sending node does not matter.
+      if (execution.state === 'running') continue;
+      if (
+        scheduler.senders.isDeadIncarnation(lastAttempt) ||
+        isFromEarlierIncarnation(lastAttempt, projection.entities.meta())
+      )
+        stale.push({ taskId, run });
+    }
+  }
+  return stale;
+}
+
+interface ReclaimOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly decideResult: OutcomeDecider;
+  /** Whether the node has stopped or restarted since it got the claim, and so will never report its result. */
+  readonly isLost: (holder: ClaimHolder) => boolean;
+  readonly onAttemptLost: () => void;
+}
+
+/**
+ * Reclaims the claims of lost nodes and dead incarnations: another node makes the next attempt, or the outcome becomes
+ * unknown for an `at_most_once` task. A node never sends the claim of another incarnation (I6). Returns the number of
+ * reclaimed claims.
+ */
+export async function reclaimLostClaims(options: ReclaimOptions, candidates?: readonly RunRef[]): Promise<number> {
+  const { projection } = options;
+  let reclaimed = 0;
+  for await (const claims of candidates ? splitIntoBatches(candidates) : scanOpenClaims(projection)) {
+    await projection.load(claims.flatMap(({ taskId, run }) => refsOfRun(taskId, run)));
+    const outcomes = await reclaimBatch(claims, options);
+    if (outcomes === null) return reclaimed;
+    reclaimed += outcomes;
+  }
+  return reclaimed;
+}
+
+/**
+ * Yields the open claims in batches that fit into memory. It reads larger pages, because each page has to search all
+ * unflushed state.
+ */
+async function* scanOpenClaims(projection: Projection): AsyncGenerator<readonly RunRef[]> {
+  for (let after: RunRef | null = null; ; ) {
+    const page: readonly RunRef[] = await projection.openClaims(after, OPEN_CLAIMS_PAGE_SIZE);
+    yield* splitIntoBatches(page);
+    after = page.at(-1) ?? null;
+    if (page.length < OPEN_CLAIMS_PAGE_SIZE) return;
+  }
+}
+
+function* splitIntoBatches(claims: readonly RunRef[]): Generator<readonly RunRef[]> {
+  for (let at = 0; at < claims.length; at += RECLAIM_BATCH_SIZE) yield claims.slice(at, at + RECLAIM_BATCH_SIZE);
+}
+
+/** Returns the number of reclaimed claims, or null if this node can no longer commit. */
+async function reclaimBatch(claims: readonly RunRef[], options: ReclaimOptions): Promise<number | null> {
+  const { projection, replica, decideResult, isLost, onAttemptLost } = options;
+  const pairs = claims.flatMap(({ taskId, run }): readonly LogDecision[] => {
+    // If the rows were evicted, the next poll finds the claim again.
+    if (projection.findMissing(refsOfRun(taskId, run)).length > 0) return [];
+    const task = projection.entities.task(taskId);
+    const execution = projection.entities.execution(taskId, run);
+    const lastAttempt = execution?.attempts.at(-1);
+    if (task === undefined || lastAttempt === undefined || !hasOpenAttempt(execution)) return [];
+    if (!isLost(lastAttempt) && !isFromEarlierIncarnation(lastAttempt, projection.entities.meta())) return [];
+    return decideResult(task, execution, { kind: 'lost' });
+  });
+  const outcomes = await Promise.all(pairs.map((pair) => proposeAsync(replica, pair)));
+  if (outcomes.some(({ kind }) => kind === 'refused' || kind === 'unknown')) return null;
+  const applied = outcomes.filter(({ kind }) => kind === 'applied').length;
+  for (let count = 0; count < applied; count += 1) onAttemptLost();
+  return applied;
+}

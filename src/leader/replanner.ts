@@ -1,0 +1,171 @@
+import type { Clock } from '../clock.ts';
+import type { ReplanReport } from '../node/dependencies.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import { proposeAsync } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
+import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { BackwardClockStep } from '../tasks/entities.ts';
+import type { LogDecision } from '../tasks/entry.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import { deadlineRowKeyOf, deadlineWatchOf } from '../tasks/monitored-tasks.ts';
+import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
+import {
+  isAffectedByClockStep,
+  replanAfterBackwardStep,
+  replanAfterCalendarChange,
+  replanAfterTzdataChange,
+} from '../tasks/replan.ts';
+import { decideDeadlineReplan } from '../tasks/success-deadline.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+import { rowOfTaskKey } from '../tasks/task-key.ts';
+import { MISPARSED_REPORTED_MAX, REPLAN_EXECUTIONS, REPLAN_PAGE_SIZE } from './limits.ts';
+import type { LeaderService } from './service-runner.ts';
+
+interface ReplannerOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly planner: SchedulePlanner;
+  readonly clock: Clock;
+  readonly replanned: (report: ReplanReport) => void;
+}
+
+/**
+ * Leader service that recomputes the due times of all tasks after the clock was stepped back, or when this leader's time zone data differs
+ * from the data that produced them (0028).
+ */
+export class Replanner implements LeaderService {
+  readonly name = 'replanner';
+  readonly intervalMs = Number.POSITIVE_INFINITY;
+  readonly firstDelayMs = Number.POSITIVE_INFINITY;
+  readonly #options: ReplannerOptions;
+
+  constructor(options: ReplannerOptions) {
+    this.#options = options;
+  }
+
+  isDue(): boolean {
+    const { projection, replica, planner } = this.#options;
+    if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.clockJumps) return false;
+    const { setBack, tzdata, calendarsChanged = {} } = projection.entities.meta();
+    return setBack?.isOver === false || tzdata !== planner.tzdata || Object.keys(calendarsChanged).length > 0;
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    const { projection, planner } = this.#options;
+    const { setBack, tzdata, calendarsChanged = {} } = projection.entities.meta();
+    const open = setBack?.isOver === false ? setBack : null;
+    const [changed] = Object.entries(calendarsChanged);
+    return open === null && tzdata === planner.tzdata && changed !== undefined
+      ? this.#replanCalendar(...changed, signal)
+      : this.#replanAll(open, tzdata !== planner.tzdata, signal);
+  }
+
+  async #replanAll(setBack: BackwardClockStep | null, tzdataChanged: boolean, signal: AbortSignal): Promise<void> {
+    const { projection, replica, planner, clock, replanned } = this.#options;
+    // If newer time zone data arrives meanwhile, all tasks are scanned again.
+    const { tzdata } = planner;
+    let count = 0;
+    let misparsed = 0;
+    const misparsedSample: (ReinterpretedSchedule & { taskId: TaskId })[] = [];
+    for (let after: TaskId | null = null; ; ) {
+      const tasks: readonly Task[] = await projection.listTasks({}, after, REPLAN_PAGE_SIZE);
+      if (signal.aborted) return;
+      const moved = await Promise.all(
+        tasks.map((task) => this.#replan(task, (current) => this.#decide(current, setBack, tzdataChanged))),
+      );
+      // This node is losing leadership. The next leader repeats the scan.
+      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
+      count += moved.filter((isMoved) => isMoved === true).length;
+      for (const { taskId, state, definition } of tzdataChanged ? tasks : []) {
+        const found =
+          state === 'scheduled' || state === 'paused'
+            ? detectReinterpretedSchedule(definition.schedule, taskId, clock.nowMs())
+            : null;
+        if (found === null) continue;
+        misparsed += 1;
+        if (misparsedSample.length < MISPARSED_REPORTED_MAX) misparsedSample.push({ taskId, ...found });
+      }
+      after = tasks.at(-1)?.taskId ?? null;
+      if (tasks.length < REPLAN_PAGE_SIZE) break;
+    }
+    const event = { type: 'TasksLookedThrough', tzdata, setBackToMs: setBack?.toMs ?? null } as const;
+    const { kind } = await proposeAsync(replica, { requires: [], events: [event], by: 'schedule' });
+    if (kind === 'applied')
+      replanned({ tasks: count, because: setBack === null ? 'tzdata' : 'clock', misparsed, misparsedSample });
+  }
+
+  /** Recomputes the next runs of the tasks whose calendar has changed. */
+  async #replanCalendar(name: string, changedAtMs: number, signal: AbortSignal): Promise<void> {
+    const { projection, replica, planner, clock } = this.#options;
+    for (let after: TaskId | null = null; ; ) {
+      const tasks: readonly Task[] = await projection.listTasks({ calendar: name }, after, REPLAN_PAGE_SIZE);
+      if (signal.aborted) return;
+      const calendarExists = Object.hasOwn(projection.entities.meta().calendars ?? {}, name);
+      const decide = async (task: Task): Promise<LogDecision | null> => {
+        // A finished task is revived only if the calendar still exists and no other task has taken its key.
+        if (task.finishedAtMs !== null && !(calendarExists && (await this.#ownsKey(task)))) return null;
+        return replanAfterCalendarChange(task, clock.nowMs(), planner);
+      };
+      const moved = await Promise.all(tasks.map((task) => this.#replan(task, decide)));
+      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
+      after = tasks.at(-1)?.taskId ?? null;
+      if (tasks.length < REPLAN_PAGE_SIZE) break;
+    }
+    await proposeAsync(replica, {
+      requires: [],
+      events: [{ type: 'CalendarFollowed', name, changedAtMs }],
+      by: 'schedule',
+    });
+  }
+
+  async #ownsKey({ taskId, definition }: Task): Promise<boolean> {
+    const key = namespacedKeyOf(definition);
+    return key === null || (await this.#options.projection.readKey(rowOfTaskKey(key)))?.taskId === taskId;
+  }
+
+  /**
+   * Moves the success deadlines of tasks whose due times have changed. Returns whether this node can still make
+   * decisions.
+   */
+  async #updateSuccessDeadlines(tasks: readonly Task[]): Promise<boolean> {
+    const { projection, planner, clock } = this.#options;
+    const monitored = tasks.filter(({ definition }) => definition.expect !== undefined);
+    const decide = async (task: Task): Promise<LogDecision | null> => {
+      const record = await projection.readKey(deadlineRowKeyOf(task.taskId));
+      return decideDeadlineReplan(task, record === undefined ? null : deadlineWatchOf(record), clock.nowMs(), planner);
+    };
+    const read = await Promise.all(monitored.map(({ taskId }) => projection.readTask(taskId)));
+    const remaining = read.filter((task) => task !== undefined);
+    return !(await Promise.all(remaining.map((task) => this.#replan(task, decide)))).includes(null);
+  }
+
+  /** Replans one task. Returns whether its due time changed, or null if this node can no longer make decisions. */
+  async #replan(
+    task: Task,
+    decide: (task: Task) => LogDecision | null | Promise<LogDecision | null>,
+  ): Promise<boolean | null> {
+    for (
+      let current: Task | undefined = task;
+      current !== undefined;
+      current = await this.#options.projection.readTask(task.taskId)
+    ) {
+      const decision = await decide(current);
+      if (decision === null) return false;
+      const { kind } = await proposeAsync(this.#options.replica, decision);
+      if (kind === 'applied') return true;
+      if (kind !== 'not-applied') return null;
+    }
+    return false;
+  }
+
+  async #decide(task: Task, setBack: BackwardClockStep | null, tzdataChanged: boolean): Promise<LogDecision | null> {
+    const { projection, planner, clock } = this.#options;
+    if (setBack !== null && isAffectedByClockStep(task, setBack)) {
+      const newest = await projection.listExecutions(task.taskId, null, REPLAN_EXECUTIONS);
+      return replanAfterBackwardStep(task, newest, setBack, clock.nowMs(), planner);
+    }
+    return tzdataChanged ? replanAfterTzdataChange(task, planner) : null;
+  }
+}

@@ -1,0 +1,349 @@
+import { toActorClock } from '../clock.ts';
+import { Drainer } from '../cluster/drain.ts';
+import { DuplicateProcessMonitor } from '../cluster/duplicate-process.ts';
+import { InFlightLimits } from '../cluster/in-flight-limits.ts';
+import { IncarnationAnnouncer, JoinHandler } from '../cluster/join.ts';
+import { Peers } from '../cluster/peers.ts';
+import { MembershipNotifier, PeerStatuses } from '../cluster/status.ts';
+import { Dispatcher } from '../delivery/dispatcher.ts';
+import {
+  createNotificationAppender,
+  createOutcomeDecider,
+  createTaskIdGenerator,
+} from '../delivery/outcome-deciders.ts';
+import { createRatePacer } from '../delivery/rate-pacer.ts';
+import { ResultHandler } from '../delivery/result-reporter.ts';
+import { SendLease } from '../delivery/send-lease.ts';
+import { BacklogMonitor } from '../leader/backlog-monitor.ts';
+import { ClockMonitor } from '../leader/clock-monitor.ts';
+import { HistoryRecorder } from '../leader/history-recorder.ts';
+import { Leader } from '../leader/leader.ts';
+import { OutageNotifier } from '../leader/outage-notifier.ts';
+import { PreclaimMarker } from '../leader/preclaim-marker.ts';
+import { Replanner } from '../leader/replanner.ts';
+import { Retention } from '../leader/retention.ts';
+import { SuccessMonitor } from '../leader/success-monitor.ts';
+import { WatchdogPing } from '../leader/watchdog-ping.ts';
+import { Tracer } from '../observability/tracer.ts';
+import { createRaftCore } from '../raft/core.ts';
+import { isSoleVoter } from '../raft/quorum.ts';
+import type { Member, MemberId } from '../raft/types.ts';
+import { StateRepair } from '../recovery/online-repair.ts';
+import { createClusterClock } from '../replication/cluster-clock.ts';
+import { Leadership, ReadinessMonitor } from '../replication/leadership.ts';
+import { CompactionScheduler } from '../replication/log-compaction.ts';
+import { RAFT_TIMINGS, readRaftStart } from '../replication/raft-start.ts';
+import { Replica } from '../replication/replica.ts';
+import { LeaderClient } from '../rpc/leader-rpc.ts';
+import type { SizedRpcMessage } from '../rpc/messages.ts';
+import { withSize } from '../rpc/messages.ts';
+import { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import { ReceiverCapacity } from '../scheduler/limits/receiver-capacity.ts';
+import { createCalendarPlanner } from '../scheduler/schedule-planner.ts';
+import { Scheduler } from '../scheduler/scheduler.ts';
+import { SenderPool } from '../scheduler/sender-pool.ts';
+import { TokenAuthenticator } from '../service/token-authenticator.ts';
+import type { CommandId } from '../tasks/command.ts';
+import type { NodeDeps } from './dependencies.ts';
+import { createFence } from './fence.ts';
+import { readUnavailableReason, writeUnavailableReason } from './health.ts';
+import { Lifecycle } from './lifecycle.ts';
+import { Observability } from './observability.ts';
+import { RequestServices } from './request-services.ts';
+
+export type Subsystems = ReturnType<typeof createSubsystems>;
+
+/**
+ * The composition root of a node. Each subsystem gets only objects that were created before it. Events that flow the
+ * other way are connected by `startSubsystems` (`wiring.ts`).
+ */
+export function createSubsystems(deps: NodeDeps) {
+  const {
+    identity,
+    log,
+    projection,
+    snapshots,
+    transport,
+    events,
+    random,
+    group,
+    httpUrl,
+    maxInFlight,
+    signature = null,
+  } = deps;
+  const { onFailureUrl = null, onTargetUrl = null, notificationFormat = 'json', heartbeatUrl = null } = deps;
+  const { incarnation } = identity;
+  const meta = () => projection.entities.meta();
+
+  // Replication
+  const core = createRaftCore(readRaftStart(deps), RAFT_TIMINGS);
+  const clock = createClusterClock(deps.clock, () => core, meta().logTimeMs);
+  const tracer = new Tracer(identity.nodeId, clock);
+  const machineHost = { clock: toActorClock(clock), onTransition: tracer.recordLifecycle };
+  const lifecycle = new Lifecycle({ machineHost, events });
+  const { fail: failed, stopSignal } = lifecycle;
+  const peers = new Peers({ transport, clock, dropped: (from, cause) => events.messageDropped(from, cause) });
+  const send = (to: MemberId, message: SizedRpcMessage, isUrgent?: boolean): void =>
+    peers.sendRpc(to, message, isUrgent);
+  const replica = new Replica({
+    core,
+    identity,
+    log,
+    write: deps.write,
+    projection,
+    snapshots,
+    peers,
+    clock,
+    random,
+    tracer,
+  });
+  const readBarrier = () => replica.readBarrier();
+  const leadership = new Leadership(clock, core.self);
+  const leaderClient = new LeaderClient(clock, leadership, send);
+  const compaction = new CompactionScheduler({ clock, replica, compact: deps.compact, failed });
+  const isSingleNode = (): boolean => isSoleVoter(core.voters, core.self) && core.configuration.members.length === 1;
+  let rpcCount = 0;
+  /** The id is unique across the cluster, because it contains this node's instance and incarnation. */
+  const nextRpcId = (): CommandId => `${core.self}/${incarnation}/${++rpcCount}` as CommandId;
+
+  // Recovery and membership
+  const stateRepair = new StateRepair({
+    replica,
+    projection,
+    stateRepairer: deps.stateRepairer,
+    snapshots,
+    clock,
+    machineHost,
+    events,
+    isSingleNode,
+    stopSignal,
+    send: (to, message) => send(to, withSize(message)),
+    failed,
+  });
+  const drainer = new Drainer({ replica, clock, meta, incarnation, send, lacksState: () => stateRepair.lacksState });
+  const isDraining = (member: Member): boolean => drainer.isDraining(member);
+  const inFlightLimits = new InFlightLimits({ core, identity, maxInFlight });
+  const peerStatuses = new PeerStatuses({ core, clock, leadership, httpUrl, inFlight: inFlightLimits.own, send });
+  const joinHandler = new JoinHandler({ identity, transport, replica, leadership, clock, wants: deps.wants, events });
+  const announcer = new IncarnationAnnouncer({ identity, meta, leaderClient, nextRpcId });
+  const membershipNotifier = new MembershipNotifier({ core, events });
+
+  // Scheduling
+  const planner = createCalendarPlanner(deps.planner, () => meta().calendars);
+  const taskIdAt = createTaskIdGenerator({ meta, group });
+  const health = new TargetHealth(isSingleNode);
+  const deciding = { core, clock, meta, health, random, group, onFailureUrl, onTargetUrl, notificationFormat };
+  const appendNotifications = createNotificationAppender(deciding, taskIdAt);
+  const decideResult = createOutcomeDecider(deciding, appendNotifications);
+  const receiverCapacity = new ReceiverCapacity({
+    receivers: deps.receivers,
+    identity,
+    meta,
+    replica,
+    core,
+    leadership,
+    send,
+  });
+  const scheduler = new Scheduler({
+    self: identity,
+    lookAheadMs: deps.lookAheadMs ?? 0,
+    queueLimits: deps.queueLimits,
+    generateKey: deps.generateKey,
+    sender: deps.sender,
+    isSingleNode,
+    projection,
+    replica,
+    planner,
+    clock,
+    health,
+    receiverCapacity,
+    decideResult,
+    appendNotifications,
+    failed,
+    senders: (openClaimsOf) =>
+      new SenderPool({
+        core,
+        meta,
+        openClaimsOf,
+        isDraining,
+        reportedIncarnationOf: (peer) => peers.failureDetector.incarnationOf(peer),
+        maxInFlightOf: (member, ofIncarnation) => inFlightLimits.get(member, ofIncarnation),
+      }),
+  });
+
+  // Delivery
+  const onRequestEnded: Scheduler['onRequestEnded'] = (...args) => scheduler.onRequestEnded(...args);
+  const sender = createRatePacer({
+    sender: deps.sender,
+    clock,
+    rateOf: (limit) => meta().limits?.[limit]?.rate,
+    rateOwners: scheduler.claimer.rateOwners,
+  });
+  const lease = new SendLease({ clock, isSingleNode, confirm: readBarrier });
+  const resultHandler = new ResultHandler({
+    projection,
+    replica,
+    clock,
+    leadership,
+    leaderClient,
+    decideResult,
+    nextRpcId,
+    onRequestEnded,
+    failed,
+  });
+  const dispatcher = new Dispatcher({
+    self: identity,
+    identity,
+    projection,
+    replica,
+    clock,
+    health,
+    planner,
+    maxInFlight,
+    signature,
+    httpUrl,
+    sender,
+    lease,
+    report: (report) => resultHandler.report(report),
+    onRequestEnded,
+    failed,
+  });
+
+  // Fencing and readiness
+  const fence = createFence({ core, log, dispatcher, lifecycle, setIncarnationFloor: deps.setIncarnationFloor });
+  const duplicateMonitor = new DuplicateProcessMonitor({
+    identity,
+    meta,
+    transport,
+    clock,
+    machineHost,
+    stopSignal,
+    fence,
+    events,
+    failed,
+  });
+  /** Registers this incarnation only once the node is serving: while catching up, it would learn of its claims too late. */
+  const announceIncarnation = (): void => {
+    if (lifecycle.state === 'serving' && leadership.remoteLeader !== null) announcer.poll();
+  };
+  const readiness = new ReadinessMonitor({
+    clock,
+    leadership,
+    isSingleNode,
+    readBarrier,
+    failed,
+    isReady: () => lifecycle.state === 'serving',
+    onReady() {
+      if (!duplicateMonitor.isFenced) lifecycle.send('READY');
+      announceIncarnation();
+    },
+    onLeaderLost: () => lifecycle.send('LEADER_LOST'),
+    onLeaderUnresponsive: () => lifecycle.notifyHealthChanged(),
+  });
+
+  // The leader's term and its background services
+  const clockMonitor = new ClockMonitor({ replica, leadership, clock, projection, events });
+  const notifier = new OutageNotifier({
+    clock,
+    identity,
+    onTargetUrl,
+    notificationFormat,
+    events,
+    meta,
+    replica,
+    health,
+    taskIdAt,
+    retries: scheduler.retries,
+  });
+  const successMonitor = new SuccessMonitor({ clock, projection, planner, replica, appendNotifications });
+  const retention = new Retention({
+    projection,
+    replica,
+    firstDelayMs: deps.firstHousekeepingMs,
+    stopSignal,
+    isClockReliable: () => clockMonitor.isReliable,
+  });
+  const services = [
+    new HistoryRecorder({ identity, projection, replica, isDraining }),
+    notifier,
+    ...(heartbeatUrl === null
+      ? []
+      : [
+          new WatchdogPing({
+            url: heartbeatUrl,
+            clock,
+            sender: deps.sender,
+            events,
+            replica,
+            senders: scheduler.senders,
+          }),
+        ]),
+    successMonitor,
+    new PreclaimMarker({ projection, replica, clock, scheduler }),
+    new BacklogMonitor({ clock, scheduler, onQueueBehind: (queue, ageMs) => events.queueBehind(queue, ageMs) }),
+    new Replanner({ projection, replica, planner, clock, replanned: (report) => events.replanned(report) }),
+    retention,
+  ];
+  const leader = new Leader({
+    identity,
+    projection,
+    replica,
+    planner,
+    clock,
+    machineHost,
+    scheduler,
+    services,
+    decideResult,
+    failed,
+    onReclaimed: (count) => events.claimsReclaimed(count),
+    onAttemptLost: () => {
+      dispatcher.attempts.lost += 1;
+    },
+    onStarted: () => readiness.onSchedulingStarted(),
+  });
+
+  // Client requests and observability
+  const tokens = new TokenAuthenticator({ meta, clock, leadership, lease, confirm: readBarrier });
+  const requests = new RequestServices({
+    core,
+    identity,
+    events,
+    projection,
+    replica,
+    planner,
+    clock,
+    leadership,
+    leaderClient,
+    meta,
+    group,
+    secrets: deps.secrets,
+    signature,
+    health,
+    taskIdAt,
+    nextRpcId,
+    isSingleNode,
+    send,
+    scheduler,
+    leader,
+    resultHandler,
+    writeUnavailableReason: () =>
+      writeUnavailableReason(lifecycle.state, isSingleNode(), readiness.isLeaderUnresponsive),
+    readUnavailableReason: (consistency) =>
+      readUnavailableReason(
+        lifecycle.state,
+        isSingleNode(),
+        readiness.isLeaderUnresponsive,
+        replica.hasLatestState,
+        consistency,
+      ),
+  });
+  const observability = new Observability({ identity, core, clock, log, projection, replica, health, tracer, send });
+
+  return {
+    ...{ core, clock, tracer, machineHost, lifecycle, peers, replica, leadership, leaderClient, compaction },
+    ...{ stateRepair, drainer, inFlightLimits, peerStatuses, joinHandler, membershipNotifier, duplicateMonitor },
+    ...{ planner, health, receiverCapacity, scheduler, sender, lease, resultHandler, dispatcher, readiness },
+    ...{ clockMonitor, notifier, successMonitor, retention, leader, tokens, requests, observability },
+    ...{ meta, isSingleNode, nextRpcId, announceIncarnation },
+  };
+}

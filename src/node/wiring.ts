@@ -1,0 +1,100 @@
+import type { MemberId } from '../raft/types.ts';
+import type { ReplicaListener } from '../replication/replica.ts';
+import type { RpcMessage } from '../rpc/messages.ts';
+import type { NodeDeps, NodeEvents } from './dependencies.ts';
+import type { Subsystems } from './subsystems.ts';
+import { takeTurn } from './turn.ts';
+
+/** Connects the events of the transport, Raft and the lifecycle to their subsystems, and starts the node. */
+export function startSubsystems(node: Subsystems, deps: NodeDeps, onHealthChanged: () => void): void {
+  const { lifecycle, peers, replica, leadership, leader, scheduler, dispatcher, requests, compaction, joinHandler } =
+    node;
+  deps.projection.onFailure(lifecycle.fail);
+  node.stateRepair.start(() => scheduler.onStateRepaired());
+  node.lease.renewWhile(() => dispatcher.inFlightCount > 0);
+  node.receiverCapacity.onChanged = () => scheduler.onWorkersChanged();
+  peers.listen({
+    take: (input) => replica.enqueue(input),
+    onMessage: (from, message) => routeMessage(node, from, message),
+    onDiscovery: (message) => joinHandler.handleDiscovery(message),
+    onFenced: (incarnation) => node.duplicateMonitor.handleDuplicate(incarnation),
+  });
+  lifecycle.start({
+    onHealthChanged,
+    halt() {
+      leader.stop();
+      compaction.stop();
+      replica.fail();
+      leadership.stop();
+      requests.changeBarrier.stop();
+    },
+  });
+  replica.start(createReplicaListener(node, deps.events));
+  compaction.start(deps.firstHousekeepingMs);
+  joinHandler.start();
+}
+
+function createReplicaListener(node: Subsystems, events: NodeEvents): ReplicaListener {
+  const { lifecycle, leadership, leaderClient, leader } = node;
+  return {
+    turn: (timeInput) => takeTurn(node, timeInput),
+    replaced() {
+      node.scheduler.claimer.rateOwners.onSnapshotInstalled();
+      node.dispatcher.onSnapshotInstalled();
+      node.observability.onStateReplaced();
+    },
+    roleChanged(role, term, currentLeader) {
+      if (role !== 'leader') leader.stop();
+      // A removed node gets no updates on the leader. Its last known leader may even be itself.
+      leadership.setLeader(role === 'removed' ? null : currentLeader, term);
+      leaderClient.leaderChanged();
+      if (role === 'removed') lifecycle.send('LEADER_LOST');
+      events.roleChanged(role, term);
+    },
+    termStarted() {
+      leadership.onTermStarted();
+      node.peers.flushCommitNotifications();
+      node.requests.onTermStarted();
+      leaderClient.leaderChanged();
+      if (!lifecycle.stopSignal.aborted || !node.isSingleNode()) leader.start();
+    },
+    dropped: (from, cause) => events.messageDropped(from, cause),
+    failed: lifecycle.fail,
+  };
+}
+
+/** Routes an RPC message from another node to its handler. */
+function routeMessage(node: Subsystems, from: MemberId, message: RpcMessage): void {
+  switch (message.kind) {
+    case 'here':
+      node.peerStatuses.recordUrl(from, message.httpUrl);
+      if (message.inFlight !== undefined) node.inFlightLimits.record(from, message.inFlight);
+      return;
+    case 'seen':
+      node.peerStatuses.handleLeaderReport(from, message.members);
+      return;
+    case 'retiring':
+      node.drainer.handleAnnouncement(from, message.incarnation);
+      return;
+    case 'retired':
+      node.drainer.handleAck(from, message.lastIndex);
+      return;
+    case 'ask':
+      node.requests.rpcServer.handleRequest(from, message);
+      return;
+    case 'answer':
+      node.leaderClient.handleResponse(message);
+      return;
+    case 'trace-asked':
+    case 'trace-told':
+      node.observability.traces.handleMessage(from, message);
+      return;
+    case 'receiving':
+      node.receiverCapacity.onReport(from, message);
+      return;
+    case 'state-asked':
+    case 'state-told':
+      node.stateRepair.handleMessage(from, message);
+      return;
+  }
+}
