@@ -1,5 +1,5 @@
 /**
- * A `YoungMap` copies its Map after this many insertions, or after as many insertions as it has entries, whichever is
+ * A `YoungGenerationMap` copies its Map after this many insertions, or after as many insertions as it has entries, whichever is
  * more.
  */
 export const MIN_INSERTIONS_BETWEEN_COPIES = 256;
@@ -12,7 +12,7 @@ export const MIN_INSERTIONS_BETWEEN_COPIES = 256;
  * Every value then survives until the next full collection, however briefly it was used. A copy of the Map is young
  * again. An iterator may continue over the previous copy, so nothing may be inserted during an iteration.
  */
-export class YoungMap<K, V> {
+export class YoungGenerationMap<K, V> {
   #map = new Map<K, V>();
   #added = 0;
 

@@ -7,9 +7,9 @@ import { parseArgs } from 'node:util';
 import { systemClock } from '../../src/clock.ts';
 import { openProjection, type SqliteProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyEntry, type EntryContent, entityRefsOf, type LogDecision } from '../../src/tasks/entry.ts';
+import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { scheduledExecutionId } from '../../src/tasks/execution.ts';
+import { formatScheduledExecutionId } from '../../src/tasks/execution.ts';
 import type { TaskDefinition, TaskId } from '../../src/tasks/task.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
@@ -51,7 +51,7 @@ const definitionOf = (nth: number): TaskDefinition => ({
 
 async function apply(projection: SqliteProjection, pairs: readonly LogDecision[]): Promise<void> {
   const content: EntryContent = { v: ENTRY_VERSION, atMs: START_MS, pairs };
-  const needs = entityRefsOf(content);
+  const needs = collectEntityRefs(content);
   while (projection.findMissing(needs).length > 0) await projection.load(needs);
   applyEntry(projection.entities, content);
   projection.markApplied(projection.appliedIndex + 1);
@@ -119,7 +119,7 @@ async function fire(projection: SqliteProjection, nths: readonly number[]): Prom
           type: 'ExecutionClaimed',
           taskId,
           run: runCount + 1,
-          executionId: scheduledExecutionId(taskId, at(nextAtMs)),
+          executionId: formatScheduledExecutionId(taskId, at(nextAtMs)),
           scheduledAtMs: at(nextAtMs),
           nextAtMs: at(nextAtMs) + 300_000,
           attempt: 1,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
-import type { StepLine, TraceLine } from '../../src/trace/format.ts';
+import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { createTask } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
@@ -227,13 +227,13 @@ describe('the debugger on a three-node cluster', () => {
   test('the debugger stays responsive at 10,000 events a second and more, and reports dropped records', async (t) => {
     const [first = ''] = cluster.nodes.keys();
     const { page } = await openPage(t, browser, 'about:blank');
-    const steps = lines.filter((line): line is StepLine => line.what === 'step');
+    const steps = lines.filter((line): line is StepRecord => line.what === 'step');
     let polls = 0;
     let recordsPerPoll = 2_500;
     await page.route('**/v1/debug/trace**', (route) => {
       polls += 1;
-      const items: TraceLine[] = Array.from({ length: recordsPerPoll }, (_, at) => {
-        const line = steps[(polls * recordsPerPoll + at) % steps.length] as StepLine;
+      const items: TraceRecord[] = Array.from({ length: recordsPerPoll }, (_, at) => {
+        const line = steps[(polls * recordsPerPoll + at) % steps.length] as StepRecord;
         return { ...line, atMs: polls * 250 + at / 10 };
       });
       const nodes = header.nodes.map((node_id) => ({ node_id, answered: true, skipped: 0, restarted: false }));

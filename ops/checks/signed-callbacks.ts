@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
-import { createSecrets } from '../../src/delivery/http/secrets.ts';
+import { createSecretStore } from '../../src/delivery/http/secrets.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/delivery/http/sender-fixture.ts';
 import { until } from '../../test/e2e/node-process.ts';
 
@@ -12,7 +12,7 @@ const OTHER_SECRET = Buffer.alloc(32, 6).toString('base64');
 /** Sends real callbacks to a receiver, and asserts that it accepts only those signed with its secret. */
 export async function assertAcceptsOnlySigned(t: TestContext, url: string, output: () => string): Promise<void> {
   const environment = { XCRON_SECRET_BILLING: `${OTHER_SECRET}\n${SECRET}`, XCRON_SECRET_OTHER: OTHER_SECRET };
-  const secrets = createSecrets({ clock: systemClock, directory: null, environment });
+  const secrets = createSecretStore({ clock: systemClock, directory: null, environment });
   const sender = createTestSender(t, { secrets });
   const statusOf = async (change: Parameters<typeof createCallbackRequest>[1]): Promise<number | string> => {
     const outcome = await sendAndWait(

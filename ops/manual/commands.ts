@@ -1,11 +1,11 @@
 import type { Command, Option } from 'commander';
 import { buildProgram } from '../../src/cli/program.ts';
-import { cliFlagOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
+import { SETTING_NAMES, toCliFlag } from '../../src/cli/serve/settings.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
 /** The options that are documented once at the top of the page, like those that have an environment variable. */
 const COMMON_FLAGS: ReadonlySet<string> = new Set(['--server', '--api-token-file', '--json', '--help']);
-const SETTING_FLAGS: ReadonlySet<string> = new Set(SETTING_NAMES.map(cliFlagOf));
+const SETTING_FLAGS: ReadonlySet<string> = new Set(SETTING_NAMES.map(toCliFlag));
 
 /**
  * Generates the CLI reference from the `--help` texts, with a section for each command group and for each command that
@@ -38,7 +38,7 @@ function sectionsOf(command: Command, path: string): readonly string[] {
 const needsSection = (command: Command): boolean =>
   ownOptions(command).length > 0 || command.registeredArguments.some(({ required }) => !required);
 
-const takesSettings = (command: Command): boolean => command.options.some(({ long }) => long === cliFlagOf('httpPort'));
+const takesSettings = (command: Command): boolean => command.options.some(({ long }) => long === toCliFlag('httpPort'));
 
 function ownOptions(command: Command): readonly Option[] {
   const isSetting = takesSettings(command) ? SETTING_FLAGS : new Set<string>();

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { memberSchema } from '../../src/admin/read-operations.ts';
-import { requiredRole } from '../../src/http/auth/authorize.ts';
-import { createTaskBody } from '../../src/http/requests/task-schema.ts';
+import { getRequiredRole } from '../../src/http/auth/authorize.ts';
+import { taskCreateBodySchema } from '../../src/http/requests/task-schema.ts';
 import * as answers from '../../src/http/responses/schemas.ts';
 import type { ApiRoute } from '../../src/http/route.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
@@ -32,7 +32,7 @@ export function renderRequestSections(examples: ReadonlyMap<string, string>): st
       operation.summary,
       operation.isPublic === true
         ? ''
-        : `${requiredRole(operation)}${operation.coversAllTasks === true ? ', all tags' : ''}`,
+        : `${getRequiredRole(operation)}${operation.coversAllTasks === true ? ', all tags' : ''}`,
     ]),
   );
   const responseSections = SHARED_RESPONSES.map(([title, schema]) => {
@@ -43,7 +43,7 @@ export function renderRequestSections(examples: ReadonlyMap<string, string>): st
   return [
     index,
     `## ${FIELDS_TITLE}`,
-    fieldTable(createTaskBody, true),
+    fieldTable(taskCreateBodySchema, true),
     '## Endpoints',
     ...BASE_ROUTES.map((route) => renderSection(route, examples.get(route.id))),
     '## Response objects',
@@ -155,6 +155,6 @@ const fieldTable = (schema: unknown, isRequest: boolean): string =>
 
 /** The description of each task field, by name. */
 const FIELD_DESCRIPTIONS: ReadonlyMap<string, string> = new Map(
-  rowsOf(createTaskBody, true).map(([name, meaning]) => [name, stripRequired(meaning)]),
+  rowsOf(taskCreateBodySchema, true).map(([name, meaning]) => [name, stripRequired(meaning)]),
 );
 const TASK_RESPONSE_INTRO = `A task has all [task fields](#${anchorOf(FIELDS_TITLE)}), with defaults filled in. \`timezone\` and \`dst\` are null if the schedule is not a cron expression, and \`callback.body\` is absent if there is none. It also has these fields:`;

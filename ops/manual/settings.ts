@@ -1,10 +1,10 @@
 import {
-  cliFlagOf,
-  envVariableOf,
   formatSettingValue,
   getSetting,
   isSecretSetting,
   SETTING_NAMES,
+  toCliFlag,
+  toEnvVarName,
 } from '../../src/cli/serve/settings.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
@@ -15,7 +15,7 @@ export function renderSettingsTable(): string {
   const rows = SETTING_NAMES.map((name) => {
     const { placeholder, allowed, fallback, help } = getSetting(name);
     // Secrets have no flag.
-    const names = isSecretSetting(name) ? [envVariableOf(name)] : [cliFlagOf(name), envVariableOf(name)];
+    const names = isSecretSetting(name) ? [toEnvVarName(name)] : [toCliFlag(name), toEnvVarName(name)];
     const allowedNote = SELF_EXPLANATORY_PLACEHOLDERS.has(placeholder) ? '' : ` Allowed: ${allowed}.`;
     const formatted = formatSettingValue(name, fallback);
     const defaultValue = /^\(.*\)$/.test(formatted) ? '' : inlineCode(formatted);

@@ -1,6 +1,6 @@
 import { headers, type NatsConnection } from 'nats';
 import type { Clock, Timer } from '../clock.ts';
-import { type NatsAccess, ReconnectingConnection } from '../cluster/nats-connection.ts';
+import { type NatsConnectionConfig, ReconnectingConnection } from '../cluster/nats-connection.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { FeedEvent } from '../observability/events/feed-event.ts';
 import type { EventSubscriber, EventSubscription } from '../observability/events/subscription.ts';
@@ -15,8 +15,8 @@ import { eventSubject } from './subjects.ts';
  * backpressure when the servers read slowly.
  */
 
-export interface NatsEventsOptions {
-  readonly access: NatsAccess;
+export interface NatsEventPublisherOptions {
+  readonly access: NatsConnectionConfig;
   readonly cluster: string;
   readonly nodeId: string;
   readonly node: SchedulerNode;
@@ -34,7 +34,7 @@ export interface NatsEventPublisher {
   close(): Promise<void>;
 }
 
-export function startEventPublisher(options: NatsEventsOptions): NatsEventPublisher {
+export function startEventPublisher(options: NatsEventPublisherOptions): NatsEventPublisher {
   const { access, cluster, nodeId, node, clock, events } = options;
   let connection: NatsConnection | null = null;
   let subscription: EventSubscription | null = null;

@@ -1,6 +1,6 @@
 import { headers, type Msg, type NatsConnection } from 'nats';
 import type { Clock, Timer } from '../clock.ts';
-import { type NatsAccess, ReconnectingConnection } from '../cluster/nats-connection.ts';
+import { type NatsConnectionConfig, ReconnectingConnection } from '../cluster/nats-connection.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import {
   MEMBERSHIP_POLL_INTERVAL_MS,
@@ -16,7 +16,7 @@ import {
   type AdminOperation,
   type AdminOutcome,
   adminFailure,
-  type HostControls,
+  type HostProcessControls,
 } from './operation.ts';
 import { ADMIN_OPERATIONS } from './operations.ts';
 import { anyNodeSubject, broadcastSubject, singleNodeSubject } from './subjects.ts';
@@ -28,12 +28,12 @@ import { anyNodeSubject, broadcastSubject, singleNodeSubject } from './subjects.
  */
 
 export interface NatsServiceOptions {
-  readonly access: NatsAccess;
+  readonly access: NatsConnectionConfig;
   readonly cluster: string;
   readonly nodeId: string;
   readonly version: string;
   readonly node: SchedulerNode;
-  readonly host: HostControls;
+  readonly host: HostProcessControls;
   readonly rules: AdminContext['rules'];
   readonly clock: Clock;
   /** False if any client of the NATS servers could send requests. Only the read operations are then exposed. */

@@ -41,13 +41,13 @@ export interface AdminContext {
   readonly requestContext: RequestContext;
   /** The idempotency id: requests with the same id execute only once. Null if the request is never retried. */
   readonly requestId: CommandId | null;
-  readonly host: HostControls;
+  readonly host: HostProcessControls;
   /** The SSRF guard, for URLs that xcron will request. */
   readonly rules: Pick<CallbackRules, 'validateUrl'>;
 }
 
 /** Access to the settings of the process that hosts the node. */
-export interface HostControls {
+export interface HostProcessControls {
   /** The command that joins another node to this cluster. Null or absent in single-node mode. */
   readonly joinCommand?: string | null;
   logLevel(): string;

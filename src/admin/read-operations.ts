@@ -1,11 +1,11 @@
 import { Type } from 'typebox';
 import type { ClusterStatus, SchedulerNode } from '../node/api.ts';
-import { TRACE_PAGE_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
+import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
 import { toLimitJson } from '../tasks/named-limits.ts';
 import type { OperationRecord } from '../tasks/operation.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
-import { type AdminOperation, adminSuccess, type HostControls } from './operation.ts';
+import { type AdminOperation, adminSuccess, type HostProcessControls } from './operation.ts';
 
 /** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
@@ -64,7 +64,7 @@ export const clusterStatusSchema = Type.Object(
   noAdditionalProperties,
 );
 
-export function toClusterStatusJson(node: SchedulerNode, host: HostControls): Readonly<Record<string, unknown>> {
+export function toClusterStatusJson(node: SchedulerNode, host: HostProcessControls): Readonly<Record<string, unknown>> {
   const status = node.status();
   const { state, ready, reason, warnings } = node.health();
   return {
@@ -205,7 +205,11 @@ const readTraceOperation: AdminOperation = {
         }),
       ),
       limit: Type.Optional(
-        Type.Integer({ minimum: 1, maximum: TRACE_PAGE_MAX, description: 'The maximum number of records to return.' }),
+        Type.Integer({
+          minimum: 1,
+          maximum: TRACE_PAGE_RECORDS_MAX,
+          description: 'The maximum number of records to return.',
+        }),
       ),
       watch_ms: Type.Optional(
         Type.Integer({
@@ -238,7 +242,7 @@ const readTraceOperation: AdminOperation = {
   async run({ after, limit, watch_ms: watchMs }, { node }) {
     const { tracer } = node;
     if (watchMs !== undefined) tracer.watch(Number(watchMs));
-    const { lines, dropped, newest } = tracer.readAfter(Number(after ?? 0), Number(limit ?? TRACE_PAGE_MAX));
+    const { lines, dropped, newest } = tracer.readAfter(Number(after ?? 0), Number(limit ?? TRACE_PAGE_RECORDS_MAX));
     return adminSuccess({
       on: tracer.isOn,
       dropped,

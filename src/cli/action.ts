@@ -15,7 +15,7 @@ export type CommandAction = (context: CommandContext) => Promise<ExitCode>;
 export type ActionRunner = (action: CommandAction) => Promise<void>;
 
 /** The exit codes of the CLI. Scripts rely on them, so they must never be renumbered. */
-export const EXIT = {
+export const EXIT_CODES = {
   done: 0,
   refused: 1,
   /** An invalid flag, argument, environment variable or configuration file. */
@@ -30,7 +30,7 @@ export const EXIT = {
   storage: 74,
 } as const;
 
-export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+export type ExitCode = (typeof EXIT_CODES)[keyof typeof EXIT_CODES];
 
 export const EXIT_CODES_HELP = `Exit codes:
   0 success · 1 rejected · 2 usage or configuration · 3 no node or no leader

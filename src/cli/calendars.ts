@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from './action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest } from './client/api-client.ts';
 import { addTaskServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
-import { getField, getText, readPage } from './client/task-responses.ts';
+import { getJsonField, getStringField, readPage } from './client/task-responses.ts';
 import { readTextFileWithLimit } from './read-text-file.ts';
-import { formatTable, toPrintable } from './terminal.ts';
+import { escapeControlCharacters, formatTable } from './terminal.ts';
 
 /** The maximum size of a calendar file that a node accepts. */
 const FILE_BYTES_MAX = 1_024 * 1_024;
@@ -36,7 +36,7 @@ export function addCalendarCommands(program: Command, run: ActionRunner): void {
     .action((name: string, options: CalendarOptions) =>
       run((context) =>
         sendAndPrint({ method: 'DELETE', path: calendarPath(name) }, options, context, () => [
-          `removed ${toPrintable(name)}`,
+          `removed ${escapeControlCharacters(name)}`,
         ]),
       ),
     );
@@ -49,8 +49,8 @@ interface CalendarOptions extends ServerOptions {
 const calendarPath = (name: string): string => `/v1/calendars/${encodeURIComponent(name)}`;
 
 function readDays(json: unknown): readonly string[] {
-  const days = getField(json, 'days');
-  return Array.isArray(days) ? days.map((day) => toPrintable(String(day))) : [];
+  const days = getJsonField(json, 'days');
+  return Array.isArray(days) ? days.map((day) => escapeControlCharacters(String(day))) : [];
 }
 
 async function setCalendar(
@@ -62,19 +62,19 @@ async function setCalendar(
   const read = await readTextFileWithLimit(file, FILE_BYTES_MAX);
   if (!read.ok) {
     context.terminal.err(`xcron: ${read.error}`);
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   }
   if (read.value.trim() === '') {
-    context.terminal.err(`xcron: ${file === '-' ? 'standard input' : toPrintable(file)} is empty`);
-    return EXIT.usage;
+    context.terminal.err(`xcron: ${file === '-' ? 'standard input' : escapeControlCharacters(file)} is empty`);
+    return EXIT_CODES.usage;
   }
   const headers = { 'content-type': 'text/plain; charset=utf-8' };
   const request = { method: 'PUT', path: calendarPath(name), body: read.value, headers } as const;
   return sendAndPrint(request, options, context, (json) => {
-    const done = getField(json, 'changed') === true ? 'has' : 'already had';
+    const done = getJsonField(json, 'changed') === true ? 'has' : 'already had';
     const count = readDays(json).length;
     return [
-      `${toPrintable(name)} ${done} ${count} ${count === 1 ? 'day or range' : 'days and ranges'}, the last on ${getText(json, 'last_day')}`,
+      `${escapeControlCharacters(name)} ${done} ${count} ${count === 1 ? 'day or range' : 'days and ranges'}, the last on ${getStringField(json, 'last_day')}`,
     ];
   });
 }
@@ -82,10 +82,10 @@ async function setCalendar(
 const listCalendars = (options: CalendarOptions, context: CommandContext): Promise<ExitCode> =>
   sendAndPrint({ method: 'GET', path: '/v1/calendars' }, options, context, (json) => {
     const rows = readPage(json).items.map((item) => [
-      toPrintable(getText(item, 'name')),
-      toPrintable(getText(item, 'namespace')) || '-',
+      escapeControlCharacters(getStringField(item, 'name')),
+      escapeControlCharacters(getStringField(item, 'namespace')) || '-',
       String(readDays(item).length),
-      getText(item, 'last_day'),
+      getStringField(item, 'last_day'),
     ]);
     return rows.length === 0
       ? ['there are no calendars']
@@ -99,10 +99,10 @@ async function sendAndPrint(
   formatLines: (json: unknown) => readonly string[],
 ): Promise<ExitCode> {
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const response = await client.send(request);
   if (!response.ok) return printFailure(context.terminal, response);
   for (const line of options.json === true ? [response.text.trimEnd()] : formatLines(response.json))
     context.terminal.out(line);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }

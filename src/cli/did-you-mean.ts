@@ -20,7 +20,7 @@ function findNameWithAllWords(name: string, known: readonly string[]): string | 
     .sort((a, b) => a.length - b.length)[0];
 }
 
-export function didYouMean(name: string, known: readonly string[]): string {
+export function formatNameSuggestion(name: string, known: readonly string[]): string {
   const found = findNameWithAllWords(name, known) ?? findClosestName(name, known);
   return found === undefined ? '' : ` (did you mean ${found}?)`;
 }
@@ -73,7 +73,7 @@ const STRAY_CHARACTER = '[\\s\\p{Cf}\\p{Quotation_Mark}`;,]';
 const LEADING_STRAY = new RegExp(`^${STRAY_CHARACTER}+`, 'u');
 const TRAILING_STRAY = new RegExp(`(?<!${STRAY_CHARACTER})${STRAY_CHARACTER}+$`, 'u');
 
-export function findStrayText(value: string): StrayText | null {
+export function findPasteArtifact(value: string): StrayText | null {
   const comment = COMMENT.exec(value)?.[0];
   const cleaned = value.replace(COMMENT, '').replace(LEADING_STRAY, '').replace(TRAILING_STRAY, '');
   if (comment !== undefined) return { description: 'a comment', cleaned };
@@ -104,7 +104,7 @@ export function normalizeToml(text: string): string {
  * Returns a hint about the likely mistake in an invalid TOML line, or an empty string. The hint never quotes the line,
  * which may contain a secret (invariant I11).
  */
-export function tomlErrorHint(line: string): string {
+export function suggestTomlFix(line: string): string {
   if (/^\s*[\w-]+\s*:/.test(line)) return '; TOML uses an equals sign: key = value';
   const [, value = ''] = /^\s*[\w"'-]+\s*=\s*(.*)$/.exec(line) ?? [];
   if (/^"[^"]*\\/.test(value)) return "; write a path with backslashes in single quotation marks: 'C:\\data'";

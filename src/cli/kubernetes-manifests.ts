@@ -1,7 +1,7 @@
 import { ok, type Result, refused } from '../result.ts';
 import { UNDECODABLE_MARKER } from '../text-encoding.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
-import { getField, getText } from './client/task-responses.ts';
+import { getJsonField, getStringField } from './client/task-responses.ts';
 import { describeJsonError, documentToValue, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';
 
 /** A Kubernetes object, parsed from YAML or JSON. */
@@ -38,8 +38,8 @@ export function parseKubernetesManifests(source: string): Result<readonly Kubern
 }
 
 function expandList(manifest: KubernetesManifest): readonly KubernetesManifest[] {
-  const items = getField(manifest.value, 'items');
-  const [, kind] = /^(.*)List$/.exec(getText(manifest.value, 'kind')) ?? [];
+  const items = getJsonField(manifest.value, 'items');
+  const [, kind] = /^(.*)List$/.exec(getStringField(manifest.value, 'kind')) ?? [];
   if (kind === undefined || !Array.isArray(items)) return [manifest];
   return items.map((item: object | null, at) => ({
     // The Kubernetes API states the kind only once, on the list (such as CronJobList), and not on each item.

@@ -1,4 +1,4 @@
-import { EXIT } from './action.ts';
+import { EXIT_CODES } from './action.ts';
 import { scheduleForcedExit } from './process-exit.ts';
 import { runCommandLine } from './program.ts';
 import { openProcessTerminal } from './terminal.ts';
@@ -11,6 +11,6 @@ try {
 } catch (error) {
   // An unexpected error. The exit code is not 1, because scripts interpret 1 as a rejected request.
   process.stderr.write(`xcron: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`);
-  process.exitCode = EXIT.invariantBroken;
-  scheduleForcedExit(EXIT.invariantBroken);
+  process.exitCode = EXIT_CODES.invariantBroken;
+  scheduleForcedExit(EXIT_CODES.invariantBroken);
 }

@@ -1,5 +1,5 @@
 import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } from 'commander';
-import { type ActionRunner, type CommandContext, EXIT, EXIT_CODES_HELP, type ExitCode } from './action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, EXIT_CODES_HELP, type ExitCode } from './action.ts';
 import { addApplyCommands } from './apply/apply-commands.ts';
 import { addCalendarCommands } from './calendars.ts';
 import { addClusterCommands } from './cluster/cluster-commands.ts';
@@ -16,7 +16,7 @@ import { readPackageManifest } from './version.ts';
 
 /** Parses the arguments, runs the command and returns its exit code. Does not exit the process. */
 export async function runCommandLine(args: readonly string[], context: CommandContext): Promise<ExitCode> {
-  let code: ExitCode = EXIT.done;
+  let code: ExitCode = EXIT_CODES.done;
   const program = buildProgram(async (action) => {
     code = await action(context);
   }, context.terminal);
@@ -27,7 +27,7 @@ export async function runCommandLine(args: readonly string[], context: CommandCo
     if (!(error instanceof CommanderError)) throw error;
     // commander uses exit code 0 when the user requested the help or the version. Help that is printed because a
     // command is missing is a usage error.
-    return error.exitCode === 0 ? EXIT.done : EXIT.usage;
+    return error.exitCode === 0 ? EXIT_CODES.done : EXIT_CODES.usage;
   }
 }
 

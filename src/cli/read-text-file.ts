@@ -1,14 +1,14 @@
 import { createReadStream } from 'node:fs';
 import { ok, type Result, refused } from '../result.ts';
 import { decodeText } from '../text-encoding.ts';
-import { toPrintable } from './terminal.ts';
+import { escapeControlCharacters } from './terminal.ts';
 
 /**
  * Reads a text file of at most `bytesMax` bytes, or standard input for `-`. Invalid byte sequences become
  * `UNDECODABLE_MARKER`, which the caller must reject.
  */
 export async function readTextFileWithLimit(file: string, bytesMax: number): Promise<Result<string, string>> {
-  const name = file === '-' ? 'standard input' : toPrintable(file);
+  const name = file === '-' ? 'standard input' : escapeControlCharacters(file);
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
@@ -18,7 +18,9 @@ export async function readTextFileWithLimit(file: string, bytesMax: number): Pro
       chunks.push(chunk);
     }
   } catch (error) {
-    return refused(`${name} cannot be read: ${toPrintable(error instanceof Error ? error.message : String(error))}`);
+    return refused(
+      `${name} cannot be read: ${escapeControlCharacters(error instanceof Error ? error.message : String(error))}`,
+    );
   }
   return ok(decodeText(Buffer.concat(chunks)));
 }

@@ -60,7 +60,7 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\
  * Escapes control characters in untrusted text, such as a callback body or a task name. Otherwise they could move the
  * cursor or change the terminal title, and bidirectional marks could disguise the content of a line.
  */
-export function toPrintable(text: string): string {
+export function escapeControlCharacters(text: string): string {
   return text.replace(UNSAFE_CHARACTERS, (character) => {
     const short = SHORT_ESCAPES[character];
     if (short !== undefined) return short;

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
 import { ROLES } from '../tasks/grant.ts';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from './action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
-import { getField, getText } from './client/task-responses.ts';
-import { formatTable, toPrintable } from './terminal.ts';
+import { getJsonField, getStringField } from './client/task-responses.ts';
+import { escapeControlCharacters, formatTable } from './terminal.ts';
 
 export function addTokenCommands(program: Command, run: ActionRunner): void {
   const token = program.command('token').description('manage the API tokens of a cluster');
@@ -81,26 +81,26 @@ async function createToken(name: string, options: CreateTokenOptions, context: C
   };
   const body = JSON.stringify({ name, role, ...grant });
   const request = { method: 'POST', path: '/v1/tokens', body } as const;
-  const code = await sendAndPrint(request, options, context, (json) => [getText(json, 'token')]);
+  const code = await sendAndPrint(request, options, context, (json) => [getStringField(json, 'token')]);
   const { XCRON_API_TOKEN, XCRON_API_TOKEN_FILE } = context.environment;
   const isNodeOpen = !(options.apiTokenFile || XCRON_API_TOKEN || XCRON_API_TOKEN_FILE);
-  if (code === EXIT.done && isNodeOpen) context.terminal.err(OPEN_NODE_WARNING);
+  if (code === EXIT_CODES.done && isNodeOpen) context.terminal.err(OPEN_NODE_WARNING);
   return code;
 }
 
 const listTokens = (options: TokenOptions, context: CommandContext): Promise<ExitCode> =>
   sendAndPrint({ method: 'GET', path: '/v1/tokens' }, options, context, (json) => {
-    const items = getField(json, 'items');
+    const items = getJsonField(json, 'items');
     const rows = (Array.isArray(items) ? items : []).map((item) => [
-      getText(item, 'name'),
+      getStringField(item, 'name'),
       ...formatGrantCells(item),
-      getText(item, 'created_at'),
-      getText(item, 'created_by'),
+      getStringField(item, 'created_at'),
+      getStringField(item, 'created_by'),
     ]);
     const headers = ['NAME', ...GRANT_COLUMNS, 'CREATED', 'BY'];
     return formatTable(
       headers,
-      rows.map((row) => row.map(toPrintable)),
+      rows.map((row) => row.map(escapeControlCharacters)),
     );
   });
 
@@ -109,35 +109,38 @@ async function revokeTokens(
   options: TokenOptions,
   context: CommandContext,
 ): Promise<ExitCode> {
-  let code: ExitCode = EXIT.done;
+  let code: ExitCode = EXIT_CODES.done;
   for (const name of names) {
     const path = `/v1/tokens/${encodeURIComponent(name)}`;
     const exitCode = await sendAndPrint({ method: 'DELETE', path }, options, context, () => [
-      `revoked ${toPrintable(name)}`,
+      `revoked ${escapeControlCharacters(name)}`,
     ]);
-    if (exitCode !== EXIT.done) code = exitCode;
+    if (exitCode !== EXIT_CODES.done) code = exitCode;
   }
   return code;
 }
 
 const showOwnToken = (options: TokenOptions, context: CommandContext): Promise<ExitCode> =>
   sendAndPrint({ method: 'GET', path: '/v1/whoami' }, options, context, (json) =>
-    formatTable(['NAME', ...GRANT_COLUMNS], [[getText(json, 'name'), ...formatGrantCells(json)].map(toPrintable)]),
+    formatTable(
+      ['NAME', ...GRANT_COLUMNS],
+      [[getStringField(json, 'name'), ...formatGrantCells(json)].map(escapeControlCharacters)],
+    ),
   );
 
 const GRANT_COLUMNS = ['ROLE', 'NAMESPACE', 'TAGS', 'RECEIVES', 'EXPIRES'];
 
 function formatGrantCells(json: unknown): readonly string[] {
-  const role = getText(json, 'role');
+  const role = getStringField(json, 'role');
   // A receiver token has no access to tasks. Without a namespace, it only receives callbacks of tasks that have no
   // namespace.
   const defaultScope = role === 'receiver' ? 'none' : 'all';
   const joinField = (field: string, fallback: string): string => {
-    const names = getField(json, field);
+    const names = getJsonField(json, field);
     return Array.isArray(names) ? names.join(',') : fallback;
   };
-  const expires = getField(json, 'expired') === true ? 'expired' : getText(json, 'expires_at') || 'never';
-  const namespace = getText(json, 'namespace') || defaultScope;
+  const expires = getJsonField(json, 'expired') === true ? 'expired' : getStringField(json, 'expires_at') || 'never';
+  const namespace = getStringField(json, 'namespace') || defaultScope;
   return [role, namespace, joinField('tags', defaultScope), joinField('receivers', 'none'), expires];
 }
 
@@ -149,9 +152,9 @@ async function sendAndPrint(
 ): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const response: ApiResponse = await client.send(request);
   if (!response.ok) return printFailure(terminal, response);
   for (const line of options.json === true ? [response.text.trimEnd()] : formatLines(response.json)) terminal.out(line);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }

@@ -1,5 +1,12 @@
 import type { Clock, Timer } from '../clock.ts';
-import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, ReadOutcome, SchedulerNode } from '../node/api.ts';
+import type {
+  ClusterStatus,
+  NodeHealth,
+  NodeMetrics,
+  OverviewService,
+  ReadOutcome,
+  SchedulerNode,
+} from '../node/api.ts';
 import { type EventFeed, UNAVAILABLE_FEED } from '../observability/events/event-feed.ts';
 import type { StatisticsReport, StatisticsWindow } from '../observability/statistics.ts';
 import type { Tracer } from '../observability/tracer.ts';
@@ -13,10 +20,10 @@ import {
 } from '../raft/bootstrap.ts';
 import type { ClusterId, Configuration, InstanceId, NodeId } from '../raft/types.ts';
 import { refused } from '../result.ts';
-import { RETRY_AFTER_MS } from '../service/limits.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from '../service/limits.ts';
 import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
-import { maxPayloadWarning } from '../transport/counts.ts';
+import { getMaxPayloadWarning } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { DISCOVERY_INTERVAL_MS } from './limits.ts';
 
@@ -70,7 +77,7 @@ export function discoverCluster(options: DiscoveryOptions): Discovery {
     if (outcome.kind === 'found') {
       // The maximum message size is too small for a cluster, which the node's health reports. The check is repeated
       // after the NATS server restarts.
-      if (maxPayloadWarning(transport.counts()) !== null) return;
+      if (getMaxPayloadWarning(transport.counts()) !== null) return;
       // Broadcast once more, because the peers may not know yet that this node agrees. Otherwise they would wait for a
       // node that has stopped broadcasting.
       transport.broadcast(createDiscoveryRequest(bootstrap));
@@ -195,7 +202,7 @@ export class PendingNode implements SchedulerNode {
     return this.#node?.feed ?? UNAVAILABLE_FEED;
   }
 
-  get overview(): Overview {
+  get overview(): OverviewService {
     return this.#node?.overview ?? UNAVAILABLE_OVERVIEW;
   }
 
@@ -231,12 +238,16 @@ export class PendingNode implements SchedulerNode {
 
 const NOT_STARTED_MESSAGE = 'this node has not started yet';
 
-const STARTING_OUTCOME = { outcome: 'unavailable', reason: 'starting', retryAfterMs: RETRY_AFTER_MS } as const;
+const STARTING_OUTCOME = {
+  outcome: 'unavailable',
+  reason: 'starting',
+  retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
+} as const;
 
 const unavailableRead = <T>(): Promise<ReadOutcome<T>> =>
-  Promise.resolve({ ok: false, reason: 'starting', retryAfterMs: RETRY_AFTER_MS });
+  Promise.resolve({ ok: false, reason: 'starting', retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS });
 
-const UNAVAILABLE_OVERVIEW: Overview = {
+const UNAVAILABLE_OVERVIEW: OverviewService = {
   failing: unavailableRead,
   soonest: unavailableRead,
   failures: unavailableRead,

@@ -6,7 +6,7 @@ import { memberIdOf } from '../raft/quorum.ts';
 import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../raft/types.ts';
 import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
-import { type SizedRpcMessage, withSize } from '../rpc/messages.ts';
+import { type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import {
   DRAIN_ANNOUNCE_INTERVAL_MS,
@@ -30,7 +30,7 @@ interface DrainerOptions {
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
-export class Drainer {
+export class NodeDrainer {
   readonly #options: DrainerOptions;
   readonly #leadershipTransfer: LeadershipTransfer;
   /** Peers that are shutting down, with the incarnation that announced it. Later incarnations are not affected. */
@@ -70,7 +70,7 @@ export class Drainer {
     if (!members.includes(from)) return;
     this.#drainingPeers.set(from, incarnation);
     const { replica, send } = this.#options;
-    send(from, withSize({ kind: 'retired', lastIndex: replica.core.log.lastIndex }));
+    send(from, toSizedRpcMessage({ kind: 'retired', lastIndex: replica.core.log.lastIndex }));
   }
 
   /** Records a peer's acknowledgement that this node is shutting down. */
@@ -114,7 +114,7 @@ export class Drainer {
   #announce(): void {
     const { replica, clock, incarnation, send } = this.#options;
     const { configuration, self } = replica.core;
-    const message = withSize({ kind: 'retiring', incarnation });
+    const message = toSizedRpcMessage({ kind: 'retiring', incarnation });
     for (const member of allMemberIds(configuration)) if (member !== self) send(member, message);
     this.#announcement = clock.setTimer(DRAIN_ANNOUNCE_INTERVAL_MS, () => this.#announce());
   }

@@ -1,4 +1,4 @@
-import { BASE_IN_FLIGHT } from '../delivery/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
 import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
@@ -13,9 +13,9 @@ interface InFlightLimitsOptions {
 
 /**
  * Tracks each member's limit of requests in flight, from which the leader derives how many claims the member may get.
- * Followers advertise their limit in the `here` message (see `PeerStatuses`). Limits are not stored in the log.
+ * Followers advertise their limit in the `here` message (see `PeerStatusTracker`). Limits are not stored in the log.
  */
-export class InFlightLimits {
+export class InFlightLimitTracker {
   readonly #options: InFlightLimitsOptions;
   readonly #advertised = new Map<MemberId, InFlightLimit>();
   /** The limit that this node advertises. Undefined if it is the one that the leader assumes anyway. */
@@ -23,8 +23,8 @@ export class InFlightLimits {
 
   constructor(options: InFlightLimitsOptions) {
     this.#options = options;
-    const { identity, maxInFlight: max = BASE_IN_FLIGHT } = options;
-    this.own = max === BASE_IN_FLIGHT ? undefined : { max, incarnation: identity.incarnation };
+    const { identity, maxInFlight: max = FALLBACK_MAX_IN_FLIGHT } = options;
+    this.own = max === FALLBACK_MAX_IN_FLIGHT ? undefined : { max, incarnation: identity.incarnation };
   }
 
   record(from: MemberId, limit: InFlightLimit): void {
@@ -39,6 +39,6 @@ export class InFlightLimits {
    */
   get(member: MemberId, incarnation: number): number {
     const limit = member === this.#options.core.self ? this.own : this.#advertised.get(member);
-    return limit?.incarnation === incarnation ? limit.max : BASE_IN_FLIGHT;
+    return limit?.incarnation === incarnation ? limit.max : FALLBACK_MAX_IN_FLIGHT;
   }
 }

@@ -5,7 +5,7 @@ import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import type { IndexedConfiguration, NodeId } from '../raft/types.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import { RPC_RETRY_MS } from '../rpc/limits.ts';
@@ -13,7 +13,7 @@ import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { Transport } from '../transport/transport.ts';
-import { DISCOVERY_INTERVAL_MS, JOIN_CHALLENGES_MAX } from './limits.ts';
+import { CACHED_JOIN_CHALLENGES_MAX, DISCOVERY_INTERVAL_MS } from './limits.ts';
 
 /**
  * Handles the join protocol. Members respond to discovery requests from nodes with an empty data directory, and the
@@ -24,7 +24,7 @@ interface JoinHandlerOptions {
   readonly identity: NodeDeps['identity'];
   readonly transport: Transport;
   readonly replica: Replica;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly clock: Clock;
   readonly wants: JoinIntent;
   readonly events: Pick<NodeEvents, 'memberAdmitted' | 'joinRejected'>;
@@ -89,7 +89,7 @@ export class JoinHandler {
     if (this.#wasMember || this.#isMember()) return;
     this.#challenges.delete(nodeId);
     for (const oldest of this.#challenges.keys())
-      if (this.#challenges.size >= JOIN_CHALLENGES_MAX) this.#challenges.delete(oldest);
+      if (this.#challenges.size >= CACHED_JOIN_CHALLENGES_MAX) this.#challenges.delete(oldest);
     this.#challenges.set(nodeId, challenge);
     this.#requestJoin();
   }

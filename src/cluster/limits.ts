@@ -8,7 +8,7 @@ export const DISCOVERY_INTERVAL_MS = 500;
 /** How often a node checks whether a duplicate process is still running as the same member. */
 export const DUPLICATE_PROCESS_POLL_INTERVAL_MS = 1_000;
 /** How many join challenges from members a node caches. This exceeds the size of any cluster. */
-export const JOIN_CHALLENGES_MAX = 64;
+export const CACHED_JOIN_CHALLENGES_MAX = 64;
 /** The maximum number and total size of RPC messages buffered for one peer until the end of a turn. */
 export const RPC_OUTBOX_MESSAGES_MAX = 10_000;
 export const RPC_OUTBOX_BYTES_MAX = 32 * 1_024 * 1_024;

@@ -1,5 +1,5 @@
 /** Lets other modules connect to the same NATS servers as this node. */
 
-export type { NatsAccess } from '../transport/nats-access.ts';
+export type { NatsConnectionConfig } from '../transport/nats-access.ts';
 export type { SubscriptionSpec } from '../transport/reconnecting-connection.ts';
 export { ReconnectingConnection } from '../transport/reconnecting-connection.ts';

@@ -9,7 +9,7 @@ import { parseRpcMessage, type RpcMessage, type SizedRpcMessage, splitIntoBatche
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { EntryContent } from '../tasks/entry.ts';
 import type { TaskEvent } from '../tasks/event.ts';
-import { maxPayloadWarning } from '../transport/counts.ts';
+import { getMaxPayloadWarning } from '../transport/counts.ts';
 import type { PeerBatch, Transport } from '../transport/transport.ts';
 import { RPC_OUTBOX_BYTES_MAX, RPC_OUTBOX_MESSAGES_MAX } from './limits.ts';
 
@@ -32,7 +32,7 @@ interface PeersListener {
   readonly onFenced: (incarnation: number) => void;
 }
 
-export class Peers {
+export class PeerMessenger {
   readonly #options: PeersOptions;
   readonly #outbox = new Map<MemberId, { readonly waiting: SizedRpcMessage[]; bytes: number }>();
   /** The pending commit index notification for each peer that has no other message to carry it. */
@@ -225,7 +225,9 @@ export class FailureDetector {
   warnings({ self, voters }: Pick<RaftCore, 'self' | 'voters'>): readonly string[] {
     const { transport } = this.#options;
     if (isSoleVoter(voters, self)) return [];
-    return [transport.connectionProblem(), maxPayloadWarning(transport.counts())].filter((warning) => warning !== null);
+    return [transport.connectionProblem(), getMaxPayloadWarning(transport.counts())].filter(
+      (warning) => warning !== null,
+    );
   }
 
   /** Returns the probable reason why this node has no leader, or null. */
@@ -242,8 +244,8 @@ export class FailureDetector {
     const alive = others.filter((voter) => this.isAlive(voter));
     // All voters are reachable, so an election is imminent.
     if (alive.length > 0 && alive.length === others.length) return null;
-    const needed = `${Math.floor(all.length / 2) + 1} of the voters ${all.map(nodeIdOf).join(', ')} are needed`;
-    if (alive.length > 0) return `${needed}; only these are reachable: ${alive.map(nodeIdOf).join(', ')}`;
+    const needed = `${Math.floor(all.length / 2) + 1} of the voters ${all.map(extractNodeId).join(', ')} are needed`;
+    if (alive.length > 0) return `${needed}; only these are reachable: ${alive.map(extractNodeId).join(', ')}`;
     return this.#options.clock.monotonicMs() < this.#graceUntilMs
       ? needed
       : `${needed}, and ${NO_PEER_REACHABLE_MESSAGE}`;
@@ -263,7 +265,7 @@ const OTHER_CLUSTER_MESSAGE =
 const NO_PEER_REACHABLE_MESSAGE =
   'no other voter responds: they may be down, unreachable, or connected to another NATS server. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 
-export const nodeIdOf = (member: MemberId): string => member.split('/')[0] ?? '';
+export const extractNodeId = (member: MemberId): string => member.split('/')[0] ?? '';
 
 /**
  * Whether peers must learn of an entry immediately, because they have to send due callbacks or to stop sending

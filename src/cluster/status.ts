@@ -7,9 +7,9 @@ import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import { roleOf } from '../raft/role.ts';
 import type { Configuration, LogIndex, MemberId } from '../raft/types.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
-import { type InFlightLimit, type PeerStatus, type SizedRpcMessage, withSize } from '../rpc/messages.ts';
+import { type InFlightLimit, type PeerStatus, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 
@@ -23,7 +23,7 @@ interface StatusSource {
 /** Builds the cluster status from this node's own view and the leader's latest report. */
 export function buildClusterStatus(
   { core, identity, replica, meta }: StatusSource,
-  peerStatuses: PeerStatuses,
+  peerStatuses: PeerStatusTracker,
 ): ClusterStatus {
   const { schedulingPaused, limits, drained = [] } = meta();
   const { term, leader } = core.role.context;
@@ -73,7 +73,7 @@ export const createInitialStatus = ({ nodeId }: Pick<NodeDeps['identity'], 'node
 interface PeerStatusesOptions {
   readonly core: RaftCore;
   readonly clock: Clock;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly httpUrl: (() => string | null) | null;
   /** The limit that this node advertises to the leader, if any. */
   readonly inFlight?: InFlightLimit | undefined;
@@ -94,7 +94,7 @@ const PLACEHOLDER_URL = 'http://0.0.0.0';
  * each node sends it its HTTP URL, and the leader broadcasts all statuses. The broadcast also confirms to a node that
  * the leader receives its messages.
  */
-export class PeerStatuses {
+export class PeerStatusTracker {
   readonly #options: PeerStatusesOptions;
   /** The members' HTTP URLs. They survive leader changes, so that the next leader can broadcast them. */
   readonly #urls = new Map<MemberId, string>();
@@ -121,11 +121,11 @@ export class PeerStatuses {
     if (remoteLeader !== null) {
       this.#advertisedTerm = term;
       if (inFlight !== undefined)
-        send(remoteLeader, withSize({ kind: 'here', httpUrl: url ?? PLACEHOLDER_URL, inFlight }), isUrgent);
-      else if (url !== null) send(remoteLeader, withSize({ kind: 'here', httpUrl: url }), false);
+        send(remoteLeader, toSizedRpcMessage({ kind: 'here', httpUrl: url ?? PLACEHOLDER_URL, inFlight }), isUrgent);
+      else if (url !== null) send(remoteLeader, toSizedRpcMessage({ kind: 'here', httpUrl: url }), false);
     } else if (core.leading !== null) {
       const members = allMemberIds(core.configuration).map((member) => this.get(member));
-      const message = withSize({ kind: 'seen', members });
+      const message = toSizedRpcMessage({ kind: 'seen', members });
       for (const peer of core.leading.peers.keys()) send(peer, message, false);
     }
   }

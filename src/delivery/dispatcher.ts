@@ -8,23 +8,23 @@ import type { Projection, RunRef } from '../store/state/projection.ts';
 import { overrideCallbackBody, toWirePayload } from '../tasks/callback-text.ts';
 import { isFromEarlierIncarnation } from '../tasks/claim.ts';
 import { runExpiresAtMs, type SchedulePlanner } from '../tasks/due-times.ts';
-import { type ApplyResult, type EntryContent, refsOfRun } from '../tasks/entry.ts';
+import { type ApplyResult, buildRunEntityRefs, type EntryContent } from '../tasks/entry.ts';
 import type { ClaimHolder, TaskEvent } from '../tasks/event.ts';
 import type { Execution } from '../tasks/execution.ts';
-import { jobDeadlineOf } from '../tasks/job.ts';
-import { DEFAULT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../tasks/limits.ts';
+import { getJobDeadlineMs } from '../tasks/job.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../tasks/limits.ts';
 import { isPreclaimed } from '../tasks/preclaim.ts';
-import { effectiveCallbackUrl, isReceiverUrl } from '../tasks/receiver.ts';
+import { isReceiverUrl, resolveCallbackUrl } from '../tasks/receiver.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
 import type { Sender } from './http/sender.ts';
 import {
-  attemptKeyOf,
+  formatAttemptKey,
   type InFlightAttempt,
   InFlightAttempts,
   isAttemptOpen,
   isResultUrgent,
-  Preclaims,
+  PreclaimTracker,
 } from './in-flight-attempts.ts';
 import { CLAIM_RELEASE_TIMEOUT_MS, OWN_CLAIMS_PAGE_SIZE } from './limits.ts';
 import { createReportToken } from './report-tokens.ts';
@@ -78,7 +78,7 @@ export class Dispatcher {
    * sent.
    */
   #claimed: { readonly taskId: TaskId; readonly run: number; readonly attempt: number }[] = [];
-  readonly #preclaims: Preclaims;
+  readonly #preclaims: PreclaimTracker;
   readonly #reporter: ResultReporter;
   #acceptsPreclaims = true;
   #shutdownTimer: Timer | null = null;
@@ -92,7 +92,7 @@ export class Dispatcher {
 
   constructor(options: DispatcherOptions) {
     this.#options = options;
-    this.#preclaims = new Preclaims(options.clock, () => options.replica.readBarrier(), options.maxInFlight);
+    this.#preclaims = new PreclaimTracker(options.clock, () => options.replica.readBarrier(), options.maxInFlight);
     this.#reporter = new ResultReporter(options);
   }
 
@@ -113,7 +113,7 @@ export class Dispatcher {
     for (const entry of this.#inFlight.all) this.#returnClaim(entry);
     this.#shutdownTimer = this.#options.clock.setTimer(CLAIM_RELEASE_TIMEOUT_MS, () => {
       // Requests that are still queued by now are waiting for a slow target. Other nodes can send them.
-      if (!isAlone) for (const entry of this.#inFlight.all) this.#options.sender.withhold(attemptKeyOf(entry));
+      if (!isAlone) for (const entry of this.#inFlight.all) this.#options.sender.withhold(formatAttemptKey(entry));
       this.#reporter.abandonReturned(this.#inFlight.all);
     });
   }
@@ -182,7 +182,7 @@ export class Dispatcher {
 
   #startAttempt(taskId: TaskId, run: number, attempt: number): void {
     const { projection, failed } = this.#options;
-    const refs = refsOfRun(taskId, run);
+    const refs = buildRunEntityRefs(taskId, run);
     if (projection.findMissing(refs).length > 0) {
       projection.load(refs, false).then(() => this.#startAttempt(taskId, run, attempt), failed);
       return;
@@ -306,7 +306,7 @@ export class Dispatcher {
    */
   #supersede(entry: InFlightAttempt): void {
     entry.isSuperseded = true;
-    this.#options.sender.withhold(attemptKeyOf(entry));
+    this.#options.sender.withhold(formatAttemptKey(entry));
     this.#returnClaim(entry);
   }
 
@@ -329,7 +329,7 @@ export class Dispatcher {
   #finish(entry: InFlightAttempt, isReplaced = false): void {
     entry.isFinished = true;
     this.#supersede(entry);
-    if (isReplaced) this.#options.sender.cancel(attemptKeyOf(entry));
+    if (isReplaced) this.#options.sender.cancel(formatAttemptKey(entry));
     entry.notifyFinished?.();
   }
 
@@ -354,11 +354,11 @@ export class Dispatcher {
   #send(task: Task, execution: Execution, entry: InFlightAttempt): void {
     const { sender, clock, replica, lease, health, planner } = this.#options;
     const { taskId, run, attempt } = entry;
-    const { callback, timeoutMs = DEFAULT_TIMEOUT_MS, limit } = task.definition;
+    const { callback, timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS, limit } = task.definition;
     const signature = task.definition.signature ?? this.#options.signature ?? undefined;
     const report = this.#reportEndpointOf(task, execution, attempt);
     const { headers, body } = toWirePayload(overrideCallbackBody(callback, execution.own));
-    const url = effectiveCallbackUrl(task.definition);
+    const url = resolveCallbackUrl(task.definition);
     const { trigger, scheduledAtMs } = execution;
     const plannedAtMs =
       trigger === 'manual'
@@ -367,7 +367,7 @@ export class Dispatcher {
     if (attempt === 1) this.fires += 1;
     sender.send(
       {
-        key: attemptKeyOf(entry),
+        key: formatAttemptKey(entry),
         executionId: execution.executionId,
         taskId,
         scheduledAtMs,
@@ -385,7 +385,7 @@ export class Dispatcher {
         ...(report === undefined ? {} : { report }),
         atMostOnce: task.definition.delivery === 'at_most_once',
         timeoutMs,
-        ...(isReceiverUrl(url) ? { deadlineMs: jobDeadlineOf(task.definition) } : {}),
+        ...(isReceiverUrl(url) ? { deadlineMs: getJobDeadlineMs(task.definition) } : {}),
       },
       () => {
         // The attempt may have been superseded, lost its lease or expired while it was queued.
@@ -403,7 +403,7 @@ export class Dispatcher {
         ),
     );
     // The attempt may have been superseded while it waited for the lease.
-    if (entry.isSuperseded) sender.withhold(attemptKeyOf(entry));
+    if (entry.isSuperseded) sender.withhold(formatAttemptKey(entry));
   }
 
   /**

@@ -3,8 +3,8 @@ import { Heap } from '../heap-and-queue.ts';
 import { invariant } from '../invariant.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
-import { YoungMap } from '../young-map.ts';
-import { maxPreclaims, PRECLAIM_POLL_INTERVAL_MS } from './limits.ts';
+import { YoungGenerationMap } from '../young-map.ts';
+import { computeMaxPreclaims, PRECLAIM_POLL_INTERVAL_MS } from './limits.ts';
 
 /** One attempt of this node incarnation, from its claim until its result is committed. */
 export interface InFlightAttempt {
@@ -49,15 +49,15 @@ export const isResultUrgent = ({ definition }: Task, { trigger }: Execution): bo
 
 type AttemptRef = Pick<InFlightAttempt, 'taskId' | 'run' | 'attempt'>;
 
-export const attemptKeyOf = ({ taskId, run, attempt }: AttemptRef): string => `${taskId}/${run}/${attempt}`;
+export const formatAttemptKey = ({ taskId, run, attempt }: AttemptRef): string => `${taskId}/${run}/${attempt}`;
 
 /**
  * The attempts that this node has been assigned and whose results are not committed yet, indexed by attempt and by
  * task.
  */
 export class InFlightAttempts {
-  readonly #byKey = new YoungMap<string, InFlightAttempt>();
-  readonly #byTask = new YoungMap<TaskId, Set<InFlightAttempt>>();
+  readonly #byKey = new YoungGenerationMap<string, InFlightAttempt>();
+  readonly #byTask = new YoungGenerationMap<TaskId, Set<InFlightAttempt>>();
 
   get size(): number {
     return this.#byKey.size;
@@ -67,7 +67,7 @@ export class InFlightAttempts {
   }
 
   get(ref: AttemptRef): InFlightAttempt | undefined {
-    return this.#byKey.get(attemptKeyOf(ref));
+    return this.#byKey.get(formatAttemptKey(ref));
   }
 
   ofTask(taskId: TaskId): Iterable<InFlightAttempt> {
@@ -75,7 +75,7 @@ export class InFlightAttempts {
   }
 
   add(entry: InFlightAttempt): void {
-    this.#byKey.set(attemptKeyOf(entry), entry);
+    this.#byKey.set(formatAttemptKey(entry), entry);
     let taskAttempts = this.#byTask.get(entry.taskId);
     if (taskAttempts === undefined) {
       taskAttempts = new Set();
@@ -85,7 +85,7 @@ export class InFlightAttempts {
   }
 
   remove(entry: InFlightAttempt): void {
-    this.#byKey.delete(attemptKeyOf(entry));
+    this.#byKey.delete(formatAttemptKey(entry));
     const taskAttempts = this.#byTask.get(entry.taskId);
     taskAttempts?.delete(entry);
     if (taskAttempts?.size === 0) this.#byTask.delete(entry.taskId);
@@ -101,7 +101,7 @@ interface Preclaim {
   isWaiting: boolean;
 }
 
-export class Preclaims {
+export class PreclaimTracker {
   readonly #clock: Clock;
   readonly #readBarrier: () => Promise<boolean>;
   readonly #heap = new Heap<Preclaim>((a, b) => a.dueAtMs - b.dueAtMs);
@@ -116,7 +116,7 @@ export class Preclaims {
    * leader.
    */
   constructor(clock: Clock, readBarrier: () => Promise<boolean>, maxInFlight?: number) {
-    this.#sizeMax = maxPreclaims(maxInFlight);
+    this.#sizeMax = computeMaxPreclaims(maxInFlight);
     this.#clock = clock;
     this.#readBarrier = readBarrier;
   }

@@ -10,7 +10,7 @@ export const SEND_LEASE_RENEW_MS = 1_000;
  * The limit of requests in flight of a node that has not advertised one. Versions without the setting `max_in_flight`
  * have this limit, and their leaders assume it for every node.
  */
-export const BASE_IN_FLIGHT = 512;
+export const FALLBACK_MAX_IN_FLIGHT = 512;
 /**
  * How long attempt results are batched. A result is reported immediately if no other was reported within this window.
  */
@@ -21,7 +21,8 @@ export const CLAIM_RELEASE_TIMEOUT_MS = 1_000;
  * The maximum number of preclaims on a node: twice what any leader assigns to it, so exceeding it is a bug (I10). A
  * leader that does not know the node's limit assumes the base limit.
  */
-export const maxPreclaims = (maxInFlight = BASE_IN_FLIGHT): number => 2 * Math.max(BASE_IN_FLIGHT, maxInFlight);
+export const computeMaxPreclaims = (maxInFlight = FALLBACK_MAX_IN_FLIGHT): number =>
+  2 * Math.max(FALLBACK_MAX_IN_FLIGHT, maxInFlight);
 /** The maximum interval between checks for due runs. A clock step is detected within this time. */
 export const DUE_POLL_INTERVAL_MS = 500;
 

@@ -6,11 +6,11 @@ import type { LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
-import { decideJob, type JobOutcome } from '../tasks/job.ts';
+import { decideJobOutcome, type JobOutcome } from '../tasks/job.ts';
 import { addNotifications } from '../tasks/notification.ts';
 import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
-import type { TargetView } from '../tasks/retry-policy.ts';
-import { isLaterTaskId, nextTaskId, type Task, type TaskId, timeOfTaskId } from '../tasks/task.ts';
+import type { TargetHealthView } from '../tasks/retry-policy.ts';
+import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import type { EndedRun } from '../tasks/unsent-runs.ts';
 
 interface DeciderOptions {
@@ -22,7 +22,7 @@ interface DeciderOptions {
   readonly onFailureUrl?: string | null;
   readonly onTargetUrl?: string | null;
   readonly notificationFormat?: NotificationFormat;
-  readonly health: { viewOf(definition: Task['definition']): TargetView };
+  readonly health: { viewOf(definition: Task['definition']): TargetHealthView };
 }
 
 /**
@@ -57,7 +57,7 @@ export function createTaskIdGenerator({
   return (nowMs) => {
     const { lastTaskId } = meta();
     lastIssued = isLaterTaskId(lastTaskId, lastIssued)
-      ? nextTaskId(lastTaskId, Math.max(nowMs, timeOfTaskId(lastTaskId) + SKIPPED_ID_RANGE_MS), group)
+      ? nextTaskId(lastTaskId, Math.max(nowMs, extractTaskIdTimeMs(lastTaskId) + SKIPPED_ID_RANGE_MS), group)
       : nextTaskId(lastIssued, nowMs, group);
     return lastIssued;
   };
@@ -91,7 +91,7 @@ export function createOutcomeDecider(
         : { nowMs, random: jitter, target: health.viewOf(task.definition) };
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
-        ? [decideJob(task, execution, outcome, context)]
+        ? [decideJobOutcome(task, execution, outcome, context)]
         : decideOutcome(task, execution, outcome, context);
     return pairs.map((pair) => appendNotifications(pair, task, execution));
   };

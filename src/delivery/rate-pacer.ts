@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../clock.ts';
-import { LIMITS_MAX, rateIntervalMs } from '../tasks/named-limits.ts';
+import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../tasks/named-limits.ts';
 import type { NamedLimit } from '../tasks/operation.ts';
 import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
 import type { Sender } from './http/sender.ts';
@@ -40,7 +40,7 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
   function queueOf(limit: string): LimitQueue {
     const existing = queues.get(limit);
     if (existing !== undefined) return existing;
-    if (queues.size >= LIMITS_MAX)
+    if (queues.size >= CONFIGURED_LIMITS_MAX)
       for (const [name, { waiting }] of queues)
         if (waiting.size === 0 && rateOf(name) === undefined) queues.delete(name);
     const queue: LimitQueue = { waiting: new Map(), timer: null, turnAtMs: 0, writeAtMs: 0 };

@@ -1,18 +1,18 @@
 import type { Clock, Timer } from '../clock.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { ProposeOutcome } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { CommandId } from '../tasks/command.ts';
-import { refsOfRun } from '../tasks/entry.ts';
+import { buildRunEntityRefs } from '../tasks/entry.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { progressThrottleMs } from '../tasks/job.ts';
 import type { AttemptOutcome } from '../tasks/outcome.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
-import { attemptKeyOf, type InFlightAttempt, isAttemptOpen } from './in-flight-attempts.ts';
+import { formatAttemptKey, type InFlightAttempt, isAttemptOpen } from './in-flight-attempts.ts';
 import { REPORT_RETRY_MS, RESULT_BATCH_WINDOW_MS } from './limits.ts';
 import type { OutcomeDecider } from './outcome-deciders.ts';
 
@@ -143,7 +143,7 @@ export interface ResultHandlerOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly failed: (error: Error) => void;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly leaderClient: LeaderClient;
   readonly decideResult: OutcomeDecider;
   readonly nextRpcId: () => CommandId;
@@ -205,7 +205,7 @@ export class ResultHandler {
   /** This is the hot path of every run, so it creates as few promises as possible (decision 0019). */
   #decide(report: AttemptReport): Promise<boolean> {
     const { projection, replica, decideResult } = this.#options;
-    const refs = refsOfRun(report.taskId, report.run);
+    const refs = buildRunEntityRefs(report.taskId, report.run);
     if (projection.findMissing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
     return new Promise((resolve) => {
       const found = this.#findAndRelease(report);
@@ -269,7 +269,7 @@ class ProgressThrottle {
   }
 
   defer(report: AttemptReport, delayMs: number, write: (latest: AttemptReport) => void): void {
-    const key = attemptKeyOf(report);
+    const key = formatAttemptKey(report);
     const existing = this.#deferred.get(key);
     if (existing !== undefined) {
       existing.report = report;

@@ -2,11 +2,11 @@ import { type Clock, systemClock } from '../clock.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
 import { validateSecretReferences } from './http/interpolate-secrets.ts';
-import { NO_SECRETS, type Secrets } from './http/secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from './http/secrets.ts';
 import { parseSigningKeys } from './http/signatures.ts';
-import { createSsrfGuard, type OwnAddress, parseCidrs, type SsrfGuard } from './http/ssrf-guard.ts';
+import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/ssrf-guard.ts';
 
-export { createSecrets, SECRET_NAME, secretEnvVarOf } from './http/secrets.ts';
+export { createSecretStore, SECRET_NAME_REGEX, toSecretEnvVarName } from './http/secrets.ts';
 export { parseSigningKeys } from './http/signatures.ts';
 export { isLoopback, parseCidrs } from './http/ssrf-guard.ts';
 
@@ -29,9 +29,9 @@ interface CallbackGuardOptions {
   readonly allow: readonly string[];
   readonly deny: readonly string[];
   /** Returns the current HTTP addresses of all nodes. The array keeps its identity until they change. */
-  readonly ownAddresses: () => readonly OwnAddress[];
+  readonly ownAddresses: () => readonly ClusterHttpAddress[];
   /** Defaults to no secrets. */
-  readonly secrets?: Secrets;
+  readonly secrets?: SecretStore;
 }
 
 /**
@@ -43,7 +43,7 @@ export function createCallbackGuard({
   allow,
   deny,
   ownAddresses,
-  secrets = NO_SECRETS,
+  secrets = EMPTY_SECRET_STORE,
 }: CallbackGuardOptions): {
   readonly guard: SsrfGuard;
   readonly rules: CallbackRules;
@@ -86,10 +86,10 @@ export function createCallbackGuard({
 const ALLOWED_URLS_MAX = 1_000;
 const ALLOWED_URLS_TTL_MS = 5_000;
 
-function createAllowedUrlCache(ownAddresses: () => readonly OwnAddress[]) {
+function createAllowedUrlCache(ownAddresses: () => readonly ClusterHttpAddress[]) {
   const urls = new Set<string>();
   let untilMs = 0;
-  let own: readonly OwnAddress[] = [];
+  let own: readonly ClusterHttpAddress[] = [];
   const refresh = (): void => {
     if (systemClock.monotonicMs() < untilMs && ownAddresses() === own && urls.size < ALLOWED_URLS_MAX) return;
     urls.clear();
@@ -121,7 +121,7 @@ const MEMBER_ADDRESSES_TTL_MS = 1_000;
 interface ClusterAddressesOptions {
   readonly clock: Clock;
   /** Returns the address of this node's HTTP server, or null if it is not listening yet. */
-  readonly bound: () => OwnAddress | null;
+  readonly bound: () => ClusterHttpAddress | null;
   /** Whether the nodes serve HTTPS themselves. Otherwise an https URL is that of a proxy. */
   readonly isSecure?: boolean;
   /** Returns the HTTP URLs that the members advertise. */
@@ -132,10 +132,10 @@ interface ClusterAddressesOptions {
  * Creates a cached getter for the HTTP addresses of all nodes. The array keeps its identity until they change. Proxy
  * addresses are omitted, because callbacks to other services behind a proxy must work.
  */
-export function createClusterAddresses({ clock, bound, isSecure = false, httpUrls }: ClusterAddressesOptions) {
-  let cached: readonly OwnAddress[] = [];
+export function createClusterAddressProvider({ clock, bound, isSecure = false, httpUrls }: ClusterAddressesOptions) {
+  let cached: readonly ClusterHttpAddress[] = [];
   let freshUntilMs = Number.NEGATIVE_INFINITY;
-  return (): readonly OwnAddress[] => {
+  return (): readonly ClusterHttpAddress[] => {
     const own = bound();
     if (own === null) return cached;
     const nowMs = clock.monotonicMs();
@@ -150,7 +150,7 @@ export function createClusterAddresses({ clock, bound, isSecure = false, httpUrl
   };
 }
 
-function addressOf(httpUrl: string | null, isSecure: boolean): readonly OwnAddress[] {
+function addressOf(httpUrl: string | null, isSecure: boolean): readonly ClusterHttpAddress[] {
   const parsed = parseCallbackUrl(httpUrl ?? '');
   if (!parsed.ok || (parsed.value.protocol === 'https:' && !isSecure)) return [];
   return [{ host: parsed.value.hostname, port: parsed.value.port }];

@@ -1,6 +1,6 @@
 import { duplexPair } from 'node:stream';
 import { createCallbackServer, type Handler } from '../client/receive.ts';
-import { qualifyReceiverName, type Receivers } from '../node/startup/start-node.ts';
+import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
 
 /** The concurrency of an in-process worker, which equals the default for an HTTP target. */
 const RECEIVER_SLOTS = 64;
@@ -10,7 +10,7 @@ const RECEIVER_SLOTS = 64;
  * port.
  */
 export async function connectInProcessReceivers(
-  receivers: Pick<Receivers, 'join'>,
+  receivers: Pick<ReceiverRegistry, 'join'>,
   handlers: Readonly<Record<string, Handler>>,
   namespace: string | undefined,
 ): Promise<void> {

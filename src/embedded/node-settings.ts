@@ -1,18 +1,18 @@
 import { existsSync } from 'node:fs';
-import { didYouMean } from '../cli/did-you-mean.ts';
+import { formatNameSuggestion } from '../cli/did-you-mean.ts';
 import {
   loadConfiguration,
   loadPeeringSettings,
   type PeeringSettings,
   readSmallTextFile,
 } from '../cli/serve/configuration.ts';
-import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
+import { getCertificateFiles } from '../cli/serve/configuration-rules.ts';
 import { findPathMistake } from '../cli/serve/new-node-checks.ts';
-import { envVariableOf, type SettingName, type SettingValues, settingsByTomlKey } from '../cli/serve/settings.ts';
-import { secretEnvVarOf } from '../delivery/validate-callback.ts';
+import { indexSettingsByTomlKey, type SettingName, type SettingValues, toEnvVarName } from '../cli/serve/settings.ts';
+import { toSecretEnvVarName } from '../delivery/validate-callback.ts';
 import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
-import { RECEIVER_NAME } from '../http/connections/receiver-upgrade.ts';
+import { RECEIVER_NAME_REGEX } from '../http/connections/receiver-upgrade.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
 import { getClockInternals } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
@@ -47,23 +47,23 @@ const OPTION_NAMES = [
 export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSettings {
   const given: [name: string, value: unknown][] = Object.entries(options).filter(([, value]) => value !== undefined);
   const problems = given.flatMap(([name]) =>
-    OPTION_NAMES.includes(name) ? [] : [`unknown option ${name}${didYouMean(name, OPTION_NAMES)}`],
+    OPTION_NAMES.includes(name) ? [] : [`unknown option ${name}${formatNameSuggestion(name, OPTION_NAMES)}`],
   );
   const variables: Record<string, string> = {};
   const set = (name: SettingName, optionName: string, value: unknown): void => {
     const text = Array.isArray(value) ? value.join(',') : String(value);
     if (text === '') problems.push(`${optionName} is empty; omit it to use the default`);
-    variables[envVariableOf(name)] = text;
+    variables[toEnvVarName(name)] = text;
   };
   set('httpPort', 'port', 0);
   set('logLevel', 'log', options.log === undefined ? 'warn' : 'info');
   for (const [name, value] of given)
     if (name in SETTING_ALIASES) set(SETTING_ALIASES[name as keyof typeof SETTING_ALIASES], name, value);
-  const keys = settingsByTomlKey();
+  const keys = indexSettingsByTomlKey();
   for (const [key, value] of Object.entries(options.settings ?? {})) {
     const name = keys.get(key);
     const option = Object.entries(SETTING_ALIASES).find(([, aliased]) => aliased === name)?.[0];
-    if (name === undefined) problems.push(`unknown setting ${key}${didYouMean(key, [...keys.keys()])}`);
+    if (name === undefined) problems.push(`unknown setting ${key}${formatNameSuggestion(key, [...keys.keys()])}`);
     else if (option !== undefined) problems.push(`${key} must be set with the option ${option}`);
     else set(name, key, value);
   }
@@ -79,13 +79,13 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
   if (waitMs === null) problems.push(`waitForDataDir = "${waitForDataDir}": write a duration such as 60s`);
   if (namespace !== undefined && !isNamespace(namespace)) problems.push(`namespace ${NAMESPACE_FORMAT_MESSAGE}`);
   for (const name of Object.keys(options.receivers ?? {}))
-    if (!RECEIVER_NAME.test(name))
+    if (!RECEIVER_NAME_REGEX.test(name))
       problems.push(`receivers.${name}: a worker name may contain only lowercase letters, digits and hyphens`);
   const mistake = dataDir === undefined || existsSync(dataDir) ? null : findPathMistake(dataDir);
   if (mistake !== null) problems.push(`dataDir = "${dataDir}" ${mistake}`);
   const peering = loaded.ok ? loadPeeringSettings(loaded.values, readSmallTextFile) : null;
   if (peering?.ok === false) problems.push(...peering.error);
-  const files = loaded.ok ? certificateFilesOf(loaded.values) : null;
+  const files = loaded.ok ? getCertificateFiles(loaded.values) : null;
   const certificate = files === null ? null : readCertificate(files);
   if (certificate?.ok === false) problems.push(`the certificate for HTTPS cannot be used: ${certificate.error}`);
   if (options.clock !== undefined && getClockInternals(options.clock) === undefined)
@@ -94,7 +94,7 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
     problems.push('a movable clock works for single nodes only: omit clock or nats_url');
   if (problems.length > 0 || !loaded.ok || peering?.ok !== true || certificate?.ok === false)
     throw new TypeError(problems.join('\n'));
-  const secrets = Object.entries(options.secrets ?? {}).map(([name, value]) => [secretEnvVarOf(name), value]);
+  const secrets = Object.entries(options.secrets ?? {}).map(([name, value]) => [toSecretEnvVarName(name), value]);
   return {
     values: loaded.values,
     peering: peering.value,

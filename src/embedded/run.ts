@@ -3,8 +3,8 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Logger, pino } from 'pino';
 import { type ComposedNode, composeNode } from '../cli/serve/compose-node.ts';
-import { certificateFilesOf } from '../cli/serve/configuration-rules.ts';
-import { describeListenError, localClientUrl } from '../cli/serve/listen-address.ts';
+import { getCertificateFiles } from '../cli/serve/configuration-rules.ts';
+import { describeListenError, formatLocalClientUrl } from '../cli/serve/listen-address.ts';
 import { prettyPrintLogLine } from '../cli/serve/node-log.ts';
 import { diagnoseStorageError, waitForDiskSpace } from '../cli/serve/storage-failure.ts';
 import { readPackageManifest } from '../cli/version.ts';
@@ -135,7 +135,7 @@ async function runInDirectory(
     await pause(READY_POLL_INTERVAL_MS);
   }
   clockInternals?.nodes.add(currentNode() ?? node);
-  const url = `${localClientUrl(bound, certificateFilesOf(values) !== null)}${values.httpBasePath}`;
+  const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
   const { namespace } = options;
   const token = values.apiToken ?? undefined;
   return { url, client: connect({ url, token, namespace, closing: closing.signal }), stop };

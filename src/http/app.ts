@@ -9,34 +9,34 @@ import { invariant } from '../invariant.ts';
 import { detectEncoding } from '../text-encoding.ts';
 import { ANONYMOUS_CALLER, type Authenticator, type AuthResult, type Caller } from './auth/authenticate.ts';
 import { authorize } from './auth/authorize.ts';
-import type { ResponseBudget } from './connections/backpressure.ts';
-import { httpsServerFactory } from './connections/certificates.ts';
+import type { ResponseBufferBudget } from './connections/backpressure.ts';
+import { createHttpsServerFactory } from './connections/certificates.ts';
 import { compress, createCompressedStream, shouldCompress } from './connections/compression.ts';
 import { handleExpectAndConnect } from './connections/expect-and-connect.ts';
-import { type FastRoute, isFastPathRoute } from './connections/fast-path.ts';
+import { type FastPathRoute, isFastPathRoute } from './connections/fast-path.ts';
 import { createMalformedRequestHandler } from './connections/malformed.ts';
 import {
   BULK_BODY_BYTES_MAX,
   CONNECTION_CHECK_INTERVAL_MS,
   type ConnectionLimits,
-  HEAD_BYTES_MAX,
-  HEADERS_MAX,
   REQUEST_BODY_BYTES_MAX,
+  REQUEST_HEAD_BYTES_MAX,
+  REQUEST_HEADERS_MAX,
   URL_CHARS_MAX,
 } from './limits.ts';
 import { createPathTable } from './path-table.ts';
 import { type JsonBody, parseJsonBody } from './requests/json-body.ts';
-import { parseOriginalBody } from './requests/original-body.ts';
+import { parseOriginalApiBody } from './requests/original-body.ts';
 import { applyIfNoneMatch } from './requests/preconditions.ts';
 import { lazyValidatorCompiler, type SchemaViolation, toFieldErrors } from './requests/schema-validation.ts';
 import { formatFieldErrors } from './requests/task-draft.ts';
 import { type ApiError, apiError, backpressureError } from './responses/api-error.ts';
 import {
   type ErrorFormat,
-  errorResponse,
   type HandlerDeps,
   handleRequest,
   reportInternalError,
+  toErrorResponse,
 } from './responses/respond.ts';
 import {
   type ApiRequest,
@@ -57,7 +57,7 @@ import { serveUi, type UiFiles } from './routes/ui-files.ts';
 interface AppOptions {
   readonly handlerDepsFor: (caller: Caller, namespace?: string) => HandlerDeps;
   readonly basePath: string;
-  readonly responseBudget: ResponseBudget;
+  readonly responseBudget: ResponseBufferBudget;
   readonly logger: Logger;
   readonly routes: readonly ApiRoute[];
   readonly authenticator: Authenticator;
@@ -72,7 +72,7 @@ interface AppOptions {
 interface App {
   readonly framework: FastifyInstance;
   /** The fast-path routes by path. The map is complete once Fastify is ready. */
-  readonly fastRoutes: ReadonlyMap<string, FastRoute>;
+  readonly fastRoutes: ReadonlyMap<string, FastPathRoute>;
   /** Whether a request is in flight on this connection. */
   isBusy(socket: Socket): boolean;
   /** Ends all streaming responses. */
@@ -94,7 +94,7 @@ export function createApp(options: AppOptions): App {
   } = options;
   const malformed = createMalformedRequestHandler();
   const http = {
-    maxHeaderSize: HEAD_BYTES_MAX,
+    maxHeaderSize: REQUEST_HEAD_BYTES_MAX,
     headersTimeout: limits.headMs,
     connectionsCheckingInterval: CONNECTION_CHECK_INTERVAL_MS,
     // The authenticator rejects a missing Host header with a descriptive error.
@@ -109,7 +109,7 @@ export function createApp(options: AppOptions): App {
     requestTimeout: limits.requestMs,
     keepAliveTimeout: limits.keepAliveMs,
     http,
-    ...(certificate === null ? {} : { serverFactory: httpsServerFactory({ ...http, ...certificate }, limits) }),
+    ...(certificate === null ? {} : { serverFactory: createHttpsServerFactory({ ...http, ...certificate }, limits) }),
     routerOptions: { maxParamLength: URL_CHARS_MAX },
     clientErrorHandler: malformed.respond,
     frameworkErrors: (_error, request, reply) => {
@@ -120,7 +120,7 @@ export function createApp(options: AppOptions): App {
   app.setValidatorCompiler(lazyValidatorCompiler);
   // node:http silently drops headers beyond its limit. Allowing one extra header lets the server detect the excess and
   // reject the request.
-  app.server.maxHeadersCount = HEADERS_MAX + 1;
+  app.server.maxHeadersCount = REQUEST_HEADERS_MAX + 1;
   app.server.on('request', malformed.track);
   handleExpectAndConnect(app.server);
 
@@ -128,7 +128,7 @@ export function createApp(options: AppOptions): App {
     request.url.startsWith(basePath + ORIGINAL_API_PREFIX) ? 'envelope' : 'problem';
 
   const fail = (request: FastifyRequest, reply: FastifyReply, error: ApiError): void =>
-    send(reply, errorResponse(error, errorFormatOf(request)), isClosing());
+    send(reply, toErrorResponse(error, errorFormatOf(request)), isClosing());
 
   app.setErrorHandler((error, request, reply) => fail(request, reply, toApiError(error, request, logger)));
 
@@ -156,8 +156,8 @@ export function createApp(options: AppOptions): App {
   // Respond to unknown routes before Fastify reads the body, so that a body error cannot mask the 404.
   app.addHook('onRequest', (request, reply, done) => (request.is404 ? notFound(request, reply) : done()));
 
-  const openStreams = createOpenStreams();
-  const fastRoutes = new Map<string, FastRoute>();
+  const openStreams = createStreamRegistry();
+  const fastRoutes = new Map<string, FastPathRoute>();
 
   const addRoute = (scope: FastifyInstance, route: ApiRoute): void => {
     const { query, bodyOptional, path, method, isBulk, file } = route;
@@ -360,7 +360,7 @@ interface OpenStreams {
   endAll(): void;
 }
 
-export function createOpenStreams(): OpenStreams {
+export function createStreamRegistry(): OpenStreams {
   const open = new Set<Writable>();
   let isShuttingDown = false;
   return {
@@ -423,8 +423,8 @@ class ApiFailure extends Error {
   }
 }
 
-const selectBodyParser = ({ path, isBulk }: ApiRoute): FastRoute['parse'] =>
-  path.startsWith(ORIGINAL_API_PREFIX) ? parseOriginalBody : (bytes) => parseJsonBody(bytes, isBulk === true);
+const selectBodyParser = ({ path, isBulk }: ApiRoute): FastPathRoute['parse'] =>
+  path.startsWith(ORIGINAL_API_PREFIX) ? parseOriginalApiBody : (bytes) => parseJsonBody(bytes, isBulk === true);
 
 /**
  * Registers the parser for application/json, which HTML forms cannot send, and for the merge-patch type on PATCH. All

@@ -1,5 +1,5 @@
 import { invariant } from '../invariant.ts';
-import { EXCEPT_ITEMS_MAX } from '../tasks/limits.ts';
+import { EXCLUDED_DAY_ITEMS_MAX } from '../tasks/limits.ts';
 
 /** Limits of the HTTP layer (invariant I10). The error catalogue documents what happens when a limit is exceeded. */
 
@@ -15,11 +15,11 @@ export const BULK_TASKS_MAX = 1_000;
  * Number of tasks that a bulk request validates and submits before it yields to other requests. A batch also shares one
  * log fsync, which costs as much as ten to fifty tasks.
  */
-export const BULK_BATCH_TASKS = 125;
+export const BULK_WRITE_BATCH_SIZE = 125;
 /** Maximum number of in-flight batches per bulk request. */
 export const BULK_BATCHES_IN_FLIGHT_MAX = 4;
 /** Batch size for bulk actions, which have no task bodies to parse. */
-export const ACTION_BATCH_TASKS = 250;
+export const BULK_ACTION_BATCH_SIZE = 250;
 /**
  * Maximum size of a callback body. The log replicates each body to every node, and a batch of them must fit into one
  * message.
@@ -31,8 +31,8 @@ export const JSON_NESTING_MAX = 256;
 export const JSON_MEMBERS_MAX = 64;
 
 /** Maximum combined size of the request line and headers. node:http enforces it, and the response is a 431. */
-export const HEAD_BYTES_MAX = 16 * 1_024;
-export const HEADERS_MAX = 100;
+export const REQUEST_HEAD_BYTES_MAX = 16 * 1_024;
+export const REQUEST_HEADERS_MAX = 100;
 /**
  * Maximum combined size of the request line and headers on the fast path (`fast-path.ts`). Larger requests go to
  * node:http.
@@ -40,7 +40,7 @@ export const HEADERS_MAX = 100;
 export const FAST_PATH_HEAD_BYTES_MAX = 2_048;
 export const URL_CHARS_MAX = 4_096;
 
-export const NAME_CHARS_MAX = 200;
+export const TASK_NAME_CHARS_MAX = 200;
 export const TAGS_MAX = 20;
 export const TAG_CHARS_MAX = 64;
 export const SEARCH_CHARS_MAX = 300;
@@ -55,7 +55,7 @@ export const PAGE_ITEMS_MAX = 1_000;
  */
 export const PAGE_CHARS_MAX = 4 * 1_024 * 1_024;
 /** Number of tasks read from the node per batch while a page is built. Bounds memory use when bodies are large. */
-export const PAGE_BATCH_ITEMS = 50;
+export const PAGE_READ_BATCH_SIZE = 50;
 /** Maximum number of tasks or failures scanned for one page when the filter has no index. */
 export const LIST_SCAN_MAX = 2_000;
 /**
@@ -73,7 +73,7 @@ export const RECENT_RUNS_MAX = 10;
  */
 export const SMALL_RESPONSE_CHARS_MAX = 64 * 1_024;
 /** Minimum response length for compression. Shorter responses fit into one packet anyway. */
-export const COMPRESSED_CHARS_MIN = 1_024;
+export const COMPRESSION_THRESHOLD_CHARS = 1_024;
 export const BACKPRESSURE_RETRY_AFTER_MS = 5_000;
 /** Pages of executions are shorter, because each attempt may carry up to 1 KB of a failed response. */
 export const EXECUTION_PAGE_ITEMS_DEFAULT = 20;
@@ -89,8 +89,8 @@ export const UI_BYTES_MAX = 8 * 1_024 * 1_024;
  * Maximum number of due times that one backfill request scans, and the batch size after which it yields to other
  * requests.
  */
-export const BACKFILL_TIMES_MAX = 1_000;
-export const BACKFILL_BATCH_TIMES = 25;
+export const BACKFILL_DUE_TIMES_MAX = 1_000;
+export const BACKFILL_BATCH_SIZE = 25;
 
 /**
  * Heartbeat interval of event streams. A subscriber that receives nothing for three intervals can assume that the
@@ -102,7 +102,7 @@ export const TOKEN_RETRY_AFTER_MS = 1_000;
 /** Interval at which the token of an open event stream or receiver connection is revalidated. */
 export const TOKEN_POLL_INTERVAL_MS = 1_000;
 /** The reconnection delay that event streams advertise to browsers. */
-export const EVENT_RETRY_MS = 1_000;
+export const EVENT_STREAM_RECONNECT_MS = 1_000;
 /**
  * An event subscriber that reads no data for this long is disconnected. It can resume from the last event that it
  * received.
@@ -114,7 +114,7 @@ export const EVENTS_RETRY_AFTER_MS = 1_000;
  * Maximum number of validation errors reported per request. Users fix the first few anyway, and a longer list would
  * only permit huge responses.
  */
-export const ERRORS_REPORTED_MAX = 20;
+export const VALIDATION_ERRORS_MAX = 20;
 
 /** Maximum number of attempts for an update without If-Match that conflicts with concurrent changes. */
 export const UPDATE_ATTEMPTS_MAX = 5;
@@ -167,10 +167,18 @@ invariant(
   'I10',
   'the largest callback body must fit into a request',
 );
-invariant(EXCEPT_ITEMS_MAX <= JSON_MEMBERS_MAX, 'I10', 'the maximum number of excluded days must fit into a request');
+invariant(
+  EXCLUDED_DAY_ITEMS_MAX <= JSON_MEMBERS_MAX,
+  'I10',
+  'the maximum number of excluded days must fit into a request',
+);
 invariant(TAGS_MAX < JSON_MEMBERS_MAX, 'I10', 'the maximum number of tags must be below the limit for JSON members');
-invariant(URL_CHARS_MAX < HEAD_BYTES_MAX, 'I10', 'the longest URL must fit into the header size limit');
-invariant(FAST_PATH_HEAD_BYTES_MAX < HEAD_BYTES_MAX, 'I10', 'the fast path must have a lower header size limit');
+invariant(URL_CHARS_MAX < REQUEST_HEAD_BYTES_MAX, 'I10', 'the longest URL must fit into the header size limit');
+invariant(
+  FAST_PATH_HEAD_BYTES_MAX < REQUEST_HEAD_BYTES_MAX,
+  'I10',
+  'the fast path must have a lower header size limit',
+);
 invariant(
   CONNECTION_LIMITS.headMs < CONNECTION_LIMITS.requestMs,
   'I10',

@@ -1,6 +1,6 @@
 import type { TSchema } from 'typebox';
 import { clusterStatusSchema } from '../admin/read-operations.ts';
-import { createTaskBody, updateTaskBody } from './requests/task-schema.ts';
+import { taskCreateBodySchema, taskUpdateBodySchema } from './requests/task-schema.ts';
 import {
   deadLetterSchema,
   executionSchema,
@@ -31,10 +31,10 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   Execution: executionSchema,
   ExecutionPage: pageSchema(executionSchema),
   Attempt: getItemSchema(executionSchema.properties.attempts),
-  CreateTask: createTaskBody,
-  NewCallback: createTaskBody.properties.callback,
-  NewRetry: createTaskBody.properties.retry,
-  UpdateTask: updateTaskBody,
+  CreateTask: taskCreateBodySchema,
+  NewCallback: taskCreateBodySchema.properties.callback,
+  NewRetry: taskCreateBodySchema.properties.retry,
+  UpdateTask: taskUpdateBodySchema,
   DeadLetter: deadLetterSchema,
   FailureGroup: failureGroupSchema,
   TaskReference: deadLetterSchema.properties.task,

@@ -15,7 +15,7 @@ export const isNamespace = (name: string): boolean => NAMESPACE.test(name);
 const TASK_RELATED_PATH = /^\/v1\/(?:tasks|dead-letters|missed|running|events|receivers|calendars)\b/;
 
 /** Scopes a task-related path to a namespace. Other paths are returned unchanged. */
-export const namespacedPath = (namespace: string, path: string): string =>
+export const addNamespaceToPath = (namespace: string, path: string): string =>
   TASK_RELATED_PATH.test(path) ? path.replace('/v1', `/v1/namespaces/${namespace}`) : path;
 
 /** Returns a namespaced copy of every task-related route. */
@@ -25,5 +25,5 @@ export const toNamespacedRoutes = (routes: readonly ApiRoute[]): readonly ApiRou
     .map((route) => ({
       ...route,
       id: `${route.id}OfNamespace`,
-      path: namespacedPath('{namespace}', route.path),
+      path: addNamespaceToPath('{namespace}', route.path),
     }));

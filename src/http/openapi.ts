@@ -1,6 +1,6 @@
 import { type TSchema, Type } from 'typebox';
 import { TASK_NAME_PATTERN } from '../tasks/task-name.ts';
-import { requiredRole } from './auth/authorize.ts';
+import { getRequiredRole } from './auth/authorize.ts';
 import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from './responses/error-catalogue.ts';
@@ -39,7 +39,7 @@ const BODY_ERRORS: readonly ErrorCode[] = [
 ];
 const NODE_ERRORS: readonly ErrorCode[] = ['starting', 'no_leader', 'stopping', 'storage_failed', 'overloaded'];
 
-export function errorCodesOf(route: ApiRoute): readonly ErrorCode[] {
+export function listRouteErrorCodes(route: ApiRoute): readonly ErrorCode[] {
   const usesNode = route.errors.length > 0;
   return [
     ...new Set([
@@ -105,11 +105,11 @@ function operationObject(route: ApiRoute) {
     summary,
     ...(isPublic === true
       ? { security: [usesReportToken === true ? { callback: [] } : {}] }
-      : { 'x-role': requiredRole(route) }),
+      : { 'x-role': getRequiredRole(route) }),
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(body === undefined ? {} : { requestBody: { required: bodyOptional !== true, content: requestContent(route) } }),
     responses: responses(route),
-    'x-error-codes': errorCodesOf(route),
+    'x-error-codes': listRouteErrorCodes(route),
   };
 }
 
@@ -206,7 +206,7 @@ function responses(route: ApiRoute) {
 
 function codesByStatus(route: ApiRoute, original: boolean): Map<number, ErrorCode[]> {
   const byStatus = new Map<number, ErrorCode[]>();
-  for (const code of errorCodesOf(route)) {
+  for (const code of listRouteErrorCodes(route)) {
     const { status, wholeServer } = ERROR_CATALOGUE[code];
     const responseStatus = original && wholeServer !== true ? 200 : status;
     byStatus.set(responseStatus, [...(byStatus.get(responseStatus) ?? []), code]);

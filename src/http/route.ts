@@ -1,12 +1,12 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { TSchema } from 'typebox';
-import type { HostControls } from '../admin/operation.ts';
+import type { HostProcessControls } from '../admin/operation.ts';
 import type { Clock } from '../clock.ts';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { RequestContext, SchedulerNode } from '../node/api.ts';
 import type { Role } from '../tasks/grant.ts';
 import type { Caller } from './auth/authenticate.ts';
-import type { ResponseBudget } from './connections/backpressure.ts';
+import type { ResponseBufferBudget } from './connections/backpressure.ts';
 import type { JsonBody } from './requests/json-body.ts';
 import type { TaskDefaults } from './requests/task-draft.ts';
 import type { ApiError } from './responses/api-error.ts';
@@ -83,8 +83,8 @@ export interface ApiContext {
   readonly defaults: TaskDefaults;
   readonly caller: Caller;
   readonly requestContext: RequestContext;
-  readonly host: HostControls;
-  readonly responseBudget: ResponseBudget;
+  readonly host: HostProcessControls;
+  readonly responseBudget: ResponseBufferBudget;
   /** The prefix of every path that appears in a response. */
   readonly basePath: string;
 }

@@ -3,14 +3,14 @@ import type { Server as TlsServer } from 'node:tls';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from 'pino';
 import { Type } from 'typebox';
-import type { HostControls } from '../admin/operation.ts';
+import type { HostProcessControls } from '../admin/operation.ts';
 import type { Clock, Timer } from '../clock.ts';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { createApp } from './app.ts';
 import { createAuthenticator } from './auth/authenticate.ts';
 import { createHandlerDepsProvider } from './auth/authorize.ts';
-import { createResponseBudget } from './connections/backpressure.ts';
+import { createResponseBufferBudget } from './connections/backpressure.ts';
 import { type Certificate, watchCertificate } from './connections/certificates.ts';
 import { createFastPath, createResponseSerializer } from './connections/fast-path.ts';
 import { closeWithError } from './connections/malformed.ts';
@@ -49,7 +49,7 @@ export interface HttpServerOptions {
   /** Accepts connections from receivers: workers that connect to the node instead of exposing a URL. */
   readonly receivers?: ReceiverConnections;
   /** The settings of this process that admin operations can change. */
-  readonly host: HostControls;
+  readonly host: HostProcessControls;
   readonly clock: Clock;
   readonly defaults: TaskDefaults;
   readonly version: string;
@@ -96,7 +96,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   const expiresAtMs = certificateWatcher === null ? null : () => certificateWatcher.current.expiresAtMs;
   const routes = buildRoutes(options, expiresAtMs);
   let closing = false;
-  const responseBudget = createResponseBudget(limits);
+  const responseBudget = createResponseBufferBudget(limits);
   const shared = {
     node,
     clock,

@@ -4,7 +4,7 @@ import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
 /** A queue counts as backlogged once its oldest run is overdue by this much. */
-export const BACKLOG_AGE_MS = 10_000;
+export const BACKLOG_AGE_THRESHOLD_MS = 10_000;
 export const BACKLOG_WARNING_INTERVAL_MS = 60_000;
 export const BACKLOG_POLL_INTERVAL_MS = 1_000;
 /** The delay after a scan that found nothing to report. A scan visits every queue and can take 20 ms. */
@@ -30,13 +30,16 @@ export class BacklogMonitor implements LeaderService {
 
   /** After downtime, every missed run is overdue. A new leader gets time to send these runs before it warns. */
   get firstDelayMs(): number {
-    return Math.max(BACKLOG_AGE_MS, this.#warnedAtMs + BACKLOG_WARNING_INTERVAL_MS - this.#options.clock.monotonicMs());
+    return Math.max(
+      BACKLOG_AGE_THRESHOLD_MS,
+      this.#warnedAtMs + BACKLOG_WARNING_INTERVAL_MS - this.#options.clock.monotonicMs(),
+    );
   }
 
   run(): NextDelayMs {
     const { clock, scheduler, onQueueBehind } = this.#options;
     const nowMs = clock.nowMs();
-    const cutoffMs = nowMs - BACKLOG_AGE_MS;
+    const cutoffMs = nowMs - BACKLOG_AGE_THRESHOLD_MS;
     const { oldestQueuedAtMs } = scheduler;
     if (oldestQueuedAtMs === null || oldestQueuedAtMs > cutoffMs) return;
     const behind = scheduler

@@ -2,7 +2,7 @@ import type { Clock } from '../clock.ts';
 import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import { CLOCK_JUMP_MS_MIN } from '../scheduler/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
@@ -17,7 +17,7 @@ interface ClockMonitorOptions {
   readonly projection: Projection;
   readonly events: Pick<NodeEvents, 'clockJumped' | 'clockImplausible'>;
   readonly replica: Replica;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly clock: ClusterClock;
 }
 
@@ -85,7 +85,7 @@ interface ClockJumpDetectorOptions {
   readonly clock: Clock;
   readonly meta: () => StateMeta;
   readonly replica: Pick<Replica, 'propose' | 'core'>;
-  readonly leadership: Pick<Leadership, 'leader' | 'isStartingTerm' | 'mayDecide'>;
+  readonly leadership: Pick<LeadershipTracker, 'leader' | 'isStartingTerm' | 'mayDecide'>;
   /**
    * Called when the clock has jumped. `wasObserved` is true if this node was running at the time; otherwise the clock
    * may have been wrong earlier.

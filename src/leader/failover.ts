@@ -4,7 +4,7 @@ import type { Replica } from '../replication/replica.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection, RunRef } from '../store/state/projection.ts';
 import { isFromEarlierIncarnation } from '../tasks/claim.ts';
-import { type LogDecision, refsOfRun } from '../tasks/entry.ts';
+import { buildRunEntityRefs, type LogDecision } from '../tasks/entry.ts';
 import type { ClaimHolder } from '../tasks/event.ts';
 import { hasOpenAttempt } from '../tasks/execution.ts';
 import { OPEN_CLAIMS_PAGE_SIZE, RECLAIM_BATCH_SIZE } from './limits.ts';
@@ -26,12 +26,12 @@ export async function adoptOpenClaims(
   for await (const claims of scanOpenClaims(projection)) {
     if (signal.aborted) return [];
     await projection.load(
-      claims.flatMap(({ taskId, run }) => refsOfRun(taskId, run)),
+      claims.flatMap(({ taskId, run }) => buildRunEntityRefs(taskId, run)),
       false,
     );
     for (const { taskId, run } of claims) {
       // Large rows may have evicted this one from the cache.
-      const isLoaded = projection.findMissing(refsOfRun(taskId, run)).length === 0;
+      const isLoaded = projection.findMissing(buildRunEntityRefs(taskId, run)).length === 0;
       const task = isLoaded ? projection.entities.task(taskId) : await projection.readTask(taskId);
       const execution = isLoaded
         ? projection.entities.execution(taskId, run)
@@ -71,7 +71,7 @@ export async function reclaimLostClaims(options: ReclaimOptions, candidates?: re
   const { projection } = options;
   let reclaimed = 0;
   for await (const claims of candidates ? splitIntoBatches(candidates) : scanOpenClaims(projection)) {
-    await projection.load(claims.flatMap(({ taskId, run }) => refsOfRun(taskId, run)));
+    await projection.load(claims.flatMap(({ taskId, run }) => buildRunEntityRefs(taskId, run)));
     const outcomes = await reclaimBatch(claims, options);
     if (outcomes === null) return reclaimed;
     reclaimed += outcomes;
@@ -101,7 +101,7 @@ async function reclaimBatch(claims: readonly RunRef[], options: ReclaimOptions):
   const { projection, replica, decideResult, isLost, onAttemptLost } = options;
   const pairs = claims.flatMap(({ taskId, run }): readonly LogDecision[] => {
     // If the rows were evicted, the next poll finds the claim again.
-    if (projection.findMissing(refsOfRun(taskId, run)).length > 0) return [];
+    if (projection.findMissing(buildRunEntityRefs(taskId, run)).length > 0) return [];
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
     const lastAttempt = execution?.attempts.at(-1);

@@ -19,7 +19,7 @@ import { adoptOpenClaims, reclaimLostClaims } from './failover.ts';
 import { LOST_CLAIMS_POLL_INTERVAL_MS } from './limits.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 import { ServiceRunner } from './service-runner.ts';
-import { SUCCESS_MONITOR } from './success-monitor.ts';
+import { SUCCESS_MONITOR_NAME } from './success-monitor.ts';
 
 export interface LeaderOptions {
   readonly identity: NodeDeps['identity'];
@@ -76,7 +76,7 @@ export class Leader {
         reclaimStaleClaims: step((signal) =>
           this.#reclaim(signal, (holder) => scheduler.senders.isDeadIncarnation(holder), staleClaims),
         ),
-        checkDeadlines: step(() => this.services.runNow(SUCCESS_MONITOR)),
+        checkDeadlines: step(() => this.services.runNow(SUCCESS_MONITOR_NAME)),
         reclaimLostClaims: step((signal) => this.#reclaim(signal, (holder) => scheduler.senders.isLost(holder))),
       },
       actions: {

@@ -23,7 +23,7 @@ export const MEMBER_UNRESPONSIVE_AFTER_MS = 10_000;
  * retained executions except dead letters.
  */
 export const REPLAN_PAGE_SIZE = 200;
-export const REPLAN_EXECUTIONS = 100;
+export const REPLAN_EXECUTIONS_PER_TASK_MAX = 100;
 /** The routes of an origin cause at most one notification of each kind in this time. */
 export const ROUTE_NOTIFICATION_INTERVAL_MS = 600_000;
 /** How often the leader checks for outage notifications to send. */
@@ -54,4 +54,4 @@ export const DEAD_LETTERS_PER_TASK_MAX = 1_000;
 export const DEAD_LETTER_CANDIDATES_MAX = 10_000;
 
 /** The maximum number of tasks listed in a report of schedules that an earlier version parsed differently. */
-export const MISPARSED_REPORTED_MAX = 20;
+export const REINTERPRETED_SCHEDULES_REPORTED_MAX = 20;

@@ -3,16 +3,16 @@ import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
-import type { RetryQueues, WatchedRun } from '../scheduler/breaker/retry-queues.ts';
-import { Route } from '../scheduler/breaker/route.ts';
-import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import type { NotifiableWaitingRun, RetryQueues } from '../scheduler/breaker/retry-queues.ts';
+import { TrackedRoute } from '../scheduler/breaker/route.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { RecordedOutage, StateMeta } from '../tasks/entities.ts';
 import type { Precondition } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TargetsChanged, TaskCreated, WaitingTold } from '../tasks/event.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
-import { OUTAGES_KEPT } from '../tasks/limits.ts';
+import { RECORDED_OUTAGES_MAX } from '../tasks/limits.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/outage.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../tasks/outage-notification.ts';
 import type { TaskDefinition, TaskId } from '../tasks/task.ts';
@@ -34,14 +34,14 @@ interface OutageNotifierOptions {
   readonly meta: () => StateMeta;
   readonly notificationFormat: NotificationFormat;
   readonly onTargetUrl: string | null;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly replica: Replica;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly retries: Pick<RetryQueues, 'listWatched'>;
 }
 
 /** The maximum number of stored outages for routes, which leaves capacity for the outages of origins. */
-const ROUTE_OUTAGES_MAX = (3 / 4) * OUTAGES_KEPT;
+const ROUTE_OUTAGES_MAX = (3 / 4) * RECORDED_OUTAGES_MAX;
 
 /**
  * Leader service that records outages and recoveries of targets in the log, and creates their notifications. It diffs
@@ -135,17 +135,17 @@ export class OutageNotifier implements LeaderService {
     );
     // A route counts as down only until its last failed request.
     const downForMs = (target: TrackedTarget): number =>
-      (target instanceof Route ? target.failedAtMs : nowMs) - target.sinceMs;
-    const breakers = unreported.filter((target) => !(target instanceof Route));
+      (target instanceof TrackedRoute ? target.failedAtMs : nowMs) - target.sinceMs;
+    const breakers = unreported.filter((target) => !(target instanceof TrackedRoute));
     const routes = unreported
-      .filter((target) => target instanceof Route && !this.#isMuted('down', target.name, nowMs))
+      .filter((target) => target instanceof TrackedRoute && !this.#isMuted('down', target.name, nowMs))
       .slice(0, Math.max(0, ROUTE_OUTAGES_MAX - stored.size));
     const candidates = [...breakers, ...routes].filter(
       (target) => downForMs(target) >= OUTAGE_NOTIFY_AFTER_MS - OUTAGE_NOTIFICATION_INTERVAL_MS,
     );
     if (!candidates.some((target) => downForMs(target) >= OUTAGE_NOTIFY_AFTER_MS)) return [];
     return candidates
-      .slice(0, OUTAGES_KEPT - stored.size)
+      .slice(0, RECORDED_OUTAGES_MAX - stored.size)
       .map(({ name: target, sinceMs, reason }) => ({ target, sinceMs, reason }));
   }
 
@@ -162,7 +162,8 @@ export class OutageNotifier implements LeaderService {
     for (const outage of meta().outages ?? []) {
       const { target, sinceMs } = outage;
       // The outage of its origin, or of a health check, supersedes this one.
-      if (parentsOf(target).some((parent) => byName.has(parent) && !(byName.get(parent) instanceof Route))) continue;
+      if (parentsOf(target).some((parent) => byName.has(parent) && !(byName.get(parent) instanceof TrackedRoute)))
+        continue;
       const known = byName.get(target);
       const isRecovered = known?.state === 'returning' && nowMs - known.backAtMs >= RECOVERY_NOTIFY_AFTER_MS;
       const route = known === undefined ? this.#findRoute(target) : undefined;
@@ -175,7 +176,7 @@ export class OutageNotifier implements LeaderService {
     return ends;
   }
 
-  #findRoute(name: string): Route | undefined {
+  #findRoute(name: string): TrackedRoute | undefined {
     for (const { route } of this.#options.health.namespaceRoutesUnder(name)) if (route.name === name) return route;
     return undefined;
   }
@@ -193,7 +194,7 @@ export class OutageNotifier implements LeaderService {
 
   #recordRouteNotifications(kind: 'down' | 'back', outages: readonly Pick<Outage, 'target'>[], nowMs: number): void {
     const times = this.#routesNotifiedAtMs[kind];
-    if (times.size > OUTAGES_KEPT)
+    if (times.size > RECORDED_OUTAGES_MAX)
       for (const [origin, atMs] of times) if (nowMs - atMs >= ROUTE_NOTIFICATION_INTERVAL_MS) times.delete(origin);
     for (const origin of outages.map(({ target }) => this.#originOfRoute(target)))
       if (origin !== null) times.set(origin, Math.max(times.get(origin) ?? nowMs, nowMs));
@@ -246,7 +247,7 @@ export class OutageNotifier implements LeaderService {
  * Returns the recovery of a route that has responded since its outage began. The route's own state does not show this,
  * because an opening circuit breaker resets the routes under it.
  */
-function recoveryOf(route: Route | undefined, { target, sinceMs, reason }: Outage): TargetRecovery | undefined {
+function recoveryOf(route: TrackedRoute | undefined, { target, sinceMs, reason }: Outage): TargetRecovery | undefined {
   if (route === undefined || route.respondedAtMs <= sinceMs) return undefined;
   return { target, sinceMs, reason, backAtMs: route.respondedAtMs, delivered: 0, tookMs: 0, waiting: route.waiting };
 }
@@ -272,17 +273,18 @@ const PARENTS_MAX = 16;
  */
 function createBacklogNotifications(
   { name, state, sinceMs, reason }: TrackedTarget,
-  watched: readonly WatchedRun[],
+  watched: readonly NotifiableWaitingRun[],
   notified: ReadonlySet<string>,
   nowMs: number,
 ): ReadonlyMap<string, TaskDefinition> {
-  const hasWaitedLong = ({ waitingSinceMs }: WatchedRun): boolean => nowMs - waitingSinceMs >= BACKLOG_NOTIFY_AFTER_MS;
+  const hasWaitedLong = ({ waitingSinceMs }: NotifiableWaitingRun): boolean =>
+    nowMs - waitingSinceMs >= BACKLOG_NOTIFY_AFTER_MS;
   const due = [...Map.groupBy(watched, ({ alarm }) => alarm.receiver.url)].filter(
     ([url, runs]) => !notified.has(url) && runs.some(hasWaitedLong),
   );
   return new Map(
     due.slice(0, Math.max(0, BACKLOG_RECIPIENTS_MAX - notified.size)).map(([url, runs]) => {
-      const { receiver, labels } = (runs[0] as WatchedRun).alarm;
+      const { receiver, labels } = (runs[0] as NotifiableWaitingRun).alarm;
       const tags = labels.tags.filter((tag) => runs.every(({ alarm }) => alarm.labels.tags.includes(tag)));
       const isSingleNamespace = runs.every(({ alarm }) => alarm.labels.namespace === labels.namespace);
       const oldestDueAtMs = runs.reduce((oldestMs, run) => Math.min(oldestMs, run.scheduledAtMs), nowMs);

@@ -9,8 +9,8 @@ import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { BackwardClockStep } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { deadlineRowKeyOf, deadlineWatchOf } from '../tasks/monitored-tasks.ts';
-import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
+import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../tasks/monitored-tasks.ts';
+import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import {
   isAffectedByClockStep,
   replanAfterBackwardStep,
@@ -19,8 +19,8 @@ import {
 } from '../tasks/replan.ts';
 import { decideDeadlineReplan } from '../tasks/success-deadline.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
-import { rowOfTaskKey } from '../tasks/task-key.ts';
-import { MISPARSED_REPORTED_MAX, REPLAN_EXECUTIONS, REPLAN_PAGE_SIZE } from './limits.ts';
+import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
+import { REINTERPRETED_SCHEDULES_REPORTED_MAX, REPLAN_EXECUTIONS_PER_TASK_MAX, REPLAN_PAGE_SIZE } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
 interface ReplannerOptions {
@@ -85,7 +85,7 @@ export class Replanner implements LeaderService {
             : null;
         if (found === null) continue;
         misparsed += 1;
-        if (misparsedSample.length < MISPARSED_REPORTED_MAX) misparsedSample.push({ taskId, ...found });
+        if (misparsedSample.length < REINTERPRETED_SCHEDULES_REPORTED_MAX) misparsedSample.push({ taskId, ...found });
       }
       after = tasks.at(-1)?.taskId ?? null;
       if (tasks.length < REPLAN_PAGE_SIZE) break;
@@ -121,8 +121,8 @@ export class Replanner implements LeaderService {
   }
 
   async #ownsKey({ taskId, definition }: Task): Promise<boolean> {
-    const key = namespacedKeyOf(definition);
-    return key === null || (await this.#options.projection.readKey(rowOfTaskKey(key)))?.taskId === taskId;
+    const key = getNamespacedKey(definition);
+    return key === null || (await this.#options.projection.readKey(encodeTaskKeyRowKey(key)))?.taskId === taskId;
   }
 
   /**
@@ -133,8 +133,13 @@ export class Replanner implements LeaderService {
     const { projection, planner, clock } = this.#options;
     const monitored = tasks.filter(({ definition }) => definition.expect !== undefined);
     const decide = async (task: Task): Promise<LogDecision | null> => {
-      const record = await projection.readKey(deadlineRowKeyOf(task.taskId));
-      return decideDeadlineReplan(task, record === undefined ? null : deadlineWatchOf(record), clock.nowMs(), planner);
+      const record = await projection.readKey(encodeDeadlineRowKey(task.taskId));
+      return decideDeadlineReplan(
+        task,
+        record === undefined ? null : decodeDeadlineWatch(record),
+        clock.nowMs(),
+        planner,
+      );
     };
     const read = await Promise.all(monitored.map(({ taskId }) => projection.readTask(taskId)));
     const remaining = read.filter((task) => task !== undefined);
@@ -163,7 +168,7 @@ export class Replanner implements LeaderService {
   async #decide(task: Task, setBack: BackwardClockStep | null, tzdataChanged: boolean): Promise<LogDecision | null> {
     const { projection, planner, clock } = this.#options;
     if (setBack !== null && isAffectedByClockStep(task, setBack)) {
-      const newest = await projection.listExecutions(task.taskId, null, REPLAN_EXECUTIONS);
+      const newest = await projection.listExecutions(task.taskId, null, REPLAN_EXECUTIONS_PER_TASK_MAX);
       return replanAfterBackwardStep(task, newest, setBack, clock.nowMs(), planner);
     }
     return tzdataChanged ? replanAfterTzdataChange(task, planner) : null;

@@ -9,14 +9,14 @@ import type { EntryContent, LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import {
   DEAD_LETTER_RETENTION_MS,
-  EXECUTIONS_KEPT,
-  EXECUTIONS_PRUNE_SLACK,
+  EXECUTIONS_PRUNE_MARGIN,
   FINISHED_TASK_RETENTION_MS,
   IDEMPOTENCY_KEY_RETENTION_MS,
+  RETAINED_EXECUTIONS_PER_TASK,
 } from '../tasks/limits.ts';
-import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
+import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
-import { excessTombstoneRange, rowOfTaskKey, taskKeyOf } from '../tasks/task-key.ts';
+import { decodeTaskKeyRowKey, encodeTaskKeyRowKey, getExcessTombstoneRange } from '../tasks/task-key.ts';
 import { DEAD_LETTER_CANDIDATES_MAX, DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
@@ -31,7 +31,7 @@ interface RetentionOptions {
 }
 
 /** Leader service that deletes data past its retention period. */
-export class Retention implements LeaderService {
+export class RetentionService implements LeaderService {
   readonly name = 'retention';
   readonly intervalMs = HOUSEKEEPING_INTERVAL_MS;
   readonly firstDelayMs: number;
@@ -74,8 +74,8 @@ export async function enforceRetention(
     decisions.push({ requires, events, by: 'retention' });
 
   for (const { taskId, throughRun, runs } of await projection.listPrunable(
-    EXECUTIONS_KEPT,
-    EXECUTIONS_PRUNE_SLACK,
+    RETAINED_EXECUTIONS_PER_TASK,
+    EXECUTIONS_PRUNE_MARGIN,
     RETENTION_BATCH_SIZE,
   )) {
     addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun, runs }]);
@@ -100,7 +100,7 @@ export async function enforceRetention(
     ];
     // A task is removed together with its last executions, so that no execution is left without its task. Its key is
     // removed too, unless a later task has it.
-    const key = namespacedKeyOf(task.definition);
+    const key = getNamespacedKey(task.definition);
     if (!complete) addDecision(requires, [{ type: 'HistoryPruned', taskId, throughRun: 0, runs }]);
     else if (key === null || (await findKeyOwner(projection, key))?.taskId !== taskId)
       addDecision(requires, [{ type: 'TaskRemoved', taskId, runs }]);
@@ -115,18 +115,18 @@ export async function enforceRetention(
           { type: 'TaskRemoved', taskId, runs },
           keepsRunCount
             ? { type: 'RunsRemembered', taskId, key, schedule, scheduledRuns: task.scheduledRuns ?? 0 }
-            : { type: 'IdempotencyKeysExpired', keys: [rowOfTaskKey(key)] },
+            : { type: 'IdempotencyKeysExpired', keys: [encodeTaskKeyRowKey(key)] },
         ],
       );
     }
   }
-  const { fromMs, beforeMs } = excessTombstoneRange(projection.entities.meta().runsRemembered);
+  const { fromMs, beforeMs } = getExcessTombstoneRange(projection.entities.meta().runsRemembered);
   for (const key of await projection.keysExpiredBefore(beforeMs, RETENTION_BATCH_SIZE, fromMs)) {
     const taskId = (await projection.readKey(key))?.taskId;
     // Another task may take the key.
     if (taskId !== undefined)
       addDecision(
-        [{ type: 'has-task-key', key: taskKeyOf(key), taskId }],
+        [{ type: 'has-task-key', key: decodeTaskKeyRowKey(key), taskId }],
         [{ type: 'IdempotencyKeysExpired', keys: [key] }],
       );
   }

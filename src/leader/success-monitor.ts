@@ -6,10 +6,10 @@ import type { Projection } from '../store/state/projection.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
 import {
-  DEADLINE_ROWS_FROM_MS,
-  DEADLINE_ROWS_THROUGH_MS,
-  deadlineWatchOf,
-  taskIdOfDeadlineRow,
+  DEADLINE_ROW_EXPIRY_MAX_MS,
+  DEADLINE_ROW_EXPIRY_MIN_MS,
+  decodeDeadlineRowKey,
+  decodeDeadlineWatch,
 } from '../tasks/monitored-tasks.ts';
 import {
   checkSuccessDeadline,
@@ -29,7 +29,7 @@ interface SuccessMonitorOptions {
   readonly appendNotifications: NotificationAppender;
 }
 
-export const SUCCESS_MONITOR = 'success-monitor';
+export const SUCCESS_MONITOR_NAME = 'success-monitor';
 
 /**
  * Leader service that monitors success deadlines (a dead man's switch): it creates a notification when a task has not
@@ -37,7 +37,7 @@ export const SUCCESS_MONITOR = 'success-monitor';
  * leader first runs the checks that became due during the downtime.
  */
 export class SuccessMonitor implements LeaderService {
-  readonly name = SUCCESS_MONITOR;
+  readonly name = SUCCESS_MONITOR_NAME;
   readonly intervalMs = Number.POSITIVE_INFINITY;
   /** The leader starts the first run of a term itself, before it sends missed runs. */
   readonly firstDelayMs = Number.POSITIVE_INFINITY;
@@ -79,19 +79,19 @@ export class SuccessMonitor implements LeaderService {
     const { clock, projection } = this.#options;
     this.#nextAtMs = Number.POSITIVE_INFINITY;
     for (;;) {
-      const untilMs = DEADLINE_ROWS_FROM_MS + clock.nowMs() + 1;
-      const rows = await projection.keysExpiredBefore(untilMs, SUCCESS_CHECK_PAGE_SIZE, DEADLINE_ROWS_FROM_MS);
-      const committed = await Promise.all(rows.map((row) => this.#checkTask(taskIdOfDeadlineRow(row), row)));
+      const untilMs = DEADLINE_ROW_EXPIRY_MIN_MS + clock.nowMs() + 1;
+      const rows = await projection.keysExpiredBefore(untilMs, SUCCESS_CHECK_PAGE_SIZE, DEADLINE_ROW_EXPIRY_MIN_MS);
+      const committed = await Promise.all(rows.map((row) => this.#checkTask(decodeDeadlineRowKey(row), row)));
       if (signal.aborted) return;
       // Retry later: the state changed during a check, or this node cannot commit now.
       if (committed.includes(false)) this.#nextAtMs = clock.nowMs() + SUCCESS_CHECK_RETRY_MS;
       // After downtime, a task can be due again right after its check, so loop until no check is due.
       if (rows.length === 0 || committed.includes(false)) break;
     }
-    const [next] = await projection.keysExpiredBefore(DEADLINE_ROWS_THROUGH_MS, 1, DEADLINE_ROWS_FROM_MS);
+    const [next] = await projection.keysExpiredBefore(DEADLINE_ROW_EXPIRY_MAX_MS, 1, DEADLINE_ROW_EXPIRY_MIN_MS);
     const record = next === undefined ? undefined : await projection.readKey(next);
     if (!signal.aborted && record !== undefined)
-      this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(deadlineWatchOf(record).checkAtMs, clock.nowMs() + 1));
+      this.#nextAtMs = Math.min(this.#nextAtMs, Math.max(decodeDeadlineWatch(record).checkAtMs, clock.nowMs() + 1));
   }
 
   /** Checks one task's success deadline and proposes the result. Returns whether it was committed. */
@@ -104,7 +104,7 @@ export class SuccessMonitor implements LeaderService {
     const decide = (): LogDecision => {
       if (task === undefined) return decideClearDeadline(taskId);
       const nowMs = clock.nowMs();
-      const { sinceMs } = deadlineWatchOf(record);
+      const { sinceMs } = decodeDeadlineWatch(record);
       // The clock was stepped back, so the deadline restarts from now.
       if (sinceMs > nowMs)
         return decideSuccessDeadline(task, { missing: null, watch: nextDeadlineWatch(task, nowMs, planner) });

@@ -1,4 +1,4 @@
-import { LegacyFormatError, type ReadAt } from './byte-source.ts';
+import { LegacyFormatError, type RandomAccessReader } from './byte-source.ts';
 
 /**
  * A read-only view of a BoltDB file (https://github.com/boltdb/bolt), which is a B+tree of pages. Numbers are
@@ -6,7 +6,7 @@ import { LegacyFormatError, type ReadAt } from './byte-source.ts';
  * consistent as of its newest valid meta page.
  */
 export interface BoltFile {
-  readonly read: ReadAt;
+  readonly read: RandomAccessReader;
   readonly pageBytes: number;
   /** The page count: every page number is lower than this. */
   readonly pages: number;
@@ -35,7 +35,7 @@ const BUCKET_HEADER_BYTES = 16;
 /** The size limit for a page with overflow. It is far larger than any task of the original xcron. */
 const PAGE_BYTES_MAX = 64 * 1_024 * 1_024;
 
-export function openBolt(read: ReadAt): BoltFile {
+export function openBolt(read: RandomAccessReader): BoltFile {
   let newest: (BoltFile & { readonly transaction: bigint }) | null = null;
   for (const position of META_POSITIONS) {
     const page = read(position, META_BYTES);

@@ -9,14 +9,14 @@ export interface ByteSource {
 }
 
 /** Reads bytes at a position in a file. The result is only shorter than requested at the end of the file. */
-export type ReadAt = (position: number, bytes: number) => Buffer;
+export type RandomAccessReader = (position: number, bytes: number) => Buffer;
 
 /** Thrown when data is not in the original xcron's format, because it is corrupt or was only partially written. */
 export class LegacyFormatError extends Error {}
 
 const CHUNK_BYTES = 65_536;
 
-export function createByteSource(read: ReadAt): ByteSource {
+export function createByteSource(read: RandomAccessReader): ByteSource {
   let chunk = read(0, CHUNK_BYTES);
   let chunkAt = 0;
   let next = 0;
@@ -47,6 +47,6 @@ export function createByteSource(read: ReadAt): ByteSource {
 }
 
 export const createBufferReader =
-  (bytes: Buffer): ReadAt =>
+  (bytes: Buffer): RandomAccessReader =>
   (position, length) =>
     bytes.subarray(position, position + length);

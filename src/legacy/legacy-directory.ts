@@ -2,7 +2,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSyn
 import { basename, join } from 'node:path';
 import { legacyLogPath } from '../store/store-layout.ts';
 import { openBolt } from './bolt-file.ts';
-import type { ReadAt } from './byte-source.ts';
+import type { RandomAccessReader } from './byte-source.ts';
 import { type LegacyRecord, readLogRecords, readSnapshotRecords } from './records.ts';
 
 /** Read-only access to the files in the original xcron's `raft_dir`. */
@@ -64,7 +64,7 @@ export function* readLegacyRecords(directory: string): Generator<LegacyRecord> {
 
 function* readRecordsFromFile(
   path: string,
-  readRecords: (read: ReadAt) => Generator<LegacyRecord>,
+  readRecords: (read: RandomAccessReader) => Generator<LegacyRecord>,
 ): Generator<LegacyRecord> {
   const handle = openSync(path, 'r');
   try {
@@ -74,7 +74,7 @@ function* readRecordsFromFile(
   }
 }
 
-function withFile<T>(path: string, work: (read: ReadAt) => T): T {
+function withFile<T>(path: string, work: (read: RandomAccessReader) => T): T {
   const handle = openSync(path, 'r');
   try {
     return work(readAt(handle));
@@ -84,7 +84,7 @@ function withFile<T>(path: string, work: (read: ReadAt) => T): T {
 }
 
 const readAt =
-  (handle: number): ReadAt =>
+  (handle: number): RandomAccessReader =>
   (position, bytes) => {
     const buffer = Buffer.allocUnsafe(bytes);
     let length = 0;

@@ -4,7 +4,7 @@ import {
   createBufferReader,
   createByteSource,
   LegacyFormatError,
-  type ReadAt,
+  type RandomAccessReader,
 } from './byte-source.ts';
 import { readGobBytes, readGobUint, skipGobTypes } from './gob.ts';
 import { readMsgpackMap } from './msgpack.ts';
@@ -17,7 +17,7 @@ export type LegacyRecord =
 /** Log entries of this type hold a table change. Other types concern the cluster. */
 const COMMAND = 0;
 
-export function* readLogRecords(read: ReadAt): Generator<LegacyRecord> {
+export function* readLogRecords(read: RandomAccessReader): Generator<LegacyRecord> {
   for (const item of scanBucket(openBolt(read), 'logs')) {
     if (item.kind === 'damage') yield item;
     else yield* decodeLogEntry(item.value);
@@ -54,7 +54,7 @@ function decodeRecord(source: ByteSource): LegacyRecord {
  */
 const TABLES: Readonly<Record<string, string>> = { s: 'set', q: 'queue' };
 
-export function* readSnapshotRecords(read: ReadAt): Generator<LegacyRecord> {
+export function* readSnapshotRecords(read: RandomAccessReader): Generator<LegacyRecord> {
   try {
     const source = createByteSource(read);
     skipGobTypes(source);

@@ -14,8 +14,8 @@ import type {
   DeadLetter,
   DuePosition,
   FailingTask,
-  MissedCursor,
   MissedDueTimes,
+  MissedRunsCursor,
   ProjectionCounts,
   ProjectionPage,
   RunFailure,
@@ -28,13 +28,13 @@ import type { Execution } from '../tasks/execution.ts';
 import type { JobReport } from '../tasks/job.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
 import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationRecord } from '../tasks/operation.ts';
-import type { TaskField } from '../tasks/put.ts';
+import type { TaskDraftKey } from '../tasks/put.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
-import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
+import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 
-export type { DeadLetter, DuePosition, FailingTask, MissedCursor, ProjectionPage, RunFailure, TaskFilter };
+export type { DeadLetter, DuePosition, FailingTask, MissedRunsCursor, ProjectionPage, RunFailure, TaskFilter };
 
 /** The interface of a node for the HTTP API, the CLI and admin operations. It works on leaders and followers alike. */
 export interface SchedulerNode {
@@ -86,12 +86,12 @@ export interface SchedulerNode {
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, DeadLetter>>>;
   /** Lists missed due times, newest first, starting after `cursor`. */
   listMissed(
-    cursor: MissedCursor | null,
+    cursor: MissedRunsCursor | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedCursor>>>;
+  ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedRunsCursor>>>;
   /** Aggregate queries across all tasks. */
-  readonly overview: Overview;
+  readonly overview: OverviewService;
   /** Executes an admin operation at most once per `requestId`. If `requestId` is null, the node generates one. */
   operate(operation: ClusterOperation, context: RequestContext, requestId: CommandId | null): Promise<OperationOutcome>;
   /**
@@ -122,7 +122,7 @@ export interface SchedulerNode {
    * Returns a member's trace records after `cursor`, or null if the member does not respond. The call also keeps that
    * member's tracing enabled, unless `span` requests a past time range.
    */
-  readTrace(nodeId: string, cursor: TraceCursor | null, span?: TraceSpan): Promise<TracePage | null>;
+  readTrace(nodeId: string, cursor: TraceCursor | null, span?: TraceTimeRange): Promise<TracePage | null>;
   /**
    * Returns the applied calendars, and the names of those whose tasks may still be scheduled by an older definition.
    */
@@ -178,7 +178,7 @@ export interface ExecutionWithTask {
  * expanded over the whole day. If there are too many tasks, the rest count only with their next run, and `isComplete`
  * is false.
  */
-export interface Forecast {
+export interface RunForecast {
   readonly fromMs: number;
   /** The number of runs in each minute from `fromMs` on. */
   readonly minutes: readonly number[];
@@ -187,7 +187,7 @@ export interface Forecast {
 }
 
 /** Aggregate queries across all tasks, for operators. Every result is bounded, regardless of the number of tasks. */
-export interface Overview {
+export interface OverviewService {
   /**
    * Lists failing tasks, starting with the one that began to fail most recently. This query and `soonest` scan `limit`
    * tasks and return the ones that match the filter.
@@ -213,7 +213,7 @@ export interface Overview {
   ): Promise<ReadOutcome<readonly RunFailure[]>>;
   /** Lists runs with an open attempt, longest-running first. */
   running(limit: number, consistency?: Consistency): Promise<ReadOutcome<RunningExecutions>>;
-  forecast(consistency?: Consistency): Promise<ReadOutcome<Forecast>>;
+  forecast(consistency?: Consistency): Promise<ReadOutcome<RunForecast>>;
 }
 
 export interface FailingTaskRow extends FailingTask {
@@ -292,18 +292,18 @@ export type UnavailableReason =
   /** More than PROPOSALS_PENDING_MAX writes are pending. */
   | 'overloaded';
 
-export interface PutResult {
+export interface PutTaskResult {
   readonly result: 'created' | 'changed' | 'unchanged';
   /**
    * The fields that the write changed. Empty if the first response was lost and this one is replayed from the stored
    * result.
    */
-  readonly changed: readonly TaskField[];
+  readonly changed: readonly TaskDraftKey[];
   /** The task finished long ago and has been purged, so nothing was created. */
   readonly isOver?: true;
 }
 
-export type DryRunResult = Result<PutResult, Refusal>;
+export type DryRunResult = Result<PutTaskResult, Refusal>;
 
 export type SubmitOutcome =
   | {
@@ -311,7 +311,7 @@ export type SubmitOutcome =
       readonly task: Task /** False if an earlier request with the same Idempotency-Key created the task. */;
       readonly created: boolean;
       /** Set only for a `PutTask`. */
-      readonly put?: PutResult;
+      readonly put?: PutTaskResult;
     }
   | { readonly outcome: 'refused'; readonly refusal: Refusal }
   /** The write was definitely not applied. */

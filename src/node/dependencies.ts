@@ -1,6 +1,6 @@
 import type { Clock } from '../clock.ts';
 import type { LocalWorkers } from '../delivery/http/receivers.ts';
-import type { Secrets } from '../delivery/http/secrets.ts';
+import type { SecretStore } from '../delivery/http/secrets.ts';
 import type { Sender } from '../delivery/http/sender.ts';
 import type { JoinIntent } from '../raft/bootstrap.ts';
 import type { RaftRole } from '../raft/role.ts';
@@ -59,12 +59,12 @@ export interface NodeDeps {
   readonly lookAheadMs?: number;
   /** The simulator passes tiny limits, so that every overflow path is taken. */
   readonly queueLimits?: QueueLimits;
-  /** This node's limit of requests in flight. `sender` must have the same limit. Absent: BASE_IN_FLIGHT. */
+  /** This node's limit of requests in flight. `sender` must have the same limit. Absent: FALLBACK_MAX_IN_FLIGHT. */
   readonly maxInFlight?: number;
   /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
   /** The secrets that tasks may reference. */
-  readonly secrets?: Secrets | undefined;
+  readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
   /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
@@ -114,7 +114,7 @@ export interface ReplanReport {
   readonly because: 'clock' | 'tzdata';
   /** The number of tasks whose schedules an earlier version parsed differently. These tasks keep their due times. */
   readonly misparsed: number;
-  /** The first MISPARSED_REPORTED_MAX of those tasks. */
+  /** The first REINTERPRETED_SCHEDULES_REPORTED_MAX of those tasks. */
   readonly misparsedSample: readonly (ReinterpretedSchedule & { readonly taskId: TaskId })[];
 }
 

@@ -1,7 +1,7 @@
-import { type FailureDetector, nodeIdOf } from '../cluster/peers.ts';
+import { extractNodeId, type FailureDetector } from '../cluster/peers.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Consistency, NodeHealth, UnavailableReason } from './api.ts';
 
 type LifecycleState = NodeHealth['state'];
@@ -33,7 +33,7 @@ export function buildHealth(
 
 export interface RecoveringNode {
   readonly core: Readonly<RaftCore>;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly replica: { readonly appliedIndex: number };
   readonly transport: { connectionProblem(): string | null };
   readonly failureDetector: Pick<FailureDetector, 'isAlive' | 'diagnoseNoLeader'>;
@@ -65,7 +65,7 @@ export function describeRecoveryWait(node: RecoveringNode): string {
       failureDetector.diagnoseNoLeader(core) ?? (roleOf(core.role) === 'recovering' ? NO_VOTE_MESSAGE : null);
     return `waiting for a leader${cause === null ? '' : `: ${cause}`}`;
   }
-  const name = nodeIdOf(remoteLeader);
+  const name = extractNodeId(remoteLeader);
   if (isLeaderUnresponsive) {
     const why = transport.connectionProblem() ?? 'check that this node may publish to NATS';
     return `no leader has responded to this node for ${Math.round(sinceContactMs / 1_000)} s, although it receives messages from ${name}: ${why}`;
@@ -83,7 +83,7 @@ export function describeRecoveryWait(node: RecoveringNode): string {
  * Returns why writes are unavailable, or null if they are accepted. A recovering cluster member accepts writes, because
  * another node is or will soon be the leader, unless that leader does not receive this node's messages.
  */
-export function writeUnavailableReason(
+export function getWriteUnavailableReason(
   lifecycleState: LifecycleState,
   isSingleNode: boolean,
   isLeaderUnresponsive: boolean,
@@ -109,7 +109,7 @@ export function writeUnavailableReason(
  * Returns why reads are unavailable, or null. After a storage failure the applied state is still readable, but it
  * serves linearizable reads only if nothing newer can exist (`hasLatestState`).
  */
-export function readUnavailableReason(
+export function getReadUnavailableReason(
   lifecycleState: LifecycleState,
   isSingleNode: boolean,
   isLeaderUnresponsive: boolean,
@@ -118,5 +118,5 @@ export function readUnavailableReason(
 ): UnavailableReason | null {
   if (lifecycleState === 'storageFailed' && (hasLatestState || consistency === 'stale')) return null;
   if (lifecycleState === 'recovering' && consistency === 'stale') return null;
-  return writeUnavailableReason(lifecycleState, isSingleNode, isLeaderUnresponsive);
+  return getWriteUnavailableReason(lifecycleState, isSingleNode, isLeaderUnresponsive);
 }

@@ -7,7 +7,7 @@ import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/p
 import type { NodeId } from '../raft/types.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
-import type { ClusterStatus, NodeHealth, NodeMetrics, Overview, QueueMetrics, SchedulerNode } from './api.ts';
+import type { ClusterStatus, NodeHealth, NodeMetrics, OverviewService, QueueMetrics, SchedulerNode } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
 import { buildHealth, describeRecoveryWait } from './health.ts';
 import { shutDown } from './shutdown.ts';
@@ -102,7 +102,7 @@ export class Node implements SchedulerNode {
   get feed(): EventFeed {
     return this.#node.observability.feed;
   }
-  get overview(): Overview {
+  get overview(): OverviewService {
     return this.#node.requests.overview;
   }
   get tracer(): Tracer {

@@ -2,28 +2,28 @@ import type { Clock } from '../clock.ts';
 import { AppliedEventFeed } from '../observability/events/event-feed.ts';
 import {
   TRACE_PAGE_BYTES_MAX,
-  TRACE_PAGE_MAX,
+  TRACE_PAGE_RECORDS_MAX,
   TRACE_RPC_BYTES_MAX,
   TRACE_RPC_TIMEOUT_MS,
   TRACE_WATCH_MS_MAX,
 } from '../observability/limits.ts';
-import { Statistics } from '../observability/statistics.ts';
+import { StatisticsCollector } from '../observability/statistics.ts';
 import type { Tracer } from '../observability/tracer.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { Incarnation, LogIndex, MemberId } from '../raft/types.ts';
 import type { Replica } from '../replication/replica.ts';
-import { type RpcMessage, type SizedRpcMessage, withSize } from '../rpc/messages.ts';
-import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
-import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
+import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { NodeDeps } from './dependencies.ts';
 
 interface ObservabilityOptions extends Pick<NodeDeps, 'identity' | 'log' | 'projection'> {
   readonly core: RaftCore;
   readonly clock: Clock;
   readonly replica: Replica;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly tracer: Tracer;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
@@ -31,7 +31,7 @@ interface ObservabilityOptions extends Pick<NodeDeps, 'identity' | 'log' | 'proj
 /** The event feed, statistics and traces of a node. They only observe applied entries; no decision depends on them. */
 export class Observability {
   readonly feed: AppliedEventFeed;
-  readonly statistics: Statistics;
+  readonly statistics: StatisticsCollector;
   readonly traces: PeerTraces;
 
   constructor(options: ObservabilityOptions) {
@@ -44,7 +44,7 @@ export class Observability {
       clusterId: identity.clusterId,
       appliedIndex: () => replica.appliedIndex,
     });
-    this.statistics = new Statistics(projection.entities, health);
+    this.statistics = new StatisticsCollector(projection.entities, health);
     this.traces = new PeerTraces({ core, clock, tracer, send, incarnation: identity.incarnation });
   }
 
@@ -81,7 +81,7 @@ class PeerTraces {
   }
 
   /** Reads a page of a member's trace. Returns null if the node is not a member or does not respond. */
-  async read(nodeId: string, cursor: TraceCursor | null, span?: TraceSpan): Promise<TracePage | null> {
+  async read(nodeId: string, cursor: TraceCursor | null, span?: TraceTimeRange): Promise<TracePage | null> {
     const { core, clock, send } = this.#options;
     if (core.self.startsWith(`${nodeId}/`)) return this.#readPage(cursor, TRACE_PAGE_BYTES_MAX, span);
     const member = allMemberIds(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
@@ -98,7 +98,12 @@ class PeerTraces {
       this.#pending.set(requestId, settle);
       send(
         member,
-        withSize({ kind: 'trace-asked', askId: requestId, place: cursor, ...(span === undefined ? {} : { span }) }),
+        toSizedRpcMessage({
+          kind: 'trace-asked',
+          askId: requestId,
+          place: cursor,
+          ...(span === undefined ? {} : { span }),
+        }),
       );
     });
   }
@@ -108,7 +113,7 @@ class PeerTraces {
     else
       this.#options.send(
         from,
-        withSize({
+        toSizedRpcMessage({
           kind: 'trace-told',
           askId: message.askId,
           page: this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span),
@@ -116,12 +121,12 @@ class PeerTraces {
       );
   }
 
-  #readPage(cursor: TraceCursor | null, bytesMax: number, span: TraceSpan | undefined): TracePage {
+  #readPage(cursor: TraceCursor | null, bytesMax: number, span: TraceTimeRange | undefined): TracePage {
     const { tracer, incarnation } = this.#options;
     if (span !== undefined) return { epoch: incarnation, ...tracer.readHistory(span, bytesMax) };
     tracer.watch(TRACE_WATCH_MS_MAX);
     const line = cursor?.epoch === incarnation ? cursor.line : 0;
-    const { lines, skipped } = tracer.readNewest(line, TRACE_PAGE_MAX, bytesMax);
+    const { lines, skipped } = tracer.readNewest(line, TRACE_PAGE_RECORDS_MAX, bytesMax);
     return { epoch: incarnation, skipped, lines };
   }
 }

@@ -5,29 +5,29 @@ import type { Leader } from '../leader/leader.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import { ok } from '../result.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
 import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../rpc/messages.ts';
-import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { ChangeBarrier } from '../service/change-barrier.ts';
 import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service/command-handler.ts';
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../service/command-router.ts';
 import { dryRunWrite } from '../service/dry-run.ts';
 import { JobReportHandler } from '../service/job-reports.ts';
-import { createOverview } from '../service/overview.ts';
+import { createOverviewService } from '../service/overview.ts';
 import { QueryService } from '../service/queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
 import type { DecisionContext } from '../tasks/decide.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
+import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type { Consistency, DryRunResult, Overview, ReadOutcome, UnavailableReason } from './api.ts';
+import type { Consistency, DryRunResult, OverviewService, ReadOutcome, UnavailableReason } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
 
 /** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
@@ -36,9 +36,9 @@ interface RequestServicesOptions
   readonly core: RaftCore;
   readonly replica: Replica;
   readonly clock: Clock;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly meta: () => StateMeta;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly nextRpcId: () => CommandId;
   readonly isSingleNode: () => boolean;
@@ -62,7 +62,7 @@ export class RequestServices {
   readonly bulkCommandRouter: BulkCommandRouter;
   readonly adminService: AdminService;
   readonly queries: QueryService;
-  readonly overview: Overview;
+  readonly overview: OverviewService;
   readonly rpcServer: LeaderRpcServer;
   readonly jobReports: JobReportHandler;
   readonly targets: TargetQueries;
@@ -146,7 +146,7 @@ export class RequestServices {
       isSingleNode,
       onClosed: options.readUnavailableReason,
     });
-    this.overview = createOverview((...args) => this.queries.list(...args), projection, clock, planner);
+    this.overview = createOverviewService((...args) => this.queries.list(...args), projection, clock, planner);
     this.jobReports = new JobReportHandler({
       resultHandler,
       clock,
@@ -185,7 +185,7 @@ export class RequestServices {
     if (!confirmed.ok) return confirmed;
     const results: DryRunResult[] = [];
     for (const command of commands) {
-      const key = namespacedKeyOf(command.draft);
+      const key = getNamespacedKey(command.draft);
       const owner = key === null ? null : await findKeyOwner(this.#options.projection, key);
       results.push(dryRunWrite(command, owner ?? { task: undefined, past: null }, this.#contextOf(by)));
     }

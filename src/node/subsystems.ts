@@ -1,10 +1,10 @@
 import { toActorClock } from '../clock.ts';
-import { Drainer } from '../cluster/drain.ts';
+import { NodeDrainer } from '../cluster/drain.ts';
 import { DuplicateProcessMonitor } from '../cluster/duplicate-process.ts';
-import { InFlightLimits } from '../cluster/in-flight-limits.ts';
+import { InFlightLimitTracker } from '../cluster/in-flight-limits.ts';
 import { IncarnationAnnouncer, JoinHandler } from '../cluster/join.ts';
-import { Peers } from '../cluster/peers.ts';
-import { MembershipNotifier, PeerStatuses } from '../cluster/status.ts';
+import { PeerMessenger } from '../cluster/peers.ts';
+import { MembershipNotifier, PeerStatusTracker } from '../cluster/status.ts';
 import { Dispatcher } from '../delivery/dispatcher.ts';
 import {
   createNotificationAppender,
@@ -21,7 +21,7 @@ import { Leader } from '../leader/leader.ts';
 import { OutageNotifier } from '../leader/outage-notifier.ts';
 import { PreclaimMarker } from '../leader/preclaim-marker.ts';
 import { Replanner } from '../leader/replanner.ts';
-import { Retention } from '../leader/retention.ts';
+import { RetentionService } from '../leader/retention.ts';
 import { SuccessMonitor } from '../leader/success-monitor.ts';
 import { WatchdogPing } from '../leader/watchdog-ping.ts';
 import { Tracer } from '../observability/tracer.ts';
@@ -30,14 +30,14 @@ import { isSoleVoter } from '../raft/quorum.ts';
 import type { Member, MemberId } from '../raft/types.ts';
 import { StateRepair } from '../recovery/online-repair.ts';
 import { createClusterClock } from '../replication/cluster-clock.ts';
-import { Leadership, ReadinessMonitor } from '../replication/leadership.ts';
+import { LeadershipTracker, ReadinessMonitor } from '../replication/leadership.ts';
 import { CompactionScheduler } from '../replication/log-compaction.ts';
-import { RAFT_TIMINGS, readRaftStart } from '../replication/raft-start.ts';
+import { RAFT_TIMINGS, readRaftInitialState } from '../replication/raft-start.ts';
 import { Replica } from '../replication/replica.ts';
 import { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { SizedRpcMessage } from '../rpc/messages.ts';
-import { withSize } from '../rpc/messages.ts';
-import { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import { toSizedRpcMessage } from '../rpc/messages.ts';
+import { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import { ReceiverCapacity } from '../scheduler/limits/receiver-capacity.ts';
 import { createCalendarPlanner } from '../scheduler/schedule-planner.ts';
 import { Scheduler } from '../scheduler/scheduler.ts';
@@ -46,7 +46,7 @@ import { TokenAuthenticator } from '../service/token-authenticator.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { NodeDeps } from './dependencies.ts';
 import { createFence } from './fence.ts';
-import { readUnavailableReason, writeUnavailableReason } from './health.ts';
+import { getReadUnavailableReason, getWriteUnavailableReason } from './health.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { Observability } from './observability.ts';
 import { RequestServices } from './request-services.ts';
@@ -76,13 +76,13 @@ export function createSubsystems(deps: NodeDeps) {
   const meta = () => projection.entities.meta();
 
   // Replication
-  const core = createRaftCore(readRaftStart(deps), RAFT_TIMINGS);
+  const core = createRaftCore(readRaftInitialState(deps), RAFT_TIMINGS);
   const clock = createClusterClock(deps.clock, () => core, meta().logTimeMs);
   const tracer = new Tracer(identity.nodeId, clock);
   const machineHost = { clock: toActorClock(clock), onTransition: tracer.recordLifecycle };
   const lifecycle = new Lifecycle({ machineHost, events });
   const { fail: failed, stopSignal } = lifecycle;
-  const peers = new Peers({ transport, clock, dropped: (from, cause) => events.messageDropped(from, cause) });
+  const peers = new PeerMessenger({ transport, clock, dropped: (from, cause) => events.messageDropped(from, cause) });
   const send = (to: MemberId, message: SizedRpcMessage, isUrgent?: boolean): void =>
     peers.sendRpc(to, message, isUrgent);
   const replica = new Replica({
@@ -98,7 +98,7 @@ export function createSubsystems(deps: NodeDeps) {
     tracer,
   });
   const readBarrier = () => replica.readBarrier();
-  const leadership = new Leadership(clock, core.self);
+  const leadership = new LeadershipTracker(clock, core.self);
   const leaderClient = new LeaderClient(clock, leadership, send);
   const compaction = new CompactionScheduler({ clock, replica, compact: deps.compact, failed });
   const isSingleNode = (): boolean => isSoleVoter(core.voters, core.self) && core.configuration.members.length === 1;
@@ -117,13 +117,20 @@ export function createSubsystems(deps: NodeDeps) {
     events,
     isSingleNode,
     stopSignal,
-    send: (to, message) => send(to, withSize(message)),
+    send: (to, message) => send(to, toSizedRpcMessage(message)),
     failed,
   });
-  const drainer = new Drainer({ replica, clock, meta, incarnation, send, lacksState: () => stateRepair.lacksState });
+  const drainer = new NodeDrainer({
+    replica,
+    clock,
+    meta,
+    incarnation,
+    send,
+    lacksState: () => stateRepair.lacksState,
+  });
   const isDraining = (member: Member): boolean => drainer.isDraining(member);
-  const inFlightLimits = new InFlightLimits({ core, identity, maxInFlight });
-  const peerStatuses = new PeerStatuses({ core, clock, leadership, httpUrl, inFlight: inFlightLimits.own, send });
+  const inFlightLimits = new InFlightLimitTracker({ core, identity, maxInFlight });
+  const peerStatuses = new PeerStatusTracker({ core, clock, leadership, httpUrl, inFlight: inFlightLimits.own, send });
   const joinHandler = new JoinHandler({ identity, transport, replica, leadership, clock, wants: deps.wants, events });
   const announcer = new IncarnationAnnouncer({ identity, meta, leaderClient, nextRpcId });
   const membershipNotifier = new MembershipNotifier({ core, events });
@@ -131,7 +138,7 @@ export function createSubsystems(deps: NodeDeps) {
   // Scheduling
   const planner = createCalendarPlanner(deps.planner, () => meta().calendars);
   const taskIdAt = createTaskIdGenerator({ meta, group });
-  const health = new TargetHealth(isSingleNode);
+  const health = new TargetHealthTracker(isSingleNode);
   const deciding = { core, clock, meta, health, random, group, onFailureUrl, onTargetUrl, notificationFormat };
   const appendNotifications = createNotificationAppender(deciding, taskIdAt);
   const decideResult = createOutcomeDecider(deciding, appendNotifications);
@@ -256,7 +263,7 @@ export function createSubsystems(deps: NodeDeps) {
     retries: scheduler.retries,
   });
   const successMonitor = new SuccessMonitor({ clock, projection, planner, replica, appendNotifications });
-  const retention = new Retention({
+  const retention = new RetentionService({
     projection,
     replica,
     firstDelayMs: deps.firstHousekeepingMs,
@@ -327,9 +334,9 @@ export function createSubsystems(deps: NodeDeps) {
     leader,
     resultHandler,
     writeUnavailableReason: () =>
-      writeUnavailableReason(lifecycle.state, isSingleNode(), readiness.isLeaderUnresponsive),
+      getWriteUnavailableReason(lifecycle.state, isSingleNode(), readiness.isLeaderUnresponsive),
     readUnavailableReason: (consistency) =>
-      readUnavailableReason(
+      getReadUnavailableReason(
         lifecycle.state,
         isSingleNode(),
         readiness.isLeaderUnresponsive,

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock, Timer } from '../clock.ts';
-import { getZoneData, useZoneData } from '../schedule/time-zone.ts';
+import { getZoneData, setZoneData } from '../schedule/time-zone.ts';
 import { parseTzif } from '../schedule/zone-file.ts';
 
 /**
@@ -63,7 +63,7 @@ export function watchSystemTzdata(clock: Clock): Timer {
 function applyTzdata(found: SystemTzdata | null): void {
   const wanted = found !== null && isNewerThanBundled(found) ? found : null;
   if (wanted?.version === getZoneData()?.version) return;
-  useZoneData(wanted === null ? null : { version: wanted.version, zone: (name) => readZone(wanted, name) });
+  setZoneData(wanted === null ? null : { version: wanted.version, zone: (name) => readZone(wanted, name) });
 }
 
 function readZone({ directory }: SystemTzdata, name: string) {

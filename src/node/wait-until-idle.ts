@@ -4,7 +4,7 @@ import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { OutageNotifier } from '../leader/outage-notifier.ts';
 import type { ServiceRunner } from '../leader/service-runner.ts';
 import type { SuccessMonitor } from '../leader/success-monitor.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { lastDuePositionAt, type Projection } from '../store/state/projection.ts';
@@ -13,7 +13,7 @@ import { lastDuePositionAt, type Projection } from '../store/state/projection.ts
 interface IdleWaiterOptions {
   readonly projection: Projection;
   readonly replica: Replica;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly services: ServiceRunner;

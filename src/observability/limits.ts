@@ -14,7 +14,7 @@ export const TRACE_HISTORY_DATA_CHARS_MAX = 1_024;
  * The maximum size of one page of a trace. A page fits in a message of any NATS server, even after a second JSON
  * escaping.
  */
-export const TRACE_PAGE_MAX = 1_000;
+export const TRACE_PAGE_RECORDS_MAX = 1_000;
 export const TRACE_PAGE_BYTES_MAX = 256 * 1_024;
 /** The maximum size of a trace RPC response, and its timeout. After the timeout, the member is shown as unreachable. */
 export const TRACE_RPC_BYTES_MAX = 96 * 1_024;
@@ -24,14 +24,14 @@ export const TRACE_WATCH_MS_MAX = 10_000;
 /** The maximum number of concurrent event subscribers. Further ones are refused as `too_many_subscribers`. */
 export const SUBSCRIBERS_MAX = 128;
 /** How often events are published to subscribers, and how much event loop time each round may take. */
-export const FEED_INTERVAL_MS = 10;
+export const FEED_PUBLISH_INTERVAL_MS = 10;
 export const FEED_TIME_SLICE_MS = 3;
 /** The maximum number of events in one batch for a subscriber, and how many are scanned to fill the batch. */
 export const FEED_BATCH_EVENTS_MAX = 128;
 export const FEED_SCAN_MAX = 512;
 /** Limits of the in-memory event cache. Older events are read from the log. */
-export const FEED_RECENT_EVENTS_MAX = 4_096;
-export const FEED_RECENT_ENTRIES_MAX = 1_024;
+export const FEED_CACHE_EVENTS_MAX = 4_096;
+export const FEED_CACHE_ENTRIES_MAX = 1_024;
 /** The maximum total text size of the cached entries, including task bodies. */
-export const FEED_RECENT_CHARS_MAX = 4 * 1_024 * 1_024;
-export const FEED_READ_BYTES = 128 * 1_024;
+export const FEED_CACHE_CHARS_MAX = 4 * 1_024 * 1_024;
+export const FEED_LOG_READ_BYTES = 128 * 1_024;

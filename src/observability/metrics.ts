@@ -4,7 +4,7 @@ import { createHistogram } from '../histogram.ts';
 import type { NodeMetrics } from '../node/api.ts';
 import type { StateRepair } from '../recovery/online-repair.ts';
 import type { Replica } from '../replication/replica.ts';
-import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
@@ -32,7 +32,7 @@ export function collectMetrics({
   readonly replica: Replica;
   readonly scheduler: Scheduler;
   readonly dispatcher: Dispatcher;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly feed: EventFeed;
   readonly stateRepair: StateRepair;
 }): NodeMetrics {

@@ -2,14 +2,14 @@ import type { QueueMetrics } from '../node/api.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 
 /** Each exported queue adds time series, so only this many are selected by depth. */
-export const LARGEST_QUEUES_MAX = 50;
+export const METRICS_LARGEST_QUEUES_MAX = 50;
 
 /**
  * Selects the largest queues, and the oldest queue for each pair of kind and wait reason. The alerts filter by these two
  * labels, so a large rate-limited backlog must not hide a small queue that is starved.
  */
 export function selectQueueMetrics(queues: readonly QueueStats[], nowMs: number): readonly QueueMetrics[] {
-  const largest = queues.toSorted((one, other) => other.depth - one.depth).slice(0, LARGEST_QUEUES_MAX);
+  const largest = queues.toSorted((one, other) => other.depth - one.depth).slice(0, METRICS_LARGEST_QUEUES_MAX);
   const groups = Map.groupBy(queues, ({ kind, blockedBy }) => `${kind} ${blockedBy}`);
   const oldest = [...groups.values()].map((group) =>
     group.reduce((one, other) => (other.oldestDueAtMs < one.oldestDueAtMs ? other : one)),

@@ -1,9 +1,9 @@
-import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
-import type { Entities } from '../tasks/entities.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
+import type { EntityStore } from '../tasks/entities.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
 import type { TaskEvent } from '../tasks/event.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
-import { effectiveCallbackUrl } from '../tasks/receiver.ts';
+import { resolveCallbackUrl } from '../tasks/receiver.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS, SlowResponseCounter, type SlowTarget } from './slow-responses.ts';
 
 /**
@@ -114,15 +114,15 @@ class BucketSeries {
   }
 }
 
-export class Statistics {
-  readonly #entities: Pick<Entities, 'meta' | 'task' | 'execution'>;
-  readonly #health: Pick<TargetHealth, 'breakerOf'> | null;
+export class StatisticsCollector {
+  readonly #entities: Pick<EntityStore, 'meta' | 'task' | 'execution'>;
+  readonly #health: Pick<TargetHealthTracker, 'breakerOf'> | null;
   readonly #series = { hour: new BucketSeries(STATISTICS_WINDOWS.hour), day: new BucketSeries(STATISTICS_WINDOWS.day) };
   #sinceMs: number;
 
   constructor(
-    entities: Pick<Entities, 'meta' | 'task' | 'execution'>,
-    health: Pick<TargetHealth, 'breakerOf'> | null = null,
+    entities: Pick<EntityStore, 'meta' | 'task' | 'execution'>,
+    health: Pick<TargetHealthTracker, 'breakerOf'> | null = null,
   ) {
     this.#entities = entities;
     this.#health = health;
@@ -176,7 +176,7 @@ export class Statistics {
     if (event.status === null && event.error?.endsWith('_timeout') !== true) return null;
     const definition = this.#entities.task(event.taskId)?.definition;
     if (definition === undefined || definition.completion === 'report') return null;
-    return { target: parseTargetKeys(effectiveCallbackUrl(definition)).origin, tookMs };
+    return { target: parseTargetKeys(resolveCallbackUrl(definition)).origin, tookMs };
   }
 
   /**

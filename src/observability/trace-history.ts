@@ -1,5 +1,5 @@
-import type { StepLine, TransitionLine } from '../trace/format.ts';
-import { estimateLineBytes } from '../trace/step-line.ts';
+import type { StepRecord, TransitionRecord } from '../trace/format.ts';
+import { estimateStepRecordBytes } from '../trace/step-line.ts';
 import {
   ELECTION_HISTORY_BYTES_MAX,
   ELECTION_HISTORY_RETENTION_MS,
@@ -9,7 +9,7 @@ import {
   TRACE_TRIM_BATCH_SIZE,
 } from './limits.ts';
 
-export type TraceHistoryRecord = StepLine | TransitionLine;
+export type TraceHistoryRecord = StepRecord | TransitionRecord;
 
 /**
  * An always-on history of recent Raft steps, so that an operator can replay a leader change hours later. Elections and
@@ -120,13 +120,13 @@ class RecordBuffer {
 
 export const TRANSITION_RECORD_BYTES = 240;
 const estimateBytes = (line: TraceHistoryRecord): number =>
-  line.what === 'step' ? estimateLineBytes(line) : TRANSITION_RECORD_BYTES;
+  line.what === 'step' ? estimateStepRecordBytes(line) : TRANSITION_RECORD_BYTES;
 
 /**
  * Strips long entry data. Short data shows what an entry did; long data holds callback bodies and would evict
  * everything else.
  */
-function stripLongData(line: StepLine): StepLine {
+function stripLongData(line: StepRecord): StepRecord {
   const { wrote } = line;
   if (wrote === undefined || wrote.every(({ data = '' }) => data.length <= TRACE_HISTORY_DATA_CHARS_MAX)) return line;
   const short = wrote.map(({ data, ...entry }) =>

@@ -5,10 +5,10 @@ import type { Effect, Input } from '../raft/ports.ts';
 import { step } from '../raft/step.ts';
 import type { LogIndex } from '../raft/types.ts';
 import type { ApplyResult } from '../tasks/entry.ts';
-import type { RejectedDecision, StepLine, TransitionLine } from '../trace/format.ts';
-import { sanitizeTraceLine } from '../trace/sanitize-line.ts';
-import { estimateLineBytes, isIdleStep, type ObservedStep, toStepLine } from '../trace/step-line.ts';
-import type { TracePage, TraceSpan } from '../trace/trace-page.ts';
+import type { RejectedDecision, StepRecord, TransitionRecord } from '../trace/format.ts';
+import { sanitizeTraceRecord } from '../trace/sanitize-line.ts';
+import { estimateStepRecordBytes, isIdleStep, type ObservedStep, toStepRecord } from '../trace/step-line.ts';
+import type { TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_BATCH_SIZE } from './limits.ts';
 import { TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
 
@@ -21,7 +21,7 @@ export class Tracer {
   readonly #history = new TraceHistory();
   #moves: RaftRoleEvent[] = [];
   readonly #clock: Clock;
-  #lines: (StepLine | TransitionLine)[] = [];
+  #lines: (StepRecord | TransitionRecord)[] = [];
   #sizes: number[] = [];
   /** The index of the oldest record that is not dropped. The arrays are trimmed lazily, many records at a time. */
   #first = 0;
@@ -33,7 +33,7 @@ export class Tracer {
   #isPinned = false;
   #lease: Timer | null = null;
   /** Called with each new record, for callers that persist the trace. */
-  onRecord: ((line: StepLine | TransitionLine) => void) | null = null;
+  onRecord: ((line: StepRecord | TransitionRecord) => void) | null = null;
   #hasInitialRecord = false;
   isOn = false;
 
@@ -105,12 +105,12 @@ export class Tracer {
     };
     // The first record is always written, because it shows the initial state.
     if (isIdleStep(observed) && (this.#hasInitialRecord || !this.isOn)) return effects;
-    const line = toStepLine(observed);
+    const line = toStepRecord(observed);
     this.#history.add(line, isElection, this.#clock.monotonicMs());
     if (this.isOn) {
       this.#hasInitialRecord = true;
       this.#refused = [];
-      this.#add(line, estimateLineBytes(line));
+      this.#add(line, estimateStepRecordBytes(line));
     }
     return effects;
   }
@@ -137,7 +137,7 @@ export class Tracer {
     if (this.isOn) this.recordTransition(machine, node, event, from, to);
   };
 
-  recordTransition(machine: TransitionLine['machine'], of: string, event: string, from: string, to: string): void {
+  recordTransition(machine: TransitionRecord['machine'], of: string, event: string, from: string, to: string): void {
     const atMs = this.#clock.nowMs();
     this.#add(
       { what: 'move', line: this.#next, atMs, node: this.node, machine, of, event, from, to },
@@ -145,7 +145,7 @@ export class Tracer {
     );
   }
 
-  #add(line: StepLine | TransitionLine, bytes: number): void {
+  #add(line: StepRecord | TransitionRecord, bytes: number): void {
     this.#next += 1;
     this.#lines.push(line);
     this.#sizes.push(bytes);
@@ -173,7 +173,7 @@ export class Tracer {
   readAfter(
     line: number,
     limit: number,
-  ): { readonly lines: readonly (StepLine | TransitionLine)[]; readonly dropped: number; readonly newest: number } {
+  ): { readonly lines: readonly (StepRecord | TransitionRecord)[]; readonly dropped: number; readonly newest: number } {
     const count = this.#lines.length - this.#first;
     const oldest = this.#next - count;
     // Numbering restarts at 1 with the process. A reader with a cursor from an earlier process gets all records.
@@ -185,7 +185,7 @@ export class Tracer {
       if (bytesLeft < 0 && end > at) break;
     }
     return {
-      lines: this.#lines.slice(at, end).map(sanitizeTraceLine),
+      lines: this.#lines.slice(at, end).map(sanitizeTraceRecord),
       dropped: line >= this.#next ? 0 : Math.max(0, oldest - line - 1),
       newest: this.#next - 1,
     };
@@ -196,21 +196,21 @@ export class Tracer {
     line: number,
     limit: number,
     bytesMax: number,
-  ): { readonly lines: readonly (StepLine | TransitionLine)[]; readonly skipped: number } {
+  ): { readonly lines: readonly (StepRecord | TransitionRecord)[]; readonly skipped: number } {
     const oldest = Math.max(this.#first, this.#lines.length - (this.#next - 1 - line));
     let from = this.#lines.length;
     for (let bytesLeft = bytesMax; from > oldest && this.#lines.length - from < limit; from -= 1) {
       bytesLeft -= this.#sizes[from - 1] ?? 0;
       if (bytesLeft < 0 && from < this.#lines.length) break;
     }
-    const lines = this.#lines.slice(from).map(sanitizeTraceLine);
+    const lines = this.#lines.slice(from).map(sanitizeTraceRecord);
     return { lines, skipped: Math.max(0, this.#next - 1 - line - lines.length) };
   }
 
   /** Returns the history records in a time range, up to `bytesMax`. */
-  readHistory({ fromMs, untilMs }: TraceSpan, bytesMax: number): Omit<TracePage, 'epoch'> {
+  readHistory({ fromMs, untilMs }: TraceTimeRange, bytesMax: number): Omit<TracePage, 'epoch'> {
     const { lines, skipped } = this.#history.between(fromMs, untilMs, bytesMax);
-    return { lines: lines.map(sanitizeTraceLine), skipped };
+    return { lines: lines.map(sanitizeTraceRecord), skipped };
   }
 
   #clear(): void {

@@ -6,7 +6,7 @@ import { ok, type Result, refused } from '../result.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { syncDirectory } from '../store/durable-file.ts';
 import { hasOtherVoters } from '../store/log/log-recovery.ts';
-import { type LogStore, lastIncludedAt, StorageRefused } from '../store/log/log-store.ts';
+import { type LogStore, readLastIncludedAt, StorageRefused } from '../store/log/log-store.ts';
 import { openLogStore } from '../store/log/sqlite-log-store.ts';
 import { addBackupRecord, type BackupRecord, UNFINISHED_BACKUP_SUFFIX } from '../store/repair/backup-file.ts';
 import { finishSnapshotInstall } from '../store/snapshots/snapshot-install.ts';
@@ -78,7 +78,7 @@ async function replayCommitted(
       `Run 'xcron store check --data-dir ${dataDirectory}'.`,
     );
   projection.attachLog(log);
-  const end = lastIncludedAt(log, log.lastIndex);
+  const end = readLastIncludedAt(log, log.lastIndex);
   if (end !== null && !hasOtherVoters(end.configuration, instance))
     await replayLog(log, projection, log.lastIndex, progress);
 }
@@ -97,7 +97,7 @@ export async function writeBackup(
   const unfinished = `${file}${UNFINISHED_BACKUP_SUFFIX}`;
   try {
     const { index } = await projection.copyTo(unfinished);
-    const end = lastIncludedAt(log, index);
+    const end = readLastIncludedAt(log, index);
     if (end === null) throw new Error(`the log does not contain entry ${index}`);
     const record = addBackupRecord(unfinished, { format, clusterId, nodeId, madeAtMs }, end);
     renameSync(unfinished, file);

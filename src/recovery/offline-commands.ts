@@ -5,7 +5,7 @@
 export { describeLogCorruption } from '../store/log/log-inspection.ts';
 export type { StorageRefused } from '../store/log/log-store.ts';
 export { verifyBackup } from '../store/repair/backup-file.ts';
-export { type ForcedCluster, forceNewCluster } from '../store/repair/force-new-cluster.ts';
+export { type ForceNewClusterResult, forceNewCluster } from '../store/repair/force-new-cluster.ts';
 export { checkStore, type StoreCorruption, type StoreReport } from '../store/repair/store-check.ts';
 export { restoreStore } from '../store/repair/store-restore.ts';
 export { type FeasibleTruncationPlan, truncateStore } from '../store/repair/store-truncate.ts';

@@ -1,6 +1,6 @@
 import { type DataDirectory, openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { hasOtherVoters } from '../store/log/log-recovery.ts';
-import { isCorruptionError, type LogStore, lastIncludedAt, StorageRefused } from '../store/log/log-store.ts';
+import { isCorruptionError, type LogStore, readLastIncludedAt, StorageRefused } from '../store/log/log-store.ts';
 import { openLogStore } from '../store/log/sqlite-log-store.ts';
 import { finishSnapshotInstall } from '../store/snapshots/snapshot-install.ts';
 import { readSnapshotMetadata } from '../store/snapshots/snapshot-reader.ts';
@@ -29,19 +29,19 @@ export async function rebuildState(dataDirectory: string): Promise<RebuildResult
   }
   const directory = openDataDirectory(dataDirectory, identity.nodeId);
   try {
-    return await rebuildStateIn(directory);
+    return await rebuildStateInOpenDirectory(directory);
   } finally {
     directory.close();
   }
 }
 
-export async function rebuildStateIn(directory: DataDirectory): Promise<RebuildResult> {
+export async function rebuildStateInOpenDirectory(directory: DataDirectory): Promise<RebuildResult> {
   finishSnapshotInstall(directory);
   const log = openLogStore(directory, { verifyFrom: 1 });
   try {
     return await rebuildProjection(directory.path, log.base.index);
   } catch (error) {
-    const end = lastIncludedAt(log, log.lastIndex);
+    const end = readLastIncludedAt(log, log.lastIndex);
     // In a cluster, the other members have an intact state.
     if (!isCorruptionError(error) || end === null || hasOtherVoters(end.configuration, directory.identity.instance))
       throw error;

@@ -4,7 +4,7 @@ import { APPLY_TIME_SLICE_MS, REPLAY_READ_BYTES } from '../replication/limits.ts
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { NewerDataError } from '../store/store-format.ts';
-import { applyEntry, entityRefsOf, rejectedIndexes } from '../tasks/entry.ts';
+import { applyEntry, collectEntityRefs, findRejectedIndexes } from '../tasks/entry.ts';
 import { decodeEntry } from '../tasks/entry-codec.ts';
 
 /**
@@ -24,9 +24,12 @@ export async function replayLog(
       if (entry.kind === 'events') {
         const decoded = decodeEntry(entry.data);
         if (!decoded.ok) throw new NewerDataError(`entry ${entry.index} is ${decoded.error}`);
-        const needs = entityRefsOf(decoded.value);
+        const needs = collectEntityRefs(decoded.value);
         while (projection.findMissing(needs).length > 0) await projection.load(projection.findMissing(needs));
-        projection.rejectedDecisions.add(entry.index, rejectedIndexes(applyEntry(projection.entities, decoded.value)));
+        projection.rejectedDecisions.add(
+          entry.index,
+          findRejectedIndexes(applyEntry(projection.entities, decoded.value)),
+        );
       }
       projection.markApplied(entry.index, entry.data);
       await yieldIfNeeded();

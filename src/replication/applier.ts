@@ -10,10 +10,10 @@ import { NEWER_DATA_REMEDY } from '../store/store-format.ts';
 import {
   type ApplyResult,
   applyEntry,
+  collectEntityRefs,
   type EntityRef,
   type EntryContent,
-  entityRefsOf,
-  rejectedIndexes,
+  findRejectedIndexes,
 } from '../tasks/entry.ts';
 import { decodeEntry } from '../tasks/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
@@ -56,7 +56,7 @@ export interface AppliedEntry {
   readonly results: readonly ApplyResult[];
 }
 
-export class Applier {
+export class LogApplier {
   readonly #options: ApplierOptions;
   #index: LogIndex;
   readonly #entries: CommittedEntryReader;
@@ -136,7 +136,7 @@ export class Applier {
         projection.markApplied(index);
         this.#resolveOrphaned(index, []);
       } else {
-        const missing = projection.findMissing(entityRefsOf(decodedEntry.content));
+        const missing = projection.findMissing(collectEntityRefs(decodedEntry.content));
         if (missing.length > 0) {
           this.#load([...missing, ...this.#entries.collectPrefetchRefs(index)]);
           return;
@@ -154,7 +154,7 @@ export class Applier {
   #fold(index: LogIndex, { data, content }: DecodedEntry): AppliedEntry {
     const { projection } = this.#options;
     const results = applyEntry(projection.entities, content);
-    projection.rejectedDecisions.add(index, rejectedIndexes(results));
+    projection.rejectedDecisions.add(index, findRejectedIndexes(results));
     projection.markApplied(index, data);
     this.#lastLogTimeMs =
       content.v >= FEATURE_LEVELS.clockJumps
@@ -281,7 +281,7 @@ class CommittedEntryReader {
     for (let next = index + 1; next <= through && chars < APPLY_PREFETCH_CHARS_MAX; next += 1) {
       const decodedEntry = this.#peek(next);
       if (decodedEntry === undefined) break;
-      const missing = decodedEntry === null ? [] : projection.findMissing(entityRefsOf(decodedEntry.content));
+      const missing = decodedEntry === null ? [] : projection.findMissing(collectEntityRefs(decodedEntry.content));
       if (refs.length + missing.length > APPLY_PREFETCH_REFS_MAX) break;
       refs.push(...missing);
       chars += decodedEntry?.data.length ?? 0;

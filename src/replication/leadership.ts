@@ -6,7 +6,7 @@ import { LEADER_CONTACT_TIMEOUT_MS, LEADER_PROBE_AFTER_MS } from './limits.ts';
  * Tracks the current leader, the last contact with a leader, and whether this node may make decisions. A node may
  * decide once it is the leader and has applied the first entry of its term (I5). Callers can wait for a change.
  */
-export class Leadership {
+export class LeadershipTracker {
   readonly #clock: Clock;
   readonly #self: MemberId;
   #leader: MemberId | null = null;
@@ -108,7 +108,7 @@ export class Leadership {
 
 interface ReadinessMonitorOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly isReady: () => boolean;
   readonly isSingleNode: () => boolean;
   /** Resolves to true when this node has applied everything that the leader had committed at the time of the call. */

@@ -34,7 +34,7 @@ export const APPLY_PREFETCH_REFS_MAX = 256;
 /**
  * Added to each tick timer. Timers can fire 1 ms early; the tick would then find nothing due and need another at once.
  */
-export const TICK_SLACK_MS = 1;
+export const TICK_TIMER_MARGIN_MS = 1;
 /** A scheduled tick is postponed only if the new time is at least this much later. */
 export const TICK_RESCHEDULE_THRESHOLD_MS = 40;
 /** The longest time between two ticks. */
@@ -71,9 +71,9 @@ export const HOUSEKEEPING_INTERVAL_MS = 5_000;
  * The log is compacted when it exceeds both LOG_BYTES_MAX and this fraction of the state's size. Each compaction copies
  * the state, so the fraction keeps compactions rare.
  */
-export const LOG_SHARE_MAX = 1 / 4;
+export const LOG_TO_STATE_RATIO_MAX = 1 / 4;
 export const LOG_BYTES_MAX = 64 * 1_024 * 1_024;
-export const COMPACT_ROWS = 2_000;
+export const COMPACTION_BATCH_ROWS = 2_000;
 /** The state is snapshotted, and thereby verified, at least this often. */
 export const SNAPSHOT_INTERVAL_MS = 24 * 3_600_000;
 /** The delay after a failed snapshot, whose most likely cause is a full disk. */

@@ -5,11 +5,11 @@ import type { Configuration, LogIndex, Term } from '../raft/types.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import {
-  COMPACT_ROWS,
+  COMPACTION_BATCH_ROWS,
   COMPACTION_RETRY_MS,
   HOUSEKEEPING_INTERVAL_MS,
   LOG_BYTES_MAX,
-  LOG_SHARE_MAX,
+  LOG_TO_STATE_RATIO_MAX,
   SNAPSHOT_INTERVAL_MS,
 } from './limits.ts';
 import type { Replica } from './replica.ts';
@@ -118,7 +118,7 @@ export function createCompaction(options: CompactionOptions): LogCompactor {
   let nextSnapshotAtMs = 0;
   let snapshotIndex = 0;
   return async (bounds, isStopping, force = false) => {
-    const isShort = log.sizeBytes <= Math.max(LOG_BYTES_MAX, stateBytes() * LOG_SHARE_MAX);
+    const isShort = log.sizeBytes <= Math.max(LOG_BYTES_MAX, stateBytes() * LOG_TO_STATE_RATIO_MAX);
     const nowMs = clock.monotonicMs();
     if (!force && nowMs < notBeforeMs) return null;
     // Do not compact while a member still needs these entries: that would copy the whole state each time, and free
@@ -145,12 +145,12 @@ export function createCompaction(options: CompactionOptions): LogCompactor {
     if (isStopping()) return 'the node is stopping';
     if (term === undefined || through <= log.base.index) return null;
     const configuration = bounds.configurationAt(through);
-    let more = log.compact(through, configuration, COMPACT_ROWS);
+    let more = log.compact(through, configuration, COMPACTION_BATCH_ROWS);
     // The log's base advances with the first deleted batch. From now on, Raft must not request older entries.
     bounds.compacted(through, term);
     while (more && !isStopping()) {
       await waitForNextTurn(clock);
-      more = log.compact(through, configuration, COMPACT_ROWS);
+      more = log.compact(through, configuration, COMPACTION_BATCH_ROWS);
     }
     return null;
   };

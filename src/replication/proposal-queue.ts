@@ -47,13 +47,13 @@ export type Proposer = 'node' | 'client';
  * What happens to an uncommitted proposal when this node loses leadership: `doubt` resolves it as unknown immediately,
  * and `follow` waits until the log shows the outcome.
  */
-export type DeposedPolicy = 'doubt' | 'follow';
+export type LeadershipLossPolicy = 'doubt' | 'follow';
 
 interface PendingProposal {
   readonly pair: LogDecision;
   readonly encoded: string;
   readonly settle: ProposalCallback;
-  readonly deposedPolicy: DeposedPolicy;
+  readonly deposedPolicy: LeadershipLossPolicy;
 }
 
 export interface ProposedEntry {
@@ -88,7 +88,12 @@ export class ProposalQueue {
     return this.#pending.length >= PROPOSALS_PENDING_MAX || this.#pendingChars >= PROPOSALS_PENDING_CHARS_MAX;
   }
 
-  add(pair: LogDecision, settle: ProposalCallback, from: Proposer, deposedPolicy: DeposedPolicy = 'doubt'): void {
+  add(
+    pair: LogDecision,
+    settle: ProposalCallback,
+    from: Proposer,
+    deposedPolicy: LeadershipLossPolicy = 'doubt',
+  ): void {
     this.#syncEncodingVersion();
     const encoded = encodeDecision(pair, this.#version);
     if (encoded.length > DECISION_CHARS_MAX) {

@@ -5,7 +5,7 @@ import { ENTRY_VERSION } from '../tasks/entry-version.ts';
 import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from './limits.ts';
 
 /** Builds the Raft core's initial state from the persisted log and state. */
-export const readRaftStart = ({
+export const readRaftInitialState = ({
   log,
   projection,
   configurations,

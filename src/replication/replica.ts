@@ -15,15 +15,15 @@ import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { ApplyResult, LogDecision } from '../tasks/entry.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../tasks/entry-version.ts';
-import { type AppliedEntry, Applier } from './applier.ts';
+import { type AppliedEntry, LogApplier } from './applier.ts';
 import {
   BATCH_WAIT_MS_MAX,
   TICK_INTERVAL_MS_MAX,
   TICK_RESCHEDULE_THRESHOLD_MS,
-  TICK_SLACK_MS,
+  TICK_TIMER_MARGIN_MS,
   TURN_DECISIONS_MAX,
 } from './limits.ts';
-import { type DeposedPolicy, type ProposalCallback, ProposalQueue, type Proposer } from './proposal-queue.ts';
+import { type LeadershipLossPolicy, type ProposalCallback, ProposalQueue, type Proposer } from './proposal-queue.ts';
 import { executeSnapshotEffect, type LogWriter, WriteQueue } from './write-queue.ts';
 
 /**
@@ -76,7 +76,7 @@ export class Replica {
   /** Messages and work completions waiting for the next turn, in arrival order. */
   #inbox: Input[] = [];
   readonly #disk: WriteQueue;
-  readonly #applier: Applier;
+  readonly #applier: LogApplier;
   readonly #turnScheduler: TurnScheduler;
   #inTurn = false;
   /** Another turn was requested during the current one, for example because a run became due. */
@@ -113,7 +113,7 @@ export class Replica {
       installed: ({ index }) => this.#onStateReplaced(index),
       failed: (error) => this.#handleFailure(error),
     });
-    this.#applier = new Applier({
+    this.#applier = new LogApplier({
       ...options,
       proposals: this.#proposals,
       onApplied: (index) => this.#reads.onApplied(index),
@@ -180,7 +180,7 @@ export class Replica {
     pair: LogDecision,
     settle: ProposalCallback,
     from: Proposer = 'node',
-    deposedPolicy: DeposedPolicy = 'doubt',
+    deposedPolicy: LeadershipLossPolicy = 'doubt',
   ): void {
     if (this.#endReason !== null) settle({ kind: 'refused', why: this.#endReason });
     else if (from === 'client' && this.#proposals.isFull) settle({ kind: 'refused', why: 'overloaded' });
@@ -528,7 +528,7 @@ export class Ticker {
     if (atMs >= this.#atMs && (isDue || atMs < this.#atMs + TICK_RESCHEDULE_THRESHOLD_MS)) return;
     this.#timer?.cancel();
     this.#atMs = atMs;
-    const dueAtMs = Math.max(atMs, clock.monotonicMs()) + TICK_SLACK_MS;
+    const dueAtMs = Math.max(atMs, clock.monotonicMs()) + TICK_TIMER_MARGIN_MS;
     this.#timer = clock.setTimer(dueAtMs - clock.monotonicMs(), () => {
       this.lagSeconds.observe(Math.max(0, clock.monotonicMs() - dueAtMs) / 1_000);
       this.tick();

@@ -1,9 +1,9 @@
 import type { Projection } from '../store/state/projection.ts';
-import { type Refusal, refusal } from '../tasks/command.ts';
+import { createRefusal, type Refusal } from '../tasks/command.ts';
 import { type NamespacedKey, stripKeyNamespace } from '../tasks/namespaced-key.ts';
 import { type PurgedTaskRuns, parsePurgedTaskRuns } from '../tasks/purged-tasks.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
-import { rowOfTaskKey } from '../tasks/task-key.ts';
+import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
 
 /** The most recent task that had a given key. `task` is undefined if the task was removed during the read. */
 export interface KeyOwner {
@@ -17,13 +17,13 @@ export interface KeyOwner {
 
 /** Finds the most recent task with this key. Returns null if no retained task has ever had it. */
 export async function findKeyOwner(projection: Projection, key: NamespacedKey): Promise<KeyOwner | null> {
-  const record = await projection.readKey(rowOfTaskKey(key));
+  const record = await projection.readKey(encodeTaskKeyRowKey(key));
   if (record === undefined) return null;
   const task = await projection.readTask(record.taskId);
   return { taskId: record.taskId, task, past: parsePurgedTaskRuns(record), isActive: task?.finishedAtMs === null };
 }
 
-export const keyTakenRefusal = (key: NamespacedKey, { taskId }: Pick<KeyOwner, 'taskId'>): Refusal => ({
-  ...refusal('key_taken', `task ${taskId} already has the key ${JSON.stringify(stripKeyNamespace(key))}`, '/key'),
+export const createKeyTakenRefusal = (key: NamespacedKey, { taskId }: Pick<KeyOwner, 'taskId'>): Refusal => ({
+  ...createRefusal('key_taken', `task ${taskId} already has the key ${JSON.stringify(stripKeyNamespace(key))}`, '/key'),
   taskId,
 });

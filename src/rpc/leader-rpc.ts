@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../clock.ts';
 import type { UnavailableReason } from '../node/api.ts';
 import type { MemberId, Term } from '../raft/types.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import { NO_LEADER_WAIT_MS } from '../replication/limits.ts';
 import type { CommandId } from '../tasks/command.ts';
 import {
@@ -18,7 +18,7 @@ import {
   type RpcRequest,
   type RpcResponse,
   type SizedRpcMessage,
-  withSize,
+  toSizedRpcMessage,
 } from './messages.ts';
 
 /**
@@ -50,7 +50,7 @@ interface PendingRpc {
 
 export class LeaderClient {
   readonly #clock: Clock;
-  readonly #leadership: Leadership;
+  readonly #leadership: LeadershipTracker;
   readonly #send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly #pending = new Map<CommandId, PendingRpc>();
   #pendingBytes = 0;
@@ -58,7 +58,7 @@ export class LeaderClient {
   /** The last term whose leader advertised support for bulk writes. */
   #bulkSupportTerm: Term | null = null;
 
-  constructor(clock: Clock, leadership: Leadership, send: (to: MemberId, message: SizedRpcMessage) => void) {
+  constructor(clock: Clock, leadership: LeadershipTracker, send: (to: MemberId, message: SizedRpcMessage) => void) {
     this.#clock = clock;
     this.#leadership = leadership;
     this.#send = send;
@@ -70,7 +70,7 @@ export class LeaderClient {
     if (inFlight !== undefined) return inFlight.result;
     // The size is computed with the largest possible term.
     const longest = { kind: 'ask', askId: rpcId, ask: call, term: Number.MAX_SAFE_INTEGER } as const;
-    const { bytes } = withSize(longest);
+    const { bytes } = toSizedRpcMessage(longest);
     if (this.#pending.size >= RPCS_PENDING_MAX || this.#pendingBytes + bytes > RPCS_PENDING_BYTES_MAX) {
       return Promise.resolve({ kind: 'overloaded' });
     }
@@ -153,7 +153,7 @@ export class LeaderClient {
 }
 
 interface LeaderRpcServerOptions {
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly handle: (rpcId: CommandId, request: RpcRequest) => Promise<RpcResponse>;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
@@ -187,7 +187,7 @@ export class LeaderRpcServer {
     const { askId, ask, term } = message;
     const { leadership, handle, send, failed } = this.#options;
     const reply = (response: RpcResponse): void =>
-      send(from, withSize({ kind: 'answer', askId, answer: response, term }));
+      send(from, toSizedRpcMessage({ kind: 'answer', askId, answer: response, term }));
     if (leadership.term === term && leadership.isStartingTerm) {
       this.#defer(from, message);
       return;
@@ -297,7 +297,7 @@ interface RequestOutcome {
 
 interface LeaderForwarderOptions {
   readonly clock: Clock;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly leaderClient: LeaderClient;
   /** Returns why writes are unavailable, or null if they are accepted. */
   readonly onClosed: () => UnavailableReason | null;

@@ -10,7 +10,7 @@ import type { JobReport } from '../tasks/job.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
 import type { AttemptOutcome } from '../tasks/outcome.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type { TraceCursor, TracePage, TraceSpan } from '../trace/trace-page.ts';
+import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import { BATCH_BYTES_MAX } from '../transport/limits.ts';
 import type { PeerBatch } from '../transport/transport.ts';
 import { HTTP_URL_CHARS_MAX } from './limits.ts';
@@ -92,7 +92,7 @@ export type RpcMessage =
       readonly kind: 'trace-asked';
       readonly askId: number;
       readonly place: TraceCursor | null;
-      readonly span?: TraceSpan;
+      readonly span?: TraceTimeRange;
     }
   | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
   | StateChunkRequest
@@ -241,7 +241,7 @@ export interface SizedRpcMessage {
   readonly bytes: number;
 }
 
-export const withSize = (rpcMessage: RpcMessage): SizedRpcMessage => ({
+export const toSizedRpcMessage = (rpcMessage: RpcMessage): SizedRpcMessage => ({
   note: rpcMessage,
   bytes: estimateJsonBytes(rpcMessage),
 });

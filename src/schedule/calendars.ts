@@ -1,5 +1,5 @@
 import { mergeDaySpans } from './days-off.ts';
-import { MERGED_CALENDARS_MAX } from './limits.ts';
+import { CACHED_MERGED_CALENDARS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import type { Calendars, DaySpan, DaysOff, Schedule } from './types.ts';
 
@@ -39,7 +39,7 @@ export const findCalendar = (name: string, calendars: Calendars = NONE): string 
 const mergedDaysCache = new WeakMap<Calendars, ReturnType<typeof createLruMap<string, readonly DaySpan[]>>>();
 
 function mergeExcludedDays({ days, calendars: names = [] }: DaysOff, calendars: Calendars): readonly DaySpan[] {
-  const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, readonly DaySpan[]>(MERGED_CALENDARS_MAX);
+  const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, readonly DaySpan[]>(CACHED_MERGED_CALENDARS_MAX);
   mergedDaysCache.set(calendars, cache);
   const key = `${names.join()} ${JSON.stringify(days)}`;
   const cached = cache.get(key);

@@ -14,7 +14,7 @@ export interface CompiledCron {
   /** Bit m is set if month m is allowed. */
   readonly months: number;
   readonly monthNumbers: readonly number[];
-  readonly days: DaySets;
+  readonly days: CronDaySets;
   /**
    * True if the time fields contain a wildcard or an open step, false if they name fixed times. See
    * `isWildcardSchedule`.
@@ -35,7 +35,7 @@ export function compileCron(fields: string): CompiledCron | null {
   if (values === null) return null;
   const [seconds = [], minutes = [], hours = [], dates = [], months = [], weekdays = []] = values;
   const monthNumbers = numbersOf(months);
-  const days: DaySets = {
+  const days: CronDaySets = {
     dates: numbersOf(dates),
     specialDates: dates.filter((value) => typeof value === 'string').map(specialDateOf),
     weekdays: numbersOf(weekdays),
@@ -85,11 +85,11 @@ function isWildcardSchedule(...timeFields: readonly string[]): boolean {
   return timeFields.some((field) => isStar(field) || /^\d+\//.test(field));
 }
 
-export interface DaySets {
+export interface CronDaySets {
   readonly dates: readonly number[];
-  readonly specialDates: readonly SpecialDate[];
+  readonly specialDates: readonly RelativeMonthDay[];
   readonly weekdays: readonly number[];
-  readonly specialWeekdays: readonly SpecialWeekday[];
+  readonly specialWeekdays: readonly NthWeekday[];
   /**
    * If one of the two day fields starts with a star, a day must match both. If both are restricted, it is enough to
    * match one of them (crontab(5)).
@@ -98,7 +98,7 @@ export interface DaySets {
 }
 
 /** A day of the month whose date depends on the month, such as `L-3` or `15W`. */
-export interface SpecialDate {
+export interface RelativeMonthDay {
   /** The day number from 1, or with `isFromEnd` the number of days before the last day, from 0. */
   readonly day: number;
   readonly isFromEnd: boolean;
@@ -107,12 +107,12 @@ export interface SpecialDate {
 }
 
 /** The first to fifth, or the last, occurrence of a weekday in the month. */
-export interface SpecialWeekday {
+export interface NthWeekday {
   readonly weekday: number;
   readonly which: number | 'last';
 }
 
-function specialDateOf(text: string): SpecialDate {
+function specialDateOf(text: string): RelativeMonthDay {
   return {
     day: Number(/[0-9]+/.exec(text)?.[0] ?? 0),
     isFromEnd: text.startsWith('L'),
@@ -120,12 +120,12 @@ function specialDateOf(text: string): SpecialDate {
   };
 }
 
-function specialWeekdayOf(text: string): SpecialWeekday {
+function specialWeekdayOf(text: string): NthWeekday {
   const [weekday, ordinal] = text.split('#');
   return { weekday: Number.parseInt(weekday ?? '', 10), which: ordinal === undefined ? 'last' : Number(ordinal) };
 }
 
-function daysOfMonth(days: DaySets, firstWeekday: number, dayCount: number): number {
+function daysOfMonth(days: CronDaySets, firstWeekday: number, dayCount: number): number {
   const weekdayOf = (day: number): number => (firstWeekday + day - 1) % 7;
   const dates = new Set(days.dates);
   for (const special of days.specialDates) {
@@ -136,7 +136,7 @@ function daysOfMonth(days: DaySets, firstWeekday: number, dayCount: number): num
   let bits = 0;
   for (let day = 1; day <= dayCount; day += 1) {
     const weekday = weekdayOf(day);
-    const isNamed = ({ weekday: named, which }: SpecialWeekday): boolean =>
+    const isNamed = ({ weekday: named, which }: NthWeekday): boolean =>
       named === weekday && (which === 'last' ? day > dayCount - 7 : Math.ceil(day / 7) === which);
     const byDate = dates.has(day);
     const byWeekday = days.weekdays.includes(weekday) || days.specialWeekdays.some(isNamed);
@@ -153,7 +153,7 @@ function nearestWorkday(date: number, weekday: number, dayCount: number): number
 }
 
 /** Whether the expression matches any day at all. Over the years, every month starts on every weekday. */
-export function hasAnyDay(line: CompiledCron): boolean {
+export function matchesAnyDay(line: CompiledCron): boolean {
   for (let month = 1; month <= 12; month += 1) {
     if ((line.months & (1 << month)) === 0) continue;
     const dayCount = maxDaysInMonth(month);

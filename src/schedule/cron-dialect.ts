@@ -1,6 +1,6 @@
 import { ok } from '../result.ts';
 import { type NormalizedCron, normalizeCron, type ScheduleToken } from './cron-expression.ts';
-import { DAY_OF_WEEK, expandCronField, WEEKDAYS } from './cron-fields.ts';
+import { DAY_OF_WEEK_RULE, expandCronField, WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { toConsecutiveRanges } from './format-values.ts';
 
@@ -111,7 +111,7 @@ function convertQuartzWeekdays(words: readonly ScheduleToken[]): Pick<Interpreta
   const parts = word.text.split(',').map((item) => /^([^/#]*)(.*)$/s.exec(item) ?? [item, item, '']);
   if (parts.some(([, days = '']) => /0|8|9|[1-9][0-9]/.test(days))) return { words, invalidWeekday: word };
   const named = parts.map(([, days = '', rest = '']) => {
-    const byName = days.replace(/[1-7]/g, (day) => WEEKDAYS[Number(day) - 1] ?? day);
+    const byName = days.replace(/[1-7]/g, (day) => WEEKDAY_ABBREVIATIONS[Number(day) - 1] ?? day);
     // Quartz does not allow `L` in a list.
     return `${/^L$/i.test(word.text) ? 'SAT' : byName}${rest}`;
   });
@@ -133,8 +133,8 @@ function validateInterpretation(
 
 /** Formats a weekday field with names, such as `MON-FRI`, `FRIL` or `FRI#2`. */
 function formatWeekdayNames(weekdays: string): string {
-  const values = expandCronField(DAY_OF_WEEK, weekdays);
-  const named = (day: number): string => WEEKDAYS[day] ?? '';
+  const values = expandCronField(DAY_OF_WEEK_RULE, weekdays);
+  const named = (day: number): string => WEEKDAY_ABBREVIATIONS[day] ?? '';
   const days = values.filter((value) => typeof value === 'number').sort((one, other) => one - other);
   const runs = toConsecutiveRanges(days).map(([first, last]) =>
     first === last ? named(first) : `${named(first)}-${named(last)}`,

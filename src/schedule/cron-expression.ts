@@ -3,10 +3,10 @@ import {
   CRON_FIELD_RULES,
   type CronFieldRule,
   type CronValue,
-  DAY_OF_MONTH,
-  DAY_OF_WEEK,
+  DAY_OF_MONTH_RULE,
+  DAY_OF_WEEK_RULE,
   expandCronField,
-  MONTH,
+  MONTH_RULE,
 } from './cron-fields.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseFailure, type ScheduleParseResult } from './errors.ts';
 import { maxDaysInMonth } from './gregorian.ts';
@@ -52,17 +52,17 @@ export function normalizeCron(
   const hourIndex = words.length - 4;
   const [, , , days = '', months = '', weekdays = ''] = fields;
   const dayOfMonthAt = words[hourIndex + 1]?.start ?? 0;
-  if (weekdays.startsWith('*') && hasNoValidDate(days, months)) return refuseNoDay(dayOfMonthAt);
+  if (weekdays.startsWith('*') && hasNoValidDate(days, months)) return refuseImpossibleDate(dayOfMonthAt);
   return ok({ fields: fields.join(' '), hourAt: words[hourIndex]?.start ?? 0, dayOfMonthAt });
 }
 
 /** Whether none of the listed months has any of the listed days, as in 30 February. */
 function hasNoValidDate(days: string, months: string): boolean {
-  const longest = Math.max(...expandCronField(MONTH, months).map((month) => maxDaysInMonth(Number(month))));
-  return expandCronField(DAY_OF_MONTH, days).every((day) => typeof day === 'number' && day > longest);
+  const longest = Math.max(...expandCronField(MONTH_RULE, months).map((month) => maxDaysInMonth(Number(month))));
+  return expandCronField(DAY_OF_MONTH_RULE, days).every((day) => typeof day === 'number' && day > longest);
 }
 
-export function refuseNoDay(dayOfMonthAt: number): ScheduleParseResult<never> {
+export function refuseImpossibleDate(dayOfMonthAt: number): ScheduleParseResult<never> {
   return refuseSchedule(
     'schedule_never_fires',
     dayOfMonthAt,
@@ -98,7 +98,7 @@ function detectPastedCommand(words: readonly ScheduleToken[], end: number, seed:
   const [command, last] = [words[5], words[4]];
   if (command === undefined || last === undefined) return null;
   const name = /^[^,-]*/.exec(command.text.toUpperCase())?.[0] ?? '';
-  const isWeekday = DAY_OF_WEEK.longNames.some((day) => day.startsWith(name));
+  const isWeekday = DAY_OF_WEEK_RULE.longNames.some((day) => day.startsWith(name));
   if (isWeekday || !/^(?:[A-Z_]{2}|[/.~$]+[A-Z_]|#)/i.test(command.text)) return null;
   if (!normalizeCron(words.slice(0, 5), end, seed).ok) return null;
   const message = `${quoteInput(command.text)} is not part of a schedule, which contains only the time fields.`;
@@ -176,7 +176,7 @@ function parseStep(rule: CronFieldRule, item: string, base: string, start: numbe
   if (step <= stepMax) return ok(step);
   // With a step beyond the end of the field, cron uses only the first value. A day field keeps its star, because a star
   // is not a restriction.
-  const star = rule === DAY_OF_MONTH || rule === DAY_OF_WEEK ? `*/${stepMax}` : `${rule.min}`;
+  const star = rule === DAY_OF_MONTH_RULE || rule === DAY_OF_WEEK_RULE ? `*/${stepMax}` : `${rule.min}`;
   const first = base === '*' || base === '?' ? star : (/^[0-9a-z]+(?=-|$)/i.exec(base)?.[0] ?? '');
   const isHash = /^H(?![A-Z])/i.test(first);
   const fix = first === '' || isHash ? [] : [{ start, end: start + item.length, text: first }];
@@ -211,7 +211,7 @@ function parseStepped(field: FieldContext, base: string, start: number, step: nu
  * For weekdays the range end is explicit, because members with an earlier version would otherwise count Sunday twice.
  */
 function openStep(rule: CronFieldRule, from: number, step: number): string {
-  return rule === DAY_OF_WEEK ? steppedRange(from, Math.max(from, rule.cycleMax), step) : `${from}/${step}`;
+  return rule === DAY_OF_WEEK_RULE ? steppedRange(from, Math.max(from, rule.cycleMax), step) : `${from}/${step}`;
 }
 
 function steppedRange(first: number, last: number, step: number): string {
@@ -248,9 +248,9 @@ function parseBase(field: FieldContext, base: string, start: number): SchedulePa
   if (mark >= 0) return parseOrdinal(field, base, start, mark);
   const hash = parseHashRange(rule, base, start);
   if (hash !== null) return hash.ok ? ok(`${hashValue(field, hash.value)}`) : hash;
-  if (rule === DAY_OF_MONTH && /^(?:L(?:-[0-9]{1,2})?|[0-9]{1,2}(?=W))W?$/i.test(base))
+  if (rule === DAY_OF_MONTH_RULE && /^(?:L(?:-[0-9]{1,2})?|[0-9]{1,2}(?=W))W?$/i.test(base))
     return parseSpecialDate(base, start);
-  if (rule === DAY_OF_WEEK && /^.+L$/i.test(base) && !isRange(base)) {
+  if (rule === DAY_OF_WEEK_RULE && /^.+L$/i.test(base) && !isRange(base)) {
     const day = parseValue(rule, base.slice(0, -1), start);
     return day.ok ? ok(`${day.value % 7}L`) : day;
   }
@@ -261,7 +261,7 @@ function parseBase(field: FieldContext, base: string, start: number): SchedulePa
 
 /** `L`, `L-3` (three days before the last), `15W` (the workday nearest to the 15th) and `LW` (the last workday). */
 function parseSpecialDate(base: string, start: number): ScheduleParseResult<string> {
-  const { max } = DAY_OF_MONTH;
+  const { max } = DAY_OF_MONTH_RULE;
   const number = Number(/[0-9]+/.exec(base)?.[0] ?? 1);
   const isDay = !/^L/i.test(base);
   if (number <= (isDay ? max : max - 1) && !(isDay && number === 0))
@@ -274,13 +274,13 @@ function parseSpecialDate(base: string, start: number): ScheduleParseResult<stri
   const message = isDay
     ? `${quoteInput(base)} is not a day of the month`
     : `No month has ${number} days before its last one`;
-  return refuseAt(start + base.search(/[0-9]/), `${message}: ${DAY_OF_MONTH.range}`);
+  return refuseAt(start + base.search(/[0-9]/), `${message}: ${DAY_OF_MONTH_RULE.range}`);
 }
 
 /** Parses `5#2`, the second Friday of the month. */
 function parseOrdinal(field: FieldContext, base: string, start: number, mark: number): ScheduleParseResult<string> {
   const { rule } = field;
-  if (rule !== DAY_OF_WEEK) {
+  if (rule !== DAY_OF_WEEK_RULE) {
     return refuseAt(
       start + mark,
       `${quoteInput(base)} is not ${rule.singular}: "#" is only allowed for days of the week, as in 5#2`,
@@ -351,7 +351,7 @@ function parseRange(rule: CronFieldRule, text: string, start: number): ScheduleP
   const last = parseValue(rule, to, start + dash + 1);
   if (!last.ok) return last;
   // In a range such as FRI-SUN, Sunday is the end of the week.
-  const ends = rule === DAY_OF_WEEK && last.value === 0 && /^sun$/i.test(to) && first.value > 0;
+  const ends = rule === DAY_OF_WEEK_RULE && last.value === 0 && /^sun$/i.test(to) && first.value > 0;
   return ok({ first: first.value, last: ends ? 7 : last.value });
 }
 
@@ -374,7 +374,7 @@ function parseValue(rule: CronFieldRule, text: string, start: number): ScheduleP
     const message = `${quoteInput(text)} is too long: ${rule.plural} have three-letter names`;
     return refuseAt(start, message, { start, end, text: long.slice(0, 3) });
   }
-  if (rule === DAY_OF_WEEK && /^L$/i.test(text)) {
+  if (rule === DAY_OF_WEEK_RULE && /^L$/i.test(text)) {
     const fixes = ['SAT', 'SATL'].map((day) => ({ start, end, text: day }));
     return refuseAt(
       start,

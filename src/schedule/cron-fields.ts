@@ -30,7 +30,7 @@ const LONG_MONTHS = 'JANUARY FEBRUARY MARCH APRIL MAY JUNE JULY AUGUST SEPTEMBER
 const LONG_DAYS = 'SUNDAY MONDAY TUESDAY WEDNESDAY THURSDAY FRIDAY SATURDAY'.split(' ');
 const abbreviate = (name: string): string => name.slice(0, 3);
 /** The three-letter weekday names, starting with Sunday. */
-export const WEEKDAYS = LONG_DAYS.map(abbreviate);
+export const WEEKDAY_ABBREVIATIONS = LONG_DAYS.map(abbreviate);
 
 function createNumericRule(
   name: CronFieldRule['name'],
@@ -58,29 +58,36 @@ function createNumericRule(
 const SECOND = createNumericRule('second', 0, 59, 'a second', 'seconds');
 const MINUTE = createNumericRule('minute', 0, 59, 'a minute', 'minutes');
 const HOUR = createNumericRule('hour', 0, 23, 'an hour', 'hours');
-export const DAY_OF_MONTH: CronFieldRule = {
+export const DAY_OF_MONTH_RULE: CronFieldRule = {
   ...createNumericRule('day-of-month', 1, 31, 'a day of the month', 'days of the month'),
   hashMax: 28,
   range: 'days of the month range from 1 to 31, and L is the last one',
 };
-export const MONTH: CronFieldRule = {
+export const MONTH_RULE: CronFieldRule = {
   ...createNumericRule('month', 1, 12, 'a month', 'months'),
   names: LONG_MONTHS.map(abbreviate),
   namesFrom: 1,
   longNames: LONG_MONTHS,
   range: 'months range from 1 to 12, or from JAN to DEC',
 };
-export const DAY_OF_WEEK: CronFieldRule = {
+export const DAY_OF_WEEK_RULE: CronFieldRule = {
   ...createNumericRule('day-of-week', 0, 7, 'a day of the week', 'days of the week'),
   cycleMax: 6,
   hashMax: 6,
-  names: WEEKDAYS,
+  names: WEEKDAY_ABBREVIATIONS,
   namesFrom: 0,
   longNames: LONG_DAYS,
   range: 'days of the week range from 0 to 7 (0 and 7 are Sunday), or from SUN to SAT',
 };
 
-export const CRON_FIELD_RULES: readonly CronFieldRule[] = [SECOND, MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK];
+export const CRON_FIELD_RULES: readonly CronFieldRule[] = [
+  SECOND,
+  MINUTE,
+  HOUR,
+  DAY_OF_MONTH_RULE,
+  MONTH_RULE,
+  DAY_OF_WEEK_RULE,
+];
 
 /** A number, or one of `L`, `L-3`, `15W`, `LW`, `L-3W`, `5L` and `5#2` as text. */
 export type CronValue = number | string;
@@ -110,7 +117,7 @@ function expandItem(rule: CronFieldRule, item: string): readonly number[] {
   const options = { tz: 'UTC', currentDate: new Date(0), hashSeed: 'none' };
   const { second, minute, hour, dayOfMonth, month, dayOfWeek } = CronExpressionParser.parse(line, options).fields;
   const numbers = [second, minute, hour, dayOfMonth, month, dayOfWeek][at]?.values.map(Number) ?? [];
-  const values = rule === DAY_OF_WEEK ? normalizeSunday(numbers, item) : numbers;
+  const values = rule === DAY_OF_WEEK_RULE ? normalizeSunday(numbers, item) : numbers;
   expandedItems.set(key, values);
   return values;
 }

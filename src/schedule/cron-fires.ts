@@ -1,6 +1,6 @@
 import type { CompiledCron } from './compiled-cron.ts';
 import { daysInMonth } from './gregorian.ts';
-import { CONSECUTIVE_DST_GAPS_MAX, FIRES_THROUGH_MS, WALL_CLOCK_SEARCH_WINDOWS_MAX } from './limits.ts';
+import { CONSECUTIVE_DST_GAPS_MAX, FIRE_TIME_MAX_MS, WALL_CLOCK_SEARCH_WINDOWS_MAX } from './limits.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
 import type { DstPolicy } from './types.ts';
 
@@ -47,7 +47,7 @@ function nextExistingFixedSec(cron: CompiledCron, zone: Zone, afterSec: number):
 }
 
 function nextFixedSec(cron: CompiledCron, zone: Zone, afterSec: number): number | null {
-  const localSec = nextLocalSec(cron, reachedLocalSec(zone, afterSec) + 1);
+  const localSec = findNextLocalMatchSec(cron, reachedLocalSec(zone, afterSec) + 1);
   return localSec === null ? null : localToInstantSec(zone, localSec);
 }
 
@@ -74,11 +74,11 @@ function nextWallClockMatchSec(cron: CompiledCron, zone: Zone, afterSec: number)
   for (let windows = 0; windows < WALL_CLOCK_SEARCH_WINDOWS_MAX; windows += 1) {
     const throughSec = fromSec + WINDOW_SEC;
     for (const { startSec, endSec, offsetSec } of zone.offsetPeriods(fromSec, throughSec)) {
-      const localSec = nextLocalSec(cron, startSec + offsetSec);
+      const localSec = findNextLocalMatchSec(cron, startSec + offsetSec);
       if (localSec !== null && localSec - offsetSec < endSec) return localSec - offsetSec;
     }
     // With any possible offset, the clock shows no matching time before this one, so the search can skip ahead.
-    const laterSec = nextLocalSec(cron, throughSec + 1 - OFFSET_MAX_SEC);
+    const laterSec = findNextLocalMatchSec(cron, throughSec + 1 - OFFSET_MAX_SEC);
     if (laterSec === null) return null;
     fromSec = Math.max(throughSec + 1, laterSec - OFFSET_MAX_SEC);
   }
@@ -90,13 +90,13 @@ function nextWallClockMatchSec(cron: CompiledCron, zone: Zone, afterSec: number)
  * added without knowing the time zone.
  */
 
-const LAST_LOCAL_YEAR = new Date(FIRES_THROUGH_MS).getUTCFullYear();
+const LAST_LOCAL_YEAR = new Date(FIRE_TIME_MAX_MS).getUTCFullYear();
 
 /**
  * Returns the first local time at or after `fromLocalSec` that the expression matches, or null if that is after the
  * year 9999.
  */
-export function nextLocalSec(cron: CompiledCron, fromLocalSec: number): number | null {
+export function findNextLocalMatchSec(cron: CompiledCron, fromLocalSec: number): number | null {
   const fromDay = Math.floor(fromLocalSec / DAY_SEC);
   const date = new Date(fromDay * DAY_SEC * 1_000);
   let year = date.getUTCFullYear();
@@ -128,20 +128,20 @@ export function nextLocalSec(cron: CompiledCron, fromLocalSec: number): number |
 
 /** Whether the expression matches exactly this local time. */
 export function matchesLocalTime(cron: CompiledCron, localSec: number): boolean {
-  return nextLocalSec(cron, localSec) === localSec;
+  return findNextLocalMatchSec(cron, localSec) === localSec;
 }
 
 function allowedDaysOf(cron: CompiledCron, year: number, month: number, firstDay: number): number {
   if ((cron.months & (1 << month)) === 0) return 0;
-  return cron.daysOf(weekdayOf(firstDay), daysInMonth(year, month), firstDay);
+  return cron.daysOf(getWeekday(firstDay), daysInMonth(year, month), firstDay);
 }
 
 /** Whether the expression fires on this day, counted from 1970. */
 export const firesOnDay = (cron: CompiledCron, day: number): boolean =>
-  (nextLocalSec(cron, day * DAY_SEC) ?? Number.POSITIVE_INFINITY) < (day + 1) * DAY_SEC;
+  (findNextLocalMatchSec(cron, day * DAY_SEC) ?? Number.POSITIVE_INFINITY) < (day + 1) * DAY_SEC;
 
 /** Returns the weekday of a day counted from 1970, where 0 is Sunday. 1970-01-01 was a Thursday. */
-export function weekdayOf(day: number): number {
+export function getWeekday(day: number): number {
   return (((day + 4) % 7) + 7) % 7;
 }
 

@@ -1,5 +1,5 @@
 import type { CompiledCron } from './compiled-cron.ts';
-import { firesOnDay, localToInstantSec, weekdayOf } from './cron-fires.ts';
+import { firesOnDay, getWeekday, localToInstantSec } from './cron-fires.ts';
 import { WORKDAY_MOVE_CACHE_MONTHS_MAX, WORKDAY_MOVE_DAYS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import { DAY_SEC, findZone, type Zone } from './time-zone.ts';
@@ -32,7 +32,7 @@ function findSpanFrom(days: readonly DaySpan[], day: number): DaySpan | undefine
 }
 
 const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY }: ScheduleRestrictions, day: number): boolean =>
-  otherwise === undefined || workdays.includes(weekdayOf(day));
+  otherwise === undefined || workdays.includes(getWeekday(day));
 
 export const isDayOff = (within: ScheduleRestrictions, day: number): boolean =>
   !isWorkday(within, day) || (findSpanFrom(within.except?.days ?? [], day)?.fromDay ?? day + 1) <= day;
@@ -48,7 +48,7 @@ function firstWorkdayFrom(within: ScheduleRestrictions, from: number): number {
 }
 
 /** Returns the local day of an instant, counted from 1970. */
-export function localDayAt(zone: Zone, atMs: number): number {
+export function toLocalEpochDay(zone: Zone, atMs: number): number {
   const atSec = Math.floor(atMs / 1_000);
   return Math.floor((atSec + zone.offsetSecAt(atSec)) / DAY_SEC);
 }
@@ -59,10 +59,10 @@ const startOfDayMs = (zone: Zone, day: number): number => localToInstantSec(zone
  * Returns when the days off around this instant end. Null if the day is not off, or if the tz data of this process does
  * not know the zone.
  */
-export function endOfDaysOffMs(within: ScheduleRestrictions, atMs: number): number | null {
+export function findDaysOffEndMs(within: ScheduleRestrictions, atMs: number): number | null {
   const zone = within.except === undefined ? null : findZone(within.except.timezone);
   if (zone === null) return null;
-  const day = localDayAt(zone, atMs);
+  const day = toLocalEpochDay(zone, atMs);
   const next = firstWorkdayFrom(within, day);
   return next === day ? null : startOfDayMs(zone, next);
 }
@@ -71,7 +71,7 @@ export function endOfDaysOffMs(within: ScheduleRestrictions, atMs: number): numb
 export function nextDayOffMs(within: ScheduleRestrictions, atMs: number): number | null {
   const zone = within.except === undefined ? null : findZone(within.except.timezone);
   if (zone === null) return null;
-  const day = localDayAt(zone, atMs);
+  const day = toLocalEpochDay(zone, atMs);
   const span = findSpanFrom(within.except?.days ?? [], day + 1);
   const week = [1, 2, 3, 4, 5, 6, 7].map((later) => day + later);
   const next = Math.min(
@@ -82,7 +82,7 @@ export function nextDayOffMs(within: ScheduleRestrictions, atMs: number): number
 }
 
 /** Returns the workday to which the runs of a day off move, or null if that workday is too far away. */
-export function replacementWorkdayOf(within: ScheduleRestrictions, dayOff: number): number | null {
+export function findReplacementWorkday(within: ScheduleRestrictions, dayOff: number): number | null {
   const step = within.otherwise === 'previous_workday' ? -1 : 1;
   for (let moved = 1; moved <= WORKDAY_MOVE_DAYS_MAX; moved += 1)
     if (!isDayOff(within, dayOff + step * moved)) return dayOff + step * moved;
@@ -90,7 +90,7 @@ export function replacementWorkdayOf(within: ScheduleRestrictions, dayOff: numbe
 }
 
 /** Returns the days off whose runs move to this day. */
-export function daysMovedTo(cron: CompiledCron, within: ScheduleRestrictions, day: number): readonly number[] {
+export function listDaysOffMovedTo(cron: CompiledCron, within: ScheduleRestrictions, day: number): readonly number[] {
   const from: number[] = [];
   const step = within.otherwise === 'previous_workday' ? 1 : -1;
   for (let moved = 1; moved <= WORKDAY_MOVE_DAYS_MAX && isDayOff(within, day + step * moved); moved += 1)
@@ -99,7 +99,7 @@ export function daysMovedTo(cron: CompiledCron, within: ScheduleRestrictions, da
 }
 
 /** Returns the originally scheduled day of a run that fires on this day. */
-export function originalDayOf(cron: CompiledCron, within: ScheduleRestrictions, day: number): number | null {
+export function findOriginalRunDay(cron: CompiledCron, within: ScheduleRestrictions, day: number): number | null {
   if (within.otherwise === undefined || firesOnDay(cron, day)) return day;
   const step = within.otherwise === 'previous_workday' ? 1 : -1;
   for (let moved = 1; moved <= WORKDAY_MOVE_DAYS_MAX; moved += 1)
@@ -113,7 +113,7 @@ export function originalDayOf(cron: CompiledCron, within: ScheduleRestrictions, 
  */
 export function applyWorkdayMoves(cron: CompiledCron, within: ScheduleRestrictions): CompiledCron {
   const months = createLruMap<number, number>(WORKDAY_MOVE_CACHE_MONTHS_MAX);
-  const hasRuns = (day: number): boolean => firesOnDay(cron, day) || daysMovedTo(cron, within, day).length > 0;
+  const hasRuns = (day: number): boolean => firesOnDay(cron, day) || listDaysOffMovedTo(cron, within, day).length > 0;
   return {
     ...cron,
     months: ALL_MONTHS,

@@ -1,7 +1,7 @@
-import type { CompiledCron, DaySets, SpecialDate, SpecialWeekday } from './compiled-cron.ts';
-import { weekdayOf } from './cron-fires.ts';
+import type { CompiledCron, CronDaySets, NthWeekday, RelativeMonthDay } from './compiled-cron.ts';
+import { getWeekday } from './cron-fires.ts';
 import { type DayInterval, isDayInterval } from './day-interval.ts';
-import { localDayAt } from './days-off.ts';
+import { toLocalEpochDay } from './days-off.ts';
 import {
   findStride,
   findUniformStep,
@@ -47,7 +47,7 @@ function describeDayInterval(schedule: DayInterval): string {
   const first = compiled?.nextFireMs(schedule.anchorMs) ?? null;
   if (compiled === null || first === null) return `${every} (${schedule.timezone})`;
   const { seconds, minutes, hours } = compiled.line;
-  const weekday = unit === 'week' ? ` on ${WEEKDAY_NAMES[weekdayOf(localDayAt(compiled.zone, first))]}` : '';
+  const weekday = unit === 'week' ? ` on ${WEEKDAY_NAMES[getWeekday(toLocalEpochDay(compiled.zone, first))]}` : '';
   return `${every}${weekday} at ${formatClockTime(hours[0] ?? 0, minutes[0] ?? 0, seconds[0] ?? 0)} (${schedule.timezone})`;
 }
 
@@ -72,7 +72,7 @@ function describeDuration(durationMs: number): string {
 const MONTHS = ' January February March April May June July August September October November December'.split(' ');
 
 /** Returns '' if the expression fires on every day. */
-function describeDays(days: DaySets, months: readonly number[]): string {
+function describeDays(days: CronDaySets, months: readonly number[]): string {
   const inMonths = months.length === 12 ? '' : ` in ${describeMonths(months)}`;
   const everyDate = days.dates.length >= Math.max(...months.map((month) => maxDaysInMonth(month)));
   const everyWeekday = days.weekdays.length === 7;
@@ -86,7 +86,7 @@ function describeDays(days: DaySets, months: readonly number[]): string {
   return `on ${dates} ${days.bothMustMatch ? 'if it is' : 'or on'} ${describeWeekdays(days)}${inMonths}`;
 }
 
-function describeDates({ dates, specialDates }: DaySets, months: readonly number[] | null): string {
+function describeDates({ dates, specialDates }: CronDaySets, months: readonly number[] | null): string {
   const [date, ...others] = dates;
   const [month, ...otherMonths] = months ?? [];
   const oneDate = date !== undefined && others.length === 0 && specialDates.length === 0;
@@ -101,7 +101,7 @@ function describeDates({ dates, specialDates }: DaySets, months: readonly number
   return `${formatList([listed, ...special])} ${ofMonths}`;
 }
 
-function describeSpecialDate({ day, isFromEnd, isWorkday }: SpecialDate): string {
+function describeSpecialDate({ day, isFromEnd, isWorkday }: RelativeMonthDay): string {
   if (!isFromEnd) return `the workday nearest to day ${day}`;
   if (day === 0) return isWorkday ? 'the last workday' : 'the last day';
   const named = `the ${formatOrdinal(day)} day before the last`;
@@ -117,10 +117,10 @@ function describeMonths(months: readonly number[]): string {
   return formatRanges(months, (month) => MONTHS[month] ?? '');
 }
 
-function describeWeekdays({ weekdays, specialWeekdays }: DaySets): string {
+function describeWeekdays({ weekdays, specialWeekdays }: CronDaySets): string {
   const named = (weekday: number): string => WEEKDAY_NAMES[weekday] ?? '';
   const special = specialWeekdays.map(
-    ({ weekday, which }: SpecialWeekday) =>
+    ({ weekday, which }: NthWeekday) =>
       `the ${which === 'last' ? which : formatOrdinal(which)} ${named(weekday)} of the month`,
   );
   if (weekdays.length === 0) return formatList(special);

@@ -1,4 +1,4 @@
-import { nextLocalSec } from './cron-fires.ts';
+import { findNextLocalMatchSec } from './cron-fires.ts';
 import { SCHEDULE_CHARS_MAX } from './limits.ts';
 import { getZonedCron } from './next-fire.ts';
 import { formatLocalTime } from './preview.ts';
@@ -117,7 +117,9 @@ function describeDifferenceAt(
     const fireMs = compiled.nextFireMs(sec * 1_000 - 1);
     return fireMs === null ? null : fireMs / 1_000;
   });
-  const named = listByMinute(fromSec + beforeSec, untilSec + afterSec, (sec) => nextLocalSec(compiled.line, sec));
+  const named = listByMinute(fromSec + beforeSec, untilSec + afterSec, (sec) =>
+    findNextLocalMatchSec(compiled.line, sec),
+  );
   const otherFires = [...new Set(named.flatMap((localSec) => instantsOf(localSec, change, zone, system)))];
   const [onlyOther, onlyXcron] = [difference(otherFires, xcronFires), difference(xcronFires, otherFires)];
   if (onlyOther.length + onlyXcron.length === 0) return null;

@@ -1,4 +1,4 @@
-import { WEEKDAYS } from './cron-fields.ts';
+import { WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { localToInstantSec } from './cron-fires.ts';
 import { formatLocalTime } from './preview.ts';
 import { findZone } from './time-zone.ts';
@@ -6,7 +6,7 @@ import { findZone } from './time-zone.ts';
 /** Timestamp formats of other programs, such as `2027-01-01 09:00:00+00` and `Fri, 01 Jan 2027 09:00:00 GMT`. */
 
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
-const WEEKDAY = `(?:(?<weekday>${WEEKDAYS.join('|')})[a-z]*,? )?`;
+const WEEKDAY = `(?:(?<weekday>${WEEKDAY_ABBREVIATIONS.join('|')})[a-z]*,? )?`;
 const MONTH = `(?<month>${MONTHS.join('|')})[a-z]*`;
 const DAY = '(?<day>\\d{1,2})';
 const TIME = '(?<hour>\\d{2}):(?<minute>\\d{2})(?::(?<second>\\d{2}))?';
@@ -40,7 +40,7 @@ export function normalizeInstant(text: string, timezone: string): string | null 
   const { year, month = '', day = '', hour, minute, second = '00', fraction, weekday, offset, zone } = parts;
   const monthNumber = MONTHS.indexOf(month.toLowerCase()) + 1 || Number(month);
   const date = `${year}-${String(monthNumber).padStart(2, '0')}-${day.padStart(2, '0')}`;
-  const dayOfWeek = WEEKDAYS[new Date(`${date}T00:00Z`).getUTCDay()];
+  const dayOfWeek = WEEKDAY_ABBREVIATIONS[new Date(`${date}T00:00Z`).getUTCDay()];
   if (weekday !== undefined && weekday.toUpperCase() !== dayOfWeek) return null;
   const local = `${date}T${hour}:${minute}:${second}`;
   const inZone = addZoneOffset(local, zone ?? timezone);

@@ -3,7 +3,7 @@
  * the first fire after an instant, and may return null instead of a fire after its second argument. For two years of an
  * expression that fires every second, the binary search takes about 40 steps instead of 63 million.
  */
-export function lastFireMs(
+export function searchLastFireMs(
   knownFireMs: number,
   throughMs: number,
   nextMs: (afterMs: number, throughMs: number) => number | null,

@@ -15,14 +15,14 @@ export const INTERVAL_MIN_MS = 1_000;
 export const INTERVAL_MAX_MS = 366 * 24 * 3_600_000;
 
 /** Fires are only computed between these years, where Intl, Date and the Gregorian calendar agree. */
-export const FIRES_FROM_MS = Date.UTC(1900, 0, 1);
-export const FIRES_THROUGH_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
+export const FIRE_TIME_MIN_MS = Date.UTC(1900, 0, 1);
+export const FIRE_TIME_MAX_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
 
 /**
  * The size of the cache of compiled cron expressions, which tasks with the same expression share. Each expression also
  * caches its last few results.
  */
-export const COMPILED_CRONS_MAX = 4_096;
+export const CACHED_CRONS_MAX = 4_096;
 export const CACHED_FIRES_PER_CRON_MAX = 4;
 
 /**
@@ -35,8 +35,8 @@ export const CACHED_FIELD_ITEMS_MAX = 1_024;
  * its offsets. The tz database has some 600 names, but a cluster uses few of them.
  */
 export const CACHED_ZONES_MAX = 128;
-export const ZONE_SAMPLES_MAX = 2_048;
-export const UNKNOWN_ZONE_NAMES_MAX = 1_024;
+export const CACHED_ZONE_OFFSETS_MAX = 2_048;
+export const CACHED_UNKNOWN_ZONES_MAX = 1_024;
 export const ZONE_NAME_CHARS_MAX = 64;
 
 /**
@@ -54,7 +54,7 @@ export const WORKDAY_MOVE_CACHE_MONTHS_MAX = 64;
  * The size of the cache of merged excluded days (a task's calendars plus its own days). Most tasks reference one
  * calendar.
  */
-export const MERGED_CALENDARS_MAX = 1_024;
+export const CACHED_MERGED_CALENDARS_MAX = 1_024;
 export const JITTER_MAX_MS = 24 * 3_600_000;
 /**
  * The maximum number of clock changes that the search for the next fire crosses. There are two per year, so an

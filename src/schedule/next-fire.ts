@@ -1,9 +1,9 @@
 import { type CompiledCron, compileCron } from './compiled-cron.ts';
 import { nextFireSec } from './cron-fires.ts';
 import { compileDayInterval, type DayInterval, isDayInterval } from './day-interval.ts';
-import { applyWorkdayMoves, endOfDaysOffMs, localDayAt, originalDayOf } from './days-off.ts';
-import { lastFireMs } from './last-fire.ts';
-import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX, FIRES_FROM_MS, FIRES_THROUGH_MS } from './limits.ts';
+import { applyWorkdayMoves, findDaysOffEndMs, findOriginalRunDay, toLocalEpochDay } from './days-off.ts';
+import { searchLastFireMs } from './last-fire.ts';
+import { CACHED_CRONS_MAX, CACHED_FIRES_PER_CRON_MAX, FIRE_TIME_MAX_MS, FIRE_TIME_MIN_MS } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import { addJitterMs, latestRestrictedFireMs, nextRestrictedFireMs, removeJitterMs } from './restricted-fires.ts';
 import { findZone, getZoneData, type Zone, type ZoneData } from './time-zone.ts';
@@ -21,14 +21,14 @@ export function nextFireMs(schedule: Schedule, afterMs: number): number | null {
   if (schedule.kind === 'once') return schedule.atMs > afterMs ? schedule.atMs : null;
   const { within } = schedule;
   return within === undefined
-    ? nextUnrestrictedMs(schedule, afterMs)
-    : nextRestrictedFireMs(within, afterMs, (fromMs) => nextPlannedMs(schedule, fromMs));
+    ? nextUnrestrictedFireMs(schedule, afterMs)
+    : nextRestrictedFireMs(within, afterMs, (fromMs) => nextWorkdayAdjustedFireMs(schedule, fromMs));
 }
 
 /** Maps a fire time of `before` to its time under `after`, which is the same schedule with different jitter or none. */
 export function remapJitteredFireMs(before: Schedule, after: Schedule, fireMs: number): number | null {
   if (before.kind === 'once' || after.kind === 'once') return null;
-  const nextMs = (fromMs: number): number | null => nextPlannedMs(after, fromMs);
+  const nextMs = (fromMs: number): number | null => nextWorkdayAdjustedFireMs(after, fromMs);
   const atMs = removeJitterMs(before.within ?? {}, fireMs, nextMs);
   return atMs === null ? null : addJitterMs(after.within ?? {}, atMs, nextMs);
 }
@@ -37,14 +37,14 @@ export function remapJitteredFireMs(before: Schedule, after: Schedule, fireMs: n
 export function nominalFireMs(schedule: Schedule, fireMs: number): number {
   if (schedule.kind === 'once' || schedule.within?.jitter === undefined) return fireMs;
   const { within } = schedule;
-  const nextMs = (fromMs: number): number | null => nextPlannedMs(schedule, fromMs);
+  const nextMs = (fromMs: number): number | null => nextWorkdayAdjustedFireMs(schedule, fromMs);
   const atMs = removeJitterMs(within, fireMs, nextMs);
   // The task may have had another schedule when this fire was due.
   return atMs !== null && addJitterMs(within, atMs, nextMs) === fireMs ? atMs : fireMs;
 }
 
 /** Returns the next time of the cron expression or interval, ignoring restrictions. */
-export function nextUnrestrictedMs(schedule: CronSchedule | IntervalSchedule, afterMs: number): number | null {
+export function nextUnrestrictedFireMs(schedule: CronSchedule | IntervalSchedule, afterMs: number): number | null {
   if (schedule.kind === 'every' && !isDayInterval(schedule)) return nextIntervalMs(schedule, afterMs);
   const startsAtMs = schedule.kind === 'every' ? schedule.within?.startsAtMs : undefined;
   // The compiled interval has only whole seconds, and only the first occurrence of a repeated hour.
@@ -52,9 +52,9 @@ export function nextUnrestrictedMs(schedule: CronSchedule | IntervalSchedule, af
   return getZonedCron(schedule)?.nextFireMs(afterMs) ?? null;
 }
 
-/** Like `nextUnrestrictedMs`, but with runs on days off moved to workdays. */
-export function nextPlannedMs(schedule: CronSchedule | IntervalSchedule, afterMs: number): number | null {
-  if (schedule.within?.otherwise === undefined) return nextUnrestrictedMs(schedule, afterMs);
+/** Like `nextUnrestrictedFireMs`, but with runs on days off moved to workdays. */
+export function nextWorkdayAdjustedFireMs(schedule: CronSchedule | IntervalSchedule, afterMs: number): number | null {
+  if (schedule.within?.otherwise === undefined) return nextUnrestrictedFireMs(schedule, afterMs);
   return compileWithWorkdayMoves(schedule)?.nextFireMs(afterMs) ?? null;
 }
 
@@ -78,7 +78,7 @@ export function compileWithWorkdayMoves(schedule: CronSchedule | IntervalSchedul
   movedCrons.set(days, cached);
   const key = `${cacheKeyOf(schedule)} ${otherwise} ${workdays.join()}`;
   const line = cached.get(key) ?? bindZone(applyWorkdayMoves(base.line, within), base.zone, base.dst);
-  if (cached.size >= COMPILED_CRONS_MAX) cached.clear();
+  if (cached.size >= CACHED_CRONS_MAX) cached.clear();
   cached.set(key, line);
   return line;
 }
@@ -86,7 +86,7 @@ export function compileWithWorkdayMoves(schedule: CronSchedule | IntervalSchedul
 function nextIntervalMs({ anchorMs, everyMs }: IntervalSchedule, afterMs: number): number | null {
   const count = Math.max(1, Math.floor((afterMs - anchorMs) / everyMs) + 1);
   const atMs = anchorMs + count * everyMs;
-  return atMs <= FIRES_THROUGH_MS ? atMs : null;
+  return atMs <= FIRE_TIME_MAX_MS ? atMs : null;
 }
 
 /** A compiled cron expression bound to its time zone. It is compiled once and shared by all tasks that use it. */
@@ -97,12 +97,12 @@ export interface ZonedCron {
   nextFireMs(afterMs: number): number | null;
 }
 
-let zonedCrons = createLruMap<string, ZonedCron>(COMPILED_CRONS_MAX);
+let zonedCrons = createLruMap<string, ZonedCron>(CACHED_CRONS_MAX);
 let cacheZoneData: ZoneData | null = null;
 
 export function getZonedCron(schedule: CronSchedule | DayInterval): ZonedCron | null {
   if (cacheZoneData !== getZoneData()) {
-    zonedCrons = createLruMap(COMPILED_CRONS_MAX);
+    zonedCrons = createLruMap(CACHED_CRONS_MAX);
     movedCrons = new WeakMap();
     cacheZoneData = getZoneData();
   }
@@ -164,10 +164,10 @@ export function computeNextFireMs(
   afterMs: number,
   dst: DstPolicy = 'once',
 ): number | null {
-  if (afterMs >= FIRES_THROUGH_MS) return null;
-  const fromMs = Math.max(afterMs, FIRES_FROM_MS - 1);
+  if (afterMs >= FIRE_TIME_MAX_MS) return null;
+  const fromMs = Math.max(afterMs, FIRE_TIME_MIN_MS - 1);
   const fireSec = nextFireSec(line, zone, Math.floor(fromMs / 1_000), dst);
-  return fireSec === null || fireSec * 1_000 > FIRES_THROUGH_MS ? null : fireSec * 1_000;
+  return fireSec === null || fireSec * 1_000 > FIRE_TIME_MAX_MS ? null : fireSec * 1_000;
 }
 
 /**
@@ -178,22 +178,22 @@ export function isSameRun(schedule: Schedule, sentMs: number, nextMs: number): b
   if (schedule.kind === 'once') return false;
   if (schedule.within?.otherwise === undefined) {
     const atMs = nominalFireMs(schedule, nextMs);
-    return atMs <= sentMs && sentMs < (nextPlannedMs(schedule, atMs) ?? Number.POSITIVE_INFINITY);
+    return atMs <= sentMs && sentMs < (nextWorkdayAdjustedFireMs(schedule, atMs) ?? Number.POSITIVE_INFINITY);
   }
   const base = schedule.kind === 'cron' || isDayInterval(schedule) ? getZonedCron(schedule) : null;
   if (base === null) return false;
   const { line, zone } = base;
   const [sent, next] = [
-    localDayAt(zone, nominalFireMs(schedule, sentMs)),
-    localDayAt(zone, nominalFireMs(schedule, nextMs)),
+    toLocalEpochDay(zone, nominalFireMs(schedule, sentMs)),
+    toLocalEpochDay(zone, nominalFireMs(schedule, nextMs)),
   ];
-  const source = originalDayOf(line, schedule.within, sent);
-  return sent !== next && source !== null && source === originalDayOf(line, schedule.within, next);
+  const source = findOriginalRunDay(line, schedule.within, sent);
+  return sent !== next && source !== null && source === findOriginalRunDay(line, schedule.within, next);
 }
 
 /** Returns when the days off that include `atMs` end, or null if that day is not a day off for this schedule. */
-export const daysOffEndMs = (schedule: Schedule, atMs: number): number | null =>
-  schedule.kind === 'once' || schedule.within === undefined ? null : endOfDaysOffMs(schedule.within, atMs);
+export const findScheduleDaysOffEndMs = (schedule: Schedule, atMs: number): number | null =>
+  schedule.kind === 'once' || schedule.within === undefined ? null : findDaysOffEndMs(schedule.within, atMs);
 
 /**
  * Returns the last fire between `knownFireMs` and `throughMs`, where `knownFireMs` is itself a fire. The misfire policy
@@ -203,7 +203,9 @@ export function latestFireMs(schedule: Schedule, knownFireMs: number, throughMs:
   if (schedule.kind === 'once') return knownFireMs;
   const { within } = schedule;
   if (within !== undefined)
-    return latestRestrictedFireMs(within, knownFireMs, throughMs, (afterMs) => nextPlannedMs(schedule, afterMs));
+    return latestRestrictedFireMs(within, knownFireMs, throughMs, (afterMs) =>
+      nextWorkdayAdjustedFireMs(schedule, afterMs),
+    );
   if (schedule.kind === 'every' && !isDayInterval(schedule)) {
     const { anchorMs, everyMs } = schedule;
     return Math.max(knownFireMs, anchorMs + Math.floor((throughMs - anchorMs) / everyMs) * everyMs);
@@ -213,5 +215,5 @@ export function latestFireMs(schedule: Schedule, knownFireMs: number, throughMs:
   // Calls `computeNextFireMs` directly, so that the search does not evict upcoming fires from the expression's small
   // cache.
   const { line, zone, dst } = compiled;
-  return lastFireMs(knownFireMs, throughMs, (afterMs) => computeNextFireMs(line, zone, afterMs, dst));
+  return searchLastFireMs(knownFireMs, throughMs, (afterMs) => computeNextFireMs(line, zone, afterMs, dst));
 }

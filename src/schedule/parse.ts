@@ -1,7 +1,7 @@
 import { ok, refused } from '../result.ts';
-import { hasAnyDay } from './compiled-cron.ts';
+import { matchesAnyDay } from './compiled-cron.ts';
 import { parseCronDialect } from './cron-dialect.ts';
-import { refuseNoDay, type ScheduleToken, SINGLE_TIME_HINT, tokenize } from './cron-expression.ts';
+import { refuseImpossibleDate, type ScheduleToken, SINGLE_TIME_HINT, tokenize } from './cron-expression.ts';
 import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { looksLikeInstant, parseInstant, parseIsoUtcFast } from './instant.ts';
@@ -12,7 +12,7 @@ import { getZonedCron, nextFireMs } from './next-fire.ts';
 import { normalizeScheduleText } from './normalize-text.ts';
 import { describeUnknownZone, parseZoneName, suggestZone } from './parse-zone.ts';
 import { previewFires } from './preview.ts';
-import { isRelativeSchedule, parseRelative } from './relative.ts';
+import { isRelativeSchedule, parseRelativeSchedule } from './relative.ts';
 import { applyRestrictions } from './restrict.ts';
 import { findZone, type Zone } from './time-zone.ts';
 import { findTrailingZone } from './trailing-zone.ts';
@@ -22,7 +22,7 @@ import {
   type DstPolicy,
   type IntervalSchedule,
   type Schedule,
-  type ScheduleContext,
+  type ScheduleParseContext,
   type ScheduleRefusal,
 } from './types.ts';
 
@@ -30,7 +30,7 @@ import {
  * Parses any schedule, and is the only way to construct one. An accepted schedule fires at least once more. An instant
  * in the past is accepted too, and the caller decides whether it is too late.
  */
-export function parseSchedule(format: string, context: ScheduleContext): ScheduleParseResult<Schedule> {
+export function parseSchedule(format: string, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
   const parsed = parseAndDiagnose(format, context);
   if (parsed.ok) return applyRestrictions(parsed.value, context);
   if (parsed.error.fixes === undefined) return parsed;
@@ -44,7 +44,7 @@ const FIXES_MAX = 3;
 function addSuggestions(
   { fixes = [], ...refusal }: ScheduleRefusal,
   text: string,
-  context: ScheduleContext,
+  context: ScheduleParseContext,
   fixesLeft: number,
 ): ScheduleRefusal {
   const instead = fixes.flatMap((fix): readonly string[] => {
@@ -63,14 +63,14 @@ function addSuggestions(
   return { ...refusal, instead, message: `${refusal.message.replace(SINGLE_TIME_HINT, '')} Write ${lines}.` };
 }
 
-function parseAndDiagnose(format: string, context: ScheduleContext): ScheduleParseResult<Schedule> {
+function parseAndDiagnose(format: string, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
   const result = parseAnyForm(format, context);
   if (result.ok || result.error.part !== 'schedule' || format.length > SCHEDULE_CHARS_MAX) return result;
   return detectCommonMistake(normalizeScheduleText(format), context) ?? result;
 }
 
 /** Parses a schedule of any form, including one with a trailing time zone. */
-function parseAnyForm(format: string, context: ScheduleContext): ScheduleParseResult<Schedule> {
+function parseAnyForm(format: string, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
   const result = parseText(format, context);
   if (result.ok || result.error.part !== 'schedule' || format.length > SCHEDULE_CHARS_MAX) return result;
   return parseWithTrailingZone(normalizeScheduleText(format), context, result.error) ?? result;
@@ -83,7 +83,7 @@ function parseAnyForm(format: string, context: ScheduleContext): ScheduleParseRe
  */
 function parseWithTrailingZone(
   text: string,
-  context: ScheduleContext,
+  context: ScheduleParseContext,
   refusal: ScheduleRefusal,
 ): ScheduleParseResult<Schedule> | null {
   const found = normalizeInstant(collapseWhitespace(text), 'UTC') === null ? findTrailingZone(text) : null;
@@ -148,7 +148,7 @@ const collapseWhitespace = (text: string): string =>
     .join(' ');
 
 /** Suggests fixes for `0 9 * * Mon, Wed`, and for `0 9 * * SAT *`, where EventBridge has a year field. */
-function detectCommonMistake(text: string, context: ScheduleContext): ScheduleParseResult<never> | null {
+function detectCommonMistake(text: string, context: ScheduleParseContext): ScheduleParseResult<never> | null {
   const mistakes = [
     { found: /\s*([,-])\s*|(\/)\s+/g, kept: '$1$2', at: /\s[,-]|[,/-]\s/, message: 'A field must not contain spaces.' },
     {
@@ -174,7 +174,7 @@ function detectCommonMistake(text: string, context: ScheduleContext): SchedulePa
 /** Matches a star after a weekday, at the end or before a time zone. */
 const YEAR_STAR = /(?<=\s(?:sun|mon|tue|wed|thu|fri|sat)\S*)\s+\*(?=\s*$|\s+[a-z(])/i;
 
-function parseText(format: string, context: ScheduleContext): ScheduleParseResult<Schedule> {
+function parseText(format: string, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
   const dst = checkDstPolicy(context.dst);
   if (!dst.ok) return dst;
   const timezone = checkTimezone(context.timezone);
@@ -198,7 +198,7 @@ function parseText(format: string, context: ScheduleContext): ScheduleParseResul
   }
   if (/^@every$/i.test(first.text)) return parseZonedInterval({ ...input, words: words.slice(1) });
   if (first.text.startsWith('@')) return parseMacro(input);
-  if (isRelativeSchedule(words)) return parseRelative(words, format.length, input.context);
+  if (isRelativeSchedule(words)) return parseRelativeSchedule(words, format.length, input.context);
   const { timezone: effectiveZone } = prefix.value;
   const written = words.map((word) => word.text).join(' ');
   const isInstant = looksLikeInstant(first, words.length) || normalizeInstant(written, effectiveZone) !== null;
@@ -227,7 +227,7 @@ const EMPTY_MESSAGE =
 interface ParseInput {
   readonly format: string;
   readonly words: readonly ScheduleToken[];
-  readonly context: ScheduleContext;
+  readonly context: ScheduleParseContext;
   readonly dst: DstPolicy;
 }
 
@@ -313,7 +313,7 @@ function parseCron(
       `The cron expression ${quoteInput(format)} cannot be parsed.`,
     );
   }
-  if (!hasAnyDay(compiled.line)) return refuseNoDay(dayOfMonthAt);
+  if (!matchesAnyDay(compiled.line)) return refuseImpossibleDate(dayOfMonthAt);
   if (year !== null) return refuseYear(schedule, year, compiled.zone, context.nowMs);
   if (nextFireMs(schedule, context.nowMs) === null) {
     const message =

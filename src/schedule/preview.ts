@@ -1,19 +1,19 @@
 import { formatDaySpan, stripCalendarNamespace } from './calendars.ts';
-import { firesOnDay, localToInstantSec, matchesLocalTime, nextLocalSec } from './cron-fires.ts';
+import { findNextLocalMatchSec, firesOnDay, localToInstantSec, matchesLocalTime } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
-import { daysMovedTo, isDayOff, localDayAt, replacementWorkdayOf } from './days-off.ts';
+import { findReplacementWorkday, isDayOff, listDaysOffMovedTo, toLocalEpochDay } from './days-off.ts';
 import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './format-values.ts';
-import { lastFireMs } from './last-fire.ts';
+import { searchLastFireMs } from './last-fire.ts';
 import { PREVIEW_COUNT_MAX } from './limits.ts';
 import {
   compileWithWorkdayMoves,
   getZonedCron,
   nextFireMs,
-  nextPlannedMs,
-  nextUnrestrictedMs,
+  nextUnrestrictedFireMs,
+  nextWorkdayAdjustedFireMs,
   type ZonedCron,
 } from './next-fire.ts';
-import { jitterMaxMs, removeJitterMs } from './restricted-fires.ts';
+import { computeMaxJitterMs, removeJitterMs } from './restricted-fires.ts';
 import { DAY_SEC, findZone, type OffsetPeriod, type Zone } from './time-zone.ts';
 import type { CronSchedule, IntervalSchedule, PreviewFire, Schedule, ScheduleRestrictions } from './types.ts';
 
@@ -76,7 +76,7 @@ function clockChangeNote({ line, zone, dst }: ZonedCron, previousSec: number, fi
   if (repeated !== null) return repeated;
   const fromSec = Math.max(previousSec, fireSec - SKIPPED_NOTE_SEC);
   for (const gap of gapsIn(zone.offsetPeriods(fromSec, fireSec))) {
-    const named = nextLocalSec(line, gap.fromLocalSec);
+    const named = findNextLocalMatchSec(line, gap.fromLocalSec);
     if (named === null || named >= gap.toLocalSec) continue;
     const jump = `the clock jumps from ${formatWallClock(gap.fromLocalSec)} to ${formatWallClock(gap.toLocalSec)}`;
     if (line.isWildcard || dst === 'skip') return `${jump} before this one: the times in between do not occur`;
@@ -120,7 +120,7 @@ function formatWallClock(localSec: number): string {
 function policyNotes(schedule: Schedule, beforeMs: number, fireMs: number): readonly string[] {
   if (schedule.kind === 'once' || schedule.within === undefined) return [];
   const { within } = schedule;
-  const nextMs = (afterMs: number): number | null => nextPlannedMs(schedule, afterMs);
+  const nextMs = (afterMs: number): number | null => nextWorkdayAdjustedFireMs(schedule, afterMs);
   const undelayed = (ms: number): number =>
     within.jitter === undefined ? ms : (removeJitterMs(within, ms, nextMs) ?? ms);
   const atMs = undelayed(fireMs);
@@ -152,19 +152,20 @@ function movedNotes(
   const compiled = schedule.kind === 'every' && !isDayInterval(schedule) ? null : getZonedCron(schedule);
   if (compiled === null) return [];
   const { line, zone } = compiled;
-  const [since, day] = [localDayAt(zone, sinceMs), localDayAt(zone, atMs)];
+  const [since, day] = [toLocalEpochDay(zone, sinceMs), toLocalEpochDay(zone, atMs)];
   const notes: string[] = [];
-  const movedFrom = firesOnDay(line, day) ? [] : daysMovedTo(line, within, day);
+  const movedFrom = firesOnDay(line, day) ? [] : listDaysOffMovedTo(line, within, day);
   if (movedFrom.length > 0 && day !== since) notes.push(`otherwise: moved from ${formatDayRange(movedFrom)}`);
   const [passed, withoutRun]: [number[], number[]] = [[], []];
   // Further days would only produce the same notes.
   for (let off = since + 1; off < day && passed.length + withoutRun.length < NOTED_DAYS_MAX; off += 1) {
     if (!isDayOff(within, off) || !firesOnDay(line, off) || movedFrom.includes(off)) continue;
-    const to = replacementWorkdayOf(within, off);
+    const to = findReplacementWorkday(within, off);
     const hasRun = to === null || firesOnDay(line, to);
     if (hasRun) withoutRun.push(off);
     // If the previous fire was not on the replacement day, the preview started too late for that run.
-    else if (to < since || (to === since && nextPlannedMs(schedule, sinceMs - 1) !== sinceMs)) passed.push(off);
+    else if (to < since || (to === since && nextWorkdayAdjustedFireMs(schedule, sinceMs - 1) !== sinceMs))
+      passed.push(off);
   }
   if (withoutRun.length > 0) notes.push(`except: not on ${formatDayRange(withoutRun)}`);
   if (passed.length > 0) notes.push(`otherwise: the run moved from ${formatDayRange(passed)} is already in the past`);
@@ -176,7 +177,7 @@ function movedNotes(
  */
 export function describeMaxJitter(schedule: Schedule, fireMs: number): string | null {
   if (schedule.kind === 'once' || schedule.within?.jitter === undefined) return null;
-  const maxMs = jitterMaxMs(schedule.within, fireMs, (afterMs) => nextPlannedMs(schedule, afterMs));
+  const maxMs = computeMaxJitterMs(schedule.within, fireMs, (afterMs) => nextWorkdayAdjustedFireMs(schedule, afterMs));
   return maxMs === 0 ? null : `jitter: up to ${maxMs / 1_000} s later`;
 }
 
@@ -192,15 +193,15 @@ function findExcludedDays(
 ): readonly number[] {
   const zone = except === undefined ? null : findZone(except.timezone);
   if (except === undefined || zone === null) return [];
-  const nextBaseMs = (ms: number): number | null => nextUnrestrictedMs(schedule, ms);
-  const [firstDay, lastDay] = [localDayAt(zone, afterMs), localDayAt(zone, beforeMs)];
+  const nextBaseMs = (ms: number): number | null => nextUnrestrictedFireMs(schedule, ms);
+  const [firstDay, lastDay] = [toLocalEpochDay(zone, afterMs), toLocalEpochDay(zone, beforeMs)];
   return except.days.flatMap(({ fromDay, throughDay }) => {
     if (throughDay < firstDay || fromDay > lastDay) return [];
     const beginsMs = localToInstantSec(zone, fromDay * DAY_SEC) * 1_000;
     const untilMs = Math.min(beforeMs, localToInstantSec(zone, (throughDay + 1) * DAY_SEC) * 1_000);
     const firstMs = nextBaseMs(Math.max(afterMs, beginsMs - 1));
     if (firstMs === null || firstMs >= untilMs) return [];
-    return [firstMs, lastFireMs(firstMs, untilMs - 1, nextBaseMs)].map((ms) => localDayAt(zone, ms));
+    return [firstMs, searchLastFireMs(firstMs, untilMs - 1, nextBaseMs)].map((ms) => toLocalEpochDay(zone, ms));
   });
 }
 

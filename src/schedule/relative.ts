@@ -5,7 +5,7 @@ import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { parseDuration } from './interval.ts';
 import { findZone } from './time-zone.ts';
-import type { OnceSchedule, ScheduleContext } from './types.ts';
+import type { OnceSchedule, ScheduleParseContext } from './types.ts';
 
 /** Whether the schedule is relative to the time of the request: `now`, `in 5 minutes`, `in 3 days`. */
 
@@ -18,10 +18,10 @@ export const isRelativeSchedule = (words: readonly ScheduleToken[]): boolean => 
  * Parses a relative schedule. The text is stored with the instant, so that a retry of the same request can be
  * recognized.
  */
-export function parseRelative(
+export function parseRelativeSchedule(
   words: readonly ScheduleToken[],
   end: number,
-  context: ScheduleContext,
+  context: ScheduleParseContext,
 ): ScheduleParseResult<OnceSchedule> {
   const { relativeToMs: fromMs, timezone } = context;
   const text = words.map((word) => word.text.toLowerCase()).join(' ');

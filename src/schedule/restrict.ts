@@ -8,15 +8,15 @@ import { nextFireMs } from './next-fire.ts';
 import { parseZoneName } from './parse-zone.ts';
 import type {
   DaysOff,
-  RequestedRestrictions,
   Schedule,
-  ScheduleContext,
+  ScheduleParseContext,
   ScheduleRefusal,
   ScheduleRestrictions,
+  ScheduleRestrictionsInput,
 } from './types.ts';
 
 /** Adds a start, an end, days off or jitter to a parsed schedule. The result must still fire at least once. */
-export function applyRestrictions(schedule: Schedule, context: ScheduleContext): ScheduleParseResult<Schedule> {
+export function applyRestrictions(schedule: Schedule, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
   const requested = context.within;
   const given = requested === undefined ? [] : RESTRICTION_PARTS.filter(([name]) => requested[name] !== undefined);
   const [first] = given;
@@ -40,7 +40,7 @@ export function applyRestrictions(schedule: Schedule, context: ScheduleContext):
 
 type Part = ScheduleRefusal['part'];
 
-const RESTRICTION_PARTS: readonly (readonly [keyof RequestedRestrictions, Part])[] = [
+const RESTRICTION_PARTS: readonly (readonly [keyof ScheduleRestrictionsInput, Part])[] = [
   ['endsAtMs', 'ends_at'],
   ['startsAtMs', 'starts_at'],
   ['except', 'except'],
@@ -50,9 +50,9 @@ const RESTRICTION_PARTS: readonly (readonly [keyof RequestedRestrictions, Part])
 ];
 
 function validateRestrictions(
-  { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 }: RequestedRestrictions,
+  { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 }: ScheduleRestrictionsInput,
   schedule: Schedule,
-  { calendars }: ScheduleContext,
+  { calendars }: ScheduleParseContext,
 ) {
   if (startsAtMs !== undefined && endsAtMs !== undefined && endsAtMs < startsAtMs)
     return refuse('ends_at', 'ends_at is before starts_at.');
@@ -93,7 +93,11 @@ const refuse = (part: Part, message: string) =>
 /**
  * Omits restrictions that have no effect and fixes the property order, so that equal restrictions have the same form.
  */
-function normalizeRestrictions(requested: RequestedRestrictions, timezone: string, seed: string): ScheduleRestrictions {
+function normalizeRestrictions(
+  requested: ScheduleRestrictionsInput,
+  timezone: string,
+  seed: string,
+): ScheduleRestrictions {
   const { startsAtMs, endsAtMs, except = [], otherwise, workdays, jitterMs = 0 } = requested;
   const calendars = [...new Set(except.filter((one) => typeof one === 'string'))].sort();
   const days = mergeDaySpans(except.filter((one) => typeof one !== 'string'));

@@ -1,6 +1,6 @@
-import { endOfDaysOffMs, nextDayOffMs } from './days-off.ts';
+import { findDaysOffEndMs, nextDayOffMs } from './days-off.ts';
 import { hashToIndex } from './hash-slot.ts';
-import { lastFireMs } from './last-fire.ts';
+import { searchLastFireMs } from './last-fire.ts';
 import type { ScheduleRestrictions } from './types.ts';
 
 type NextMs = (afterMs: number) => number | null;
@@ -32,20 +32,20 @@ export function latestRestrictedFireMs(
 ): number {
   const nextAllowed = (fromMs: number, untilMs: number) => nextAllowedMs(within, fromMs, nextMs, untilMs);
   const knownMs = removeJitterMs(within, knownFireMs, nextMs) ?? knownFireMs;
-  const lastMs = lastFireMs(knownMs, throughMs, nextAllowed);
+  const lastMs = searchLastFireMs(knownMs, throughMs, nextAllowed);
   const fireMs = addJitterMs(within, lastMs, nextMs);
   if (fireMs <= throughMs) return Math.max(knownFireMs, fireMs);
   // Jitter moves the last fire beyond `throughMs`, so the result is the previous fire.
   return lastMs <= knownMs
     ? knownFireMs
-    : Math.max(knownFireMs, addJitterMs(within, lastFireMs(knownMs, lastMs - 1, nextAllowed), nextMs));
+    : Math.max(knownFireMs, addJitterMs(within, searchLastFireMs(knownMs, lastMs - 1, nextAllowed), nextMs));
 }
 
 /** Returns the latest nominal time that could have produced a fire at `fireMs`, or null if there is none. */
 export function removeJitterMs(within: ScheduleRestrictions, fireMs: number, nextMs: NextMs): number | null {
   const nextAllowed = (fromMs: number, untilMs: number) => nextAllowedMs(within, fromMs, nextMs, untilMs);
   const firstMs = nextAllowed(fireMs - (within.jitter?.ms ?? 0) - 1, fireMs);
-  return firstMs === null ? null : lastFireMs(firstMs, fireMs, nextAllowed);
+  return firstMs === null ? null : searchLastFireMs(firstMs, fireMs, nextAllowed);
 }
 
 /** The jitter fraction is derived from a 32-bit hash. */
@@ -58,12 +58,12 @@ const JITTER_RESOLUTION = 2 ** 32;
  */
 export function addJitterMs(within: ScheduleRestrictions, atMs: number, nextMs: NextMs): number {
   if (within.jitter === undefined) return atMs;
-  const seconds = jitterMaxMs(within, atMs, nextMs) / 1_000;
+  const seconds = computeMaxJitterMs(within, atMs, nextMs) / 1_000;
   const fraction = hashToIndex(within.jitter.seed, 'jitter', JITTER_RESOLUTION) / JITTER_RESOLUTION;
   return atMs + Math.floor(fraction * (seconds + 1)) * 1_000;
 }
 
-export function jitterMaxMs(within: ScheduleRestrictions, atMs: number, nextMs: NextMs): number {
+export function computeMaxJitterMs(within: ScheduleRestrictions, atMs: number, nextMs: NextMs): number {
   const { jitter, endsAtMs = Infinity } = within;
   const beforeMs = Math.min(
     nextAllowedMs(within, atMs, nextMs, atMs + (jitter?.ms ?? 0)) ?? Infinity,
@@ -89,7 +89,7 @@ function nextAllowedMs(
   for (;;) {
     const atMs = nextMs(fromMs);
     if (atMs === null || atMs > lastMs) return null;
-    const untilMs = endOfDaysOffMs(within, atMs);
+    const untilMs = findDaysOffEndMs(within, atMs);
     if (untilMs === null) return atMs;
     // If an hour repeats at midnight, the clock returns to the excepted day for a moment. The fires in
     // that time are skipped one by one.

@@ -1,6 +1,6 @@
-import { CACHED_ZONES_MAX, UNKNOWN_ZONE_NAMES_MAX, ZONE_NAME_CHARS_MAX, ZONE_SAMPLES_MAX } from './limits.ts';
+import { CACHED_UNKNOWN_ZONES_MAX, CACHED_ZONE_OFFSETS_MAX, CACHED_ZONES_MAX, ZONE_NAME_CHARS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
-import type { OffsetSecAt } from './zone-file.ts';
+import type { UtcOffsetLookup } from './zone-file.ts';
 
 /**
  * Time zone rules that are newer than those of Intl. Nodes may have different versions, so the leader computes each
@@ -10,7 +10,7 @@ export interface ZoneData {
   /** The tz database version, such as `2027a`. */
   readonly version: string;
   /** Returns the zone's offset function, or null if the data has no such zone. */
-  readonly zone: (name: string) => OffsetSecAt | null;
+  readonly zone: (name: string) => UtcOffsetLookup | null;
 }
 
 /** A period during which a zone has one offset from UTC. `local = instant + offset`, all in whole seconds. */
@@ -43,17 +43,17 @@ const NOT_IANA = new Set(
 const ZONE_NAME = /^[A-Za-z][A-Za-z0-9_+-]*(?:\/[A-Za-z0-9_+-]+)*$/;
 
 let zones = createLruMap<string, Zone>(CACHED_ZONES_MAX);
-let unknownNames = createLruMap<string, 1>(UNKNOWN_ZONE_NAMES_MAX);
+let unknownNames = createLruMap<string, 1>(CACHED_UNKNOWN_ZONES_MAX);
 let data: ZoneData | null = null;
 
 /**
  * Switches to newer zone data, or to Intl's data if null. Callers must recompute anything that they derived from a
  * zone.
  */
-export function useZoneData(newer: ZoneData | null): void {
+export function setZoneData(newer: ZoneData | null): void {
   data = newer;
   zones = createLruMap(CACHED_ZONES_MAX);
-  unknownNames = createLruMap(UNKNOWN_ZONE_NAMES_MAX);
+  unknownNames = createLruMap(CACHED_UNKNOWN_ZONES_MAX);
 }
 
 export const getZoneData = (): ZoneData | null => data;
@@ -115,9 +115,9 @@ function createUtcZone(name: string): Zone {
  * Reads the offset at the start of each UTC day, and finds a change within a day by binary search. Both are cached. Two
  * changes within one UTC day would be seen as one.
  */
-function createSampledZone(name: string, readSec: OffsetSecAt): Zone {
-  const offsetsSec = createLruMap<number, number>(ZONE_SAMPLES_MAX);
-  const changesSec = createLruMap<number, number>(ZONE_SAMPLES_MAX);
+function createSampledZone(name: string, readSec: UtcOffsetLookup): Zone {
+  const offsetsSec = createLruMap<number, number>(CACHED_ZONE_OFFSETS_MAX);
+  const changesSec = createLruMap<number, number>(CACHED_ZONE_OFFSETS_MAX);
 
   function offsetSecAtDay(day: number): number {
     const cached = offsetsSec.get(day);

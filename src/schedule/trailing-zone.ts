@@ -1,5 +1,5 @@
 import { tokenize } from './cron-expression.ts';
-import { WEEKDAYS } from './cron-fields.ts';
+import { WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { parseZoneName, suggestZone } from './parse-zone.ts';
 import type { Zone } from './time-zone.ts';
 
@@ -9,7 +9,8 @@ const ZONE_WORDS_MAX = 5;
 /** Matches text that looks like a zone name, such as `Europe/Nowhere` and `CLT`. */
 const LIKE_ZONE = /^(?:[A-Z][a-z]+\/[A-Z]\w*|(?:africa|america|asia|australia|europe|pacific)\/\S+|[A-Z]{3,5})$/;
 
-const resemblesZoneName = (name: string): boolean => LIKE_ZONE.test(name) && !WEEKDAYS.includes(name.slice(0, 3));
+const resemblesZoneName = (name: string): boolean =>
+  LIKE_ZONE.test(name) && !WEEKDAY_ABBREVIATIONS.includes(name.slice(0, 3));
 
 interface TrailingZone {
   /** The schedule text before the zone. */

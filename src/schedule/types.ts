@@ -137,13 +137,13 @@ export interface TextReplacement {
   readonly text: string;
 }
 
-export interface ScheduleContext {
+export interface ScheduleParseContext {
   readonly timezone: string;
   readonly dst: string;
   readonly nowMs: number;
   /** The seed for `H` and for jitter. It is the task id, so that a task always gets the same value. */
   readonly seed: string;
-  readonly within?: RequestedRestrictions;
+  readonly within?: ScheduleRestrictionsInput;
   /**
    * The time from which `in 5 minutes` counts. Absent if the text is parsed at a different time than it was submitted.
    */
@@ -153,7 +153,7 @@ export interface ScheduleContext {
 }
 
 /** The restrictions as the client sent them, before time zone and seed are added. */
-export interface RequestedRestrictions {
+export interface ScheduleRestrictionsInput {
   readonly startsAtMs?: number;
   readonly endsAtMs?: number;
   /** Day ranges and calendar names. */

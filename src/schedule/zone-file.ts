@@ -4,7 +4,7 @@
  */
 
 /** Returns a zone's offset from UTC at an instant, in seconds. */
-export type OffsetSecAt = (instantSec: number) => number;
+export type UtcOffsetLookup = (instantSec: number) => number;
 
 const HEADER_BYTES = 44;
 const DAY_SEC = 86_400;
@@ -13,7 +13,7 @@ const DAY_SEC = 86_400;
  * Parses a TZif file. Returns null if the file is invalid, or has the format of 2005 or earlier, whose times end in
  * 2037.
  */
-export function parseTzif(bytes: Uint8Array): OffsetSecAt | null {
+export function parseTzif(bytes: Uint8Array): UtcOffsetLookup | null {
   try {
     return offsetsOf(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   } catch (error) {
@@ -22,7 +22,7 @@ export function parseTzif(bytes: Uint8Array): OffsetSecAt | null {
   }
 }
 
-function offsetsOf(view: DataView): OffsetSecAt | null {
+function offsetsOf(view: DataView): UtcOffsetLookup | null {
   const first = headerAt(view, 0);
   if (first === null || first.version < 2) return null;
   // The first data block holds the same data with 32-bit times, for programs from before 2005.
@@ -93,7 +93,7 @@ const TIME = '([+-]?\\d+(?::\\d+){0,2})';
 const RULE = new RegExp(`^${NAME}${TIME}(?:${NAME}${TIME}?,([^,/]+)(?:/${TIME})?,([^,/]+)(?:/${TIME})?)?$`);
 
 /** Parses a POSIX TZ string, which specifies the local times of each year's clock changes. */
-function parsePosixRule(text: string): OffsetSecAt | null {
+function parsePosixRule(text: string): UtcOffsetLookup | null {
   const [whole, standard = '', daylight, begins, beginsAt = '2', ends, endsAt = '2'] = RULE.exec(text) ?? [];
   if (whole === undefined) return null;
   // POSIX offsets are positive west of Greenwich.

@@ -1,4 +1,4 @@
-import { type PathSpeeds, SLOW_REQUEST_MS } from '../delivery/http/slots.ts';
+import { type PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS } from '../delivery/http/slots.ts';
 import type { NotificationAppender, OutcomeDecider } from '../delivery/outcome-deciders.ts';
 import { generateReportKey } from '../delivery/report-tokens.ts';
 import type { Replica } from '../replication/replica.ts';
@@ -19,22 +19,22 @@ import type { StateMeta } from '../tasks/entities.ts';
 import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TaskEvent } from '../tasks/event.ts';
-import { openRun } from '../tasks/evolve.ts';
+import { addOpenRun } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { decideExpiry } from '../tasks/expiry.ts';
 import { decideDeadlineExtension } from '../tasks/job.ts';
-import { DEFAULT_TIMEOUT_MS } from '../tasks/limits.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../tasks/limits.ts';
 import { mayBePreclaimed } from '../tasks/preclaim.ts';
-import { effectiveCallbackUrl, isReceiverUrl, NOT_CONNECTED, receiverNameOf } from '../tasks/receiver.ts';
+import { isReceiverUrl, NOT_CONNECTED_REASON, parseReceiverName, resolveCallbackUrl } from '../tasks/receiver.ts';
 import { replanAfterForwardStep } from '../tasks/replan.ts';
 import { earliestRetryMs, finalAttemptAtMs, isAwaitingRetry, mayExpediteRetry } from '../tasks/retry-policy.ts';
 import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
 import type { CircuitBreaker } from './breaker/circuit-breaker.ts';
 import type { RetryQueues } from './breaker/retry-queues.ts';
-import type { TargetHealth } from './breaker/target-health.ts';
+import type { TargetHealthTracker } from './breaker/target-health.ts';
 import type { DueScanner } from './due-scanner.ts';
 import type { ConcurrencyLimiter, WorkerSlots } from './limits/concurrency-limiter.ts';
-import { RateOwners, type RateOwnersOptions } from './limits/rate-limiter.ts';
+import { RateLimitOwnerTracker, type RateLimitOwnerTrackerOptions } from './limits/rate-limiter.ts';
 import {
   BACKLOG_EXPIRY_RETRY_MS,
   CATCH_UP_CLAIMS_MAX,
@@ -43,11 +43,11 @@ import {
   SHUTDOWN_SLOW_REQUEST_MS,
 } from './limits.ts';
 import {
-  keyOfPosition,
+  formatPositionKey,
   type QueueKey,
   type QueueRouter,
-  type SlotKey,
-  targetOf,
+  resolveTaskTarget,
+  type TargetQueueKey,
   toUncheckedKey,
 } from './queues/queue-key.ts';
 import type { QueuedRun, QueuePlacement, QueuePolicy, RunQueues } from './queues/run-queues.ts';
@@ -59,18 +59,18 @@ import type { SenderPool } from './sender-pool.ts';
  */
 export interface ClaimerOptions
   extends JobDeciders,
-    Omit<RateOwnersOptions, 'projection'>,
+    Omit<RateLimitOwnerTrackerOptions, 'projection'>,
     Pick<QueuePolicy, 'blockerOf'> {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly senders: SenderPool;
   readonly limiter: ConcurrencyLimiter;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly retries: RetryQueues;
   readonly queues: RunQueues;
   readonly scanner: DueScanner;
   readonly router: QueueRouter;
-  readonly speeds: PathSpeeds;
+  readonly speeds: PathLatencyTracker;
   readonly workers: WorkerSlots;
 }
 
@@ -91,7 +91,7 @@ export class Claimer {
   readonly #options: ClaimerOptions;
   /** Runs with a proposed decision that is not applied yet. A run has at most one. */
   readonly #deciding = new Set<string>();
-  readonly rateOwners: RateOwners;
+  readonly rateOwners: RateLimitOwnerTracker;
   /** Origins that have had a slow response since the last `reviewLanes`. */
   readonly #slowTargets = new Set<string>();
   #reviewedAtMs = Number.NEGATIVE_INFINITY;
@@ -100,7 +100,7 @@ export class Claimer {
 
   constructor(options: ClaimerOptions) {
     this.#options = options;
-    this.rateOwners = new RateOwners(options);
+    this.rateOwners = new RateLimitOwnerTracker(options);
   }
 
   /** The number of runs with a decision in flight. */
@@ -109,7 +109,7 @@ export class Claimer {
   }
 
   isDeciding(position: DuePosition): boolean {
-    return this.#deciding.has(keyOfPosition(position));
+    return this.#deciding.has(formatPositionKey(position));
   }
 
   clear(): void {
@@ -143,9 +143,9 @@ export class Claimer {
     const durationMs = task === undefined ? null : requestDurationMsOf(event, task.definition, atMs);
     if (task === undefined || durationMs === null) return;
     const { callback } = task.definition;
-    const target = targetOf({ callback });
+    const target = resolveTaskTarget({ callback });
     speeds.record(target, callback.url, durationMs, clock.monotonicMs());
-    if (durationMs >= SLOW_REQUEST_MS && limiter.openClaims > 0 && !isReceiverUrl(target))
+    if (durationMs >= SLOW_REQUEST_THRESHOLD_MS && limiter.openClaims > 0 && !isReceiverUrl(target))
       this.#slowTargets.add(target);
   }
 
@@ -178,7 +178,7 @@ export class Claimer {
       return;
     }
     const due: DueRun = { position, key, task: restrictToCurrentSchedule(stored), execution };
-    const worker = receiverNameOf(effectiveCallbackUrl(stored.definition));
+    const worker = parseReceiverName(resolveCallbackUrl(stored.definition));
     if (worker !== null && workers.of(worker) === 0) health.onNoWorker(stored.definition, context.nowMs);
     const breaker = health.breakerOf(stored.definition);
     const { waitedSinceMs: _, ...baseContext } = context;
@@ -279,13 +279,13 @@ export class Claimer {
     const verdict = decideBacklogWait(task, execution, {
       ...context,
       awaySinceMs: breaker.sinceMs,
-      hasNoWorker: breaker.reason === NOT_CONNECTED,
+      hasNoWorker: breaker.reason === NOT_CONNECTED_REASON,
     });
     if (verdict.kind === 'ends') this.#propose(position, appendNotifications(verdict.pair, task, verdict.run));
     else if (
       verdict.kind === 'waits' &&
       !isReleased &&
-      (!retries.isTrial(position) || breaker.reason === NOT_CONNECTED)
+      (!retries.isTrial(position) || breaker.reason === NOT_CONNECTED_REASON)
     )
       retries.hold(
         position,
@@ -365,7 +365,7 @@ export class Claimer {
    * Chooses the slot key of a run. A queued run only moves to a slower lane, or a backlog would move each time its path
    * changes speed.
    */
-  #slotKeyOf(due: DueRun): SlotKey {
+  #slotKeyOf(due: DueRun): TargetQueueKey {
     const { router, limiter } = this.#options;
     const { key: from, task, execution, isOnSchedule = false } = due;
     const isRetry = execution?.attempts.at(-1)?.result === 'failed';
@@ -408,9 +408,9 @@ export class Claimer {
   }
 
   #propose(position: DuePosition, pair: LogDecision): void {
-    this.#deciding.add(keyOfPosition(position));
+    this.#deciding.add(formatPositionKey(position));
     this.#options.replica.propose(pair, ({ kind }) => {
-      this.#deciding.delete(keyOfPosition(position));
+      this.#deciding.delete(formatPositionKey(position));
       if (kind !== 'unknown') this.#options.scanner.refresh(position.taskId, position.run);
     });
   }
@@ -450,11 +450,11 @@ export class Claimer {
    * Keeps the node that round robin has chosen, unless it already holds its share of this target. Otherwise a node that
    * cannot reach the target would collect all of its claims.
    */
-  #assignSender<Assigned extends ClaimContext>(key: SlotKey, context: Assigned): Assigned {
+  #assignSender<Assigned extends ClaimContext>(key: TargetQueueKey, context: Assigned): Assigned {
     const { senders, limiter, workers } = this.#options;
     const { limit } = key;
     if (limit !== null && limiter.hasRate(limit)) {
-      const worker = receiverNameOf(key.target);
+      const worker = parseReceiverName(key.target);
       const canReach = (nodeId: string): boolean => worker === null || workers.at(nodeId, worker) > 0;
       const previousOwner = this.rateOwners.ownerOf(limit);
       return {
@@ -484,12 +484,12 @@ export class Claimer {
     return [];
   }
 
-  #proposeClaims(position: DuePosition, key: SlotKey, claims: readonly Claim[], context: ClaimContext): void {
+  #proposeClaims(position: DuePosition, key: TargetQueueKey, claims: readonly Claim[], context: ClaimContext): void {
     const { replica, limiter, scanner, retries } = this.#options;
     const { taskId, run } = position;
     if (claims.length === 0) return;
     retries.forget(taskId, run);
-    this.#deciding.add(keyOfPosition(position));
+    this.#deciding.add(formatPositionKey(position));
     for (const [index, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
       limiter.takeToken(key);
       // The number of a new run is provisional, because another claim may still take it.
@@ -503,7 +503,7 @@ export class Claimer {
         run === 0 && dueAtMs > context.nowMs,
       );
       replica.propose(pair, (outcome) => {
-        if (index === claims.length - 1) this.#deciding.delete(keyOfPosition(position));
+        if (index === claims.length - 1) this.#deciding.delete(formatPositionKey(position));
         if (outcome.kind === 'applied') return;
         // The state has changed since the decision, or the proposal was rejected.
         limiter.release(taskId, claimKey);
@@ -536,14 +536,14 @@ function decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): r
     if (claimed.nextAtMs === null || claimed.nextAtMs > context.nowMs + context.aheadMs) return claims;
     // With an overlap policy, later runs depend on the outcome of this one.
     if (task.definition.overlap !== 'allow') return claims;
-    current = openRun(current, claimed.run, claimed);
+    current = addOpenRun(current, claimed.run, claimed);
   }
   return claims;
 }
 
 /** Returns the duration of the request that this event ends, or null if it ends none. */
 function requestDurationMsOf(event: TaskEvent, definition: TaskDefinition, atMs: number): number | null {
-  const { completion, timeoutMs = DEFAULT_TIMEOUT_MS } = definition;
+  const { completion, timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS } = definition;
   if (event.type === 'JobAwaited') return event.accepted === undefined ? null : atMs - event.accepted.startedAtMs;
   if (event.type === 'ExecutionDoubted') return event.error.endsWith('_timeout') ? timeoutMs : null;
   const { startedAtMs = null } = 'startedAtMs' in event ? event : {};

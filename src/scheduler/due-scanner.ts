@@ -1,13 +1,13 @@
 import type { Clock } from '../clock.ts';
 import type { DuePosition, Projection, RoutedPosition } from '../store/state/projection.ts';
 import { lastDuePositionAt } from '../store/state/projection.ts';
-import { executionDueAtOf } from '../store/state/row-columns.ts';
+import { getExecutionDueAtMs } from '../store/state/row-columns.ts';
 import { nextPollAtMs } from '../tasks/due-times.ts';
-import { type EntityRef, refsOfRun } from '../tasks/entry.ts';
+import { buildRunEntityRefs, type EntityRef } from '../tasks/entry.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { RetryQueues } from './breaker/retry-queues.ts';
 import {
-  BULK_RANGES_MAX,
+  BACKLOG_SCAN_RANGES_MAX,
   CLOCK_JUMP_MS_MIN,
   PRELOADED_RUNS_MAX,
   RETRY_PAGE_SIZE,
@@ -61,7 +61,7 @@ interface Scan {
 const SINGLE_INSTANT_RANGES_MAX = 4;
 
 const refsOf = ({ taskId, run }: DuePosition): readonly EntityRef[] =>
-  run === 0 ? [{ kind: 'task', taskId }] : refsOfRun(taskId, run);
+  run === 0 ? [{ kind: 'task', taskId }] : buildRunEntityRefs(taskId, run);
 
 export class DueScanner {
   readonly #options: DueScannerOptions;
@@ -138,7 +138,7 @@ export class DueScanner {
       const last = page[this.#options.pageSize - 1];
       const middle = page[this.#options.pageSize >> 1];
       if (last === undefined) scan.main = null;
-      else if (scan.bulk.length === BULK_RANGES_MAX) scan.main = { ...range, after: last };
+      else if (scan.bulk.length === BACKLOG_SCAN_RANGES_MAX) scan.main = { ...range, after: last };
       else {
         // Skip the rest of a crowded instant, or else half the distance to the present.
         const nowMs = Math.min(this.#options.clock.nowMs(), range.untilMs);
@@ -244,7 +244,7 @@ export class DueScanner {
       const execution = entities.execution(taskId, run);
       const { retries, clock } = this.#options;
       if (execution !== undefined && retries.park(task, execution, clock.nowMs())) return;
-      this.update(taskId, run, execution === undefined ? null : executionDueAtOf(execution));
+      this.update(taskId, run, execution === undefined ? null : getExecutionDueAtMs(execution));
     }
   }
 

@@ -27,7 +27,7 @@ export const SCAN_HORIZON_MS = 20_000;
 /** The scan horizon advances in steps, because each step costs a query. */
 export const SCAN_INTERVAL_MS = 5_000;
 /** How many ranges of a backlog are read in addition to the main scan. */
-export const BULK_RANGES_MAX = 32;
+export const BACKLOG_SCAN_RANGES_MAX = 32;
 export interface QueueLimits {
   /** How many runs one query of the scan returns. */
   readonly pageSize: number;
@@ -36,7 +36,7 @@ export interface QueueLimits {
 }
 export const QUEUE_LIMITS: QueueLimits = { pageSize: 1_000, queuesMax: 10_000 };
 /** The fraction of `queuesMax` that the runs of a backlog scan may use. */
-export const BULK_QUEUES_SHARE = 1 / 2;
+export const BACKLOG_SCAN_QUEUES_FRACTION = 1 / 2;
 /** While no more runs than this are queued, the scan loads their rows, which then fit into the cache. */
 export const PRELOADED_RUNS_MAX = 10_000;
 /**
@@ -44,7 +44,7 @@ export const PRELOADED_RUNS_MAX = 10_000;
  * time.
  */
 export const PREFETCH_ROWS = 4_096;
-export const ROW_LOADS_MAX = 512;
+export const ROW_LOADS_IN_FLIGHT_MAX = 512;
 /**
  * A queue may use reserved slots while its head is less than ON_TIME_THRESHOLD_MS late and its target holds fewer than
  * RESERVED_SLOTS_PER_TARGET slots.
@@ -70,7 +70,7 @@ export const LOOK_AHEAD_MAX_MS = 3_000;
  * The default look-ahead: how long before its due time a run is preclaimed. It is the send lease minus its renewal
  * interval, so a node always has at least this much of its lease left.
  */
-export const LOOK_AHEAD_MS = 2_000;
+export const DEFAULT_LOOK_AHEAD_MS = 2_000;
 /** The look-ahead of a single-node cluster. If the node is killed in this window, it decides these runs again. */
 export const SINGLE_NODE_LOOK_AHEAD_MS = 500;
 /** Preclaims within this window are batched, because each would otherwise cost a turn. */
@@ -81,14 +81,14 @@ export const DEFAULT_TARGET_CONCURRENCY = 64;
  * How many additional claims for one target are queued at the nodes, so that the next request needs no round trip to
  * the leader (decision 0023).
  */
-export const TARGET_QUEUE_MAX = 192;
+export const TARGET_QUEUED_CLAIMS_MAX = 192;
 /** A target with low concurrency has a shorter queue: this many claims per slot. */
-export const TARGET_QUEUE_PER_SLOT = 4;
+export const TARGET_QUEUED_CLAIMS_PER_SLOT = 4;
 /**
- * How many extra preclaims a fast target may get. Together with the target's concurrency and TARGET_QUEUE_MAX, this
+ * How many extra preclaims a fast target may get. Together with the target's concurrency and TARGET_QUEUED_CLAIMS_MAX, this
  * equals the number of attempts that a sender accepts for one target.
  */
-export const PRECLAIM_BONUS_MAX = 768;
+export const TARGET_EXTRA_PRECLAIMS_MAX = 768;
 /** A target queue longer than this is refilled only in turns that happen anyway, such as those that commit results. */
 export const TARGET_QUEUE_LOW_WATERMARK = 64;
 /**
@@ -146,13 +146,13 @@ export const HEALTH_CHECK_TIMEOUT_MS = 5_000;
 /** A failed request triggers a health check, but not sooner than this after the last one. */
 export const HEALTH_CHECK_MIN_INTERVAL_MS = 500;
 /** How often circuit breakers are visited while none of them has a timer, and how often idle targets are dropped. */
-export const SWEEP_INTERVAL_MS = 500;
-export const CLEANUP_INTERVAL_MS = 60_000;
+export const BREAKER_SWEEP_INTERVAL_MS = 500;
+export const IDLE_TARGET_CLEANUP_INTERVAL_MS = 60_000;
 /**
- * A recovery ends this long after its last delivery: RECOVERY_IDLE_MS if no runs are queued, otherwise RECOVERY_MAX_MS.
+ * A recovery ends this long after its last delivery: RECOVERY_IDLE_MS if no runs are queued, otherwise RECOVERY_IDLE_WITH_BACKLOG_MS.
  */
 export const RECOVERY_IDLE_MS = 2_000;
-export const RECOVERY_MAX_MS = 60_000;
+export const RECOVERY_IDLE_WITH_BACKLOG_MS = 60_000;
 /** How long a target without queued runs is tracked after its last failure. */
 export const IDLE_TARGET_TTL_MS = 600_000;
 /**
@@ -160,8 +160,8 @@ export const IDLE_TARGET_TTL_MS = 600_000;
  * failing tasks.
  */
 export const BREAKERS_MAX = 10_000;
-export const ROUTES_MAX = 10_000;
-export const FAILING_TASKS_MAX = 100_000;
+export const TRACKED_ROUTES_MAX = 10_000;
+export const TRACKED_FAILING_TASKS_MAX = 100_000;
 /**
  * The maximum number of queues that belong to circuit breakers and routes. Beyond it, all namespaces share one queue
  * per circuit breaker.

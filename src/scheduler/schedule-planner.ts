@@ -1,10 +1,16 @@
 import { inlineCalendars } from '../schedule/calendars.ts';
-import { daysOffEndMs, isSameRun, latestFireMs, nextFireMs, remapJitteredFireMs } from '../schedule/next-fire.ts';
+import {
+  findScheduleDaysOffEndMs,
+  isSameRun,
+  latestFireMs,
+  nextFireMs,
+  remapJitteredFireMs,
+} from '../schedule/next-fire.ts';
 import { normalizeScheduleText } from '../schedule/normalize-text.ts';
 import { parseSchedule } from '../schedule/parse.ts';
 import { applyRestrictions } from '../schedule/restrict.ts';
 import { getZoneData } from '../schedule/time-zone.ts';
-import type { Calendars, CronSchedule, Schedule, ScheduleContext } from '../schedule/types.ts';
+import type { Calendars, CronSchedule, Schedule, ScheduleParseContext } from '../schedule/types.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 
 /**
@@ -17,7 +23,7 @@ const cache = new Map<string, Map<string, Map<string, CronSchedule>>>();
 let cacheSize = 0;
 const HASH = /[h~]/i;
 
-function addToCache(format: string, { timezone, dst }: ScheduleContext, schedule: CronSchedule): void {
+function addToCache(format: string, { timezone, dst }: ScheduleParseContext, schedule: CronSchedule): void {
   if (cacheSize >= CACHED_SCHEDULES_MAX) {
     cache.clear();
     cacheSize = 0;
@@ -50,7 +56,7 @@ export const schedulePlanner: SchedulePlanner = {
   nextFireMs,
   latestFireMs,
   movedFireMs: remapJitteredFireMs,
-  offUntilMs: daysOffEndMs,
+  offUntilMs: findScheduleDaysOffEndMs,
   isSameRun,
   resolveCalendars: (schedule) => schedule,
 };

@@ -1,6 +1,6 @@
 import type { Clock } from '../clock.ts';
 import type { Sender } from '../delivery/http/sender.ts';
-import { PathSpeeds } from '../delivery/http/slots.ts';
+import { PathLatencyTracker } from '../delivery/http/slots.ts';
 import { invariant } from '../invariant.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { Configuration } from '../raft/types.ts';
@@ -15,13 +15,13 @@ import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent 
 import type { Execution } from '../tasks/execution.ts';
 import { OPEN_RUNS_MAX } from '../tasks/limits.ts';
 import { isPreclaimed } from '../tasks/preclaim.ts';
-import { isReceiverUrl, receiverNameOf } from '../tasks/receiver.ts';
+import { isReceiverUrl, parseReceiverName } from '../tasks/receiver.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
-import { attemptResultOf } from './breaker/attempt-result.ts';
+import { classifyAttemptEvent } from './breaker/attempt-result.ts';
 import { Prober } from './breaker/prober.ts';
 import { RetryQueues } from './breaker/retry-queues.ts';
-import { Route } from './breaker/route.ts';
-import type { TargetHealth } from './breaker/target-health.ts';
+import { TrackedRoute } from './breaker/route.ts';
+import type { TargetHealthTracker } from './breaker/target-health.ts';
 import type { TrackedTarget } from './breaker/tracked-target.ts';
 import { Claimer, type JobDeciders } from './claimer.ts';
 import { DueScanner } from './due-scanner.ts';
@@ -38,11 +38,11 @@ import {
   SEND_LEASE_EXPIRY_WAIT_MS,
   SINGLE_NODE_LOOK_AHEAD_MS,
 } from './limits.ts';
-import { isSlotKey, type QueueKey, QueueRouter } from './queues/queue-key.ts';
+import { isTargetQueueKey, type QueueKey, QueueRouter } from './queues/queue-key.ts';
 import type { WaitReason } from './queues/queue-kinds.ts';
 import { collectQueueStats, type QueueStats, type RunLocation } from './queues/queue-stats.ts';
 import { type QueuePriority, RunQueues } from './queues/run-queues.ts';
-import { FormerHolders, type SenderPool } from './sender-pool.ts';
+import { FormerClaimHolderTracker, type SenderPool } from './sender-pool.ts';
 
 /**
  * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is
@@ -80,7 +80,7 @@ interface SchedulerOptions extends JobDeciders {
   readonly queueLimits?: QueueLimits | undefined;
   /** Creates the pool of nodes that may get claims. `openClaimsOf` returns the number of open claims of a node. */
   readonly senders: (openClaimsOf: (nodeId: string) => number) => SenderPool;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly sender: Pick<Sender, 'send' | 'connect'>;
   readonly receiverCapacity?: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'>;
   readonly failed: (error: Error) => void;
@@ -98,8 +98,8 @@ export class Scheduler {
   readonly #queues: RunQueues;
   readonly #router: QueueRouter;
   readonly #limiter: ConcurrencyLimiter;
-  readonly #speeds = new PathSpeeds();
-  readonly #health: TargetHealth;
+  readonly #speeds = new PathLatencyTracker();
+  readonly #health: TargetHealthTracker;
   readonly #prober: Prober;
   readonly retries: RetryQueues;
   readonly #workers: WorkerSlots;
@@ -113,7 +113,7 @@ export class Scheduler {
   #presentSinceMs = 0;
   /** When a due run last found no eligible sender, by the wall clock. */
   #noSenderAtMs = 0;
-  readonly #formerHolders = new FormerHolders();
+  readonly #formerHolders = new FormerClaimHolderTracker();
   /** Whether all senders are at their limit for claims, and for preclaims. */
   #areSendersFull = false;
   #arePreclaimsFull = false;
@@ -159,7 +159,7 @@ export class Scheduler {
         priorityOf: (key, isOnTime) => this.#priorityOf(key, isOnTime),
         admits: (namespace, priority) => this.#limiter.admits(namespace, priority),
         reservedPerSecond: () => this.#limiter.reservedPerSecond,
-        hasPreclaimSlot: (key) => !isSlotKey(key) || this.#limiter.freeForPreclaims(key) > 0,
+        hasPreclaimSlot: (key) => !isTargetQueueKey(key) || this.#limiter.freeForPreclaims(key) > 0,
         isLoaded: (position) => this.#scanner.isLoaded(position),
         load: (positions, done) => this.#scanner.load(positions, done),
       },
@@ -201,14 +201,14 @@ export class Scheduler {
     const { gate } = key;
     if (gate !== null) return gate.opensAtMs(this.#turnAtMs) <= this.#turnAtMs ? null : gate.reason;
     if (key.kind === 'unchecked' || key.kind === 'released') return null;
-    if (!isSlotKey(key)) return this.#limiter.limitBlocker(key);
+    if (!isTargetQueueKey(key)) return this.#limiter.limitBlocker(key);
     // Without a connected worker, the runs move on to its circuit breaker.
-    const worker = receiverNameOf(key.target);
+    const worker = parseReceiverName(key.target);
     return worker !== null && this.#workers.of(worker) === 0 ? null : this.#limiter.blockerOf(key);
   }
 
   #priorityOf(key: QueueKey, isOnTime: boolean): QueuePriority {
-    if (!isSlotKey(key)) return isOnTime ? 'on_time' : 'below_share';
+    if (!isTargetQueueKey(key)) return isOnTime ? 'on_time' : 'below_share';
     const share = this.#limiter.shareOf(key);
     if (share !== 'few') return share;
     const isResponsive = key.lane === null && this.#speeds.isResponsive(key.target, this.#clock.monotonicMs());
@@ -281,7 +281,8 @@ export class Scheduler {
    */
   holdersOf(taskId: TaskId | null): readonly string[] | null {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#phase !== 'active' || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_EXPIRY_WAIT_MS) return null;
+    if (this.#phase !== 'active' || taskId === null || this.#activeSinceMs > nowMs - SEND_LEASE_EXPIRY_WAIT_MS)
+      return null;
     return [...this.#formerHolders.holdersOf(taskId, nowMs)].filter((nodeId) => nodeId !== this.#self.nodeId);
   }
 
@@ -301,7 +302,10 @@ export class Scheduler {
   /** Updates circuit breakers and queues after workers have connected or disconnected. */
   onWorkersChanged(): void {
     if (this.#phase !== 'active') return;
-    this.#health.onWorkersChanged((target) => this.#workers.of(receiverNameOf(target) ?? '') > 0, this.#clock.nowMs());
+    this.#health.onWorkersChanged(
+      (target) => this.#workers.of(parseReceiverName(target) ?? '') > 0,
+      this.#clock.nowMs(),
+    );
     this.#queues.wakeWhere(({ target }) => target !== null && isReceiverUrl(target));
     this.#armTimer();
   }
@@ -311,7 +315,7 @@ export class Scheduler {
     const nowMs = this.#clock.nowMs();
     const targets = this.#health.expedite(matches, nowMs);
     for (const target of targets)
-      if (target instanceof Route) this.retries.wake(target.namespaces.values(), nowMs, 'operator');
+      if (target instanceof TrackedRoute) this.retries.wake(target.namespaces.values(), nowMs, 'operator');
     this.#armTimer();
     return targets;
   }
@@ -482,7 +486,7 @@ export class Scheduler {
 
   #recordResult(event: TaskEvent, atMs: number): void {
     if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#health.forgetTask(event.taskId);
-    const result = attemptResultOf(event);
+    const result = classifyAttemptEvent(event);
     if (result === null || !('attempt' in event)) return;
     const task = this.#projection.entities.task(event.taskId);
     const execution = this.#projection.entities.execution(event.taskId, event.run);
@@ -631,7 +635,8 @@ export class Scheduler {
 
   /** Sets the timer. While all senders are full, no timer is needed: the next attempt that ends sets it again. */
   #armTimer(): void {
-    if (this.#timer.set(this.#phase === 'active' && !this.#areSendersFull ? this.#nextAtMs : null)) this.#replica.wake();
+    if (this.#timer.set(this.#phase === 'active' && !this.#areSendersFull ? this.#nextAtMs : null))
+      this.#replica.wake();
   }
 }
 

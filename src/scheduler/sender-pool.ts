@@ -1,4 +1,4 @@
-import { BASE_IN_FLIGHT } from '../delivery/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
@@ -24,7 +24,7 @@ interface SenderPoolOptions {
   readonly isDraining: (member: Member) => boolean;
   /** Returns the last incarnation that a peer has reported, or undefined if unknown. */
   readonly reportedIncarnationOf: (peer: MemberId) => number | undefined;
-  /** Returns the in-flight request limit of one incarnation of a member. Defaults to `BASE_IN_FLIGHT`. */
+  /** Returns the in-flight request limit of one incarnation of a member. Defaults to `FALLBACK_MAX_IN_FLIGHT`. */
   readonly maxInFlightOf?: (member: MemberId, incarnation: number) => number;
 }
 
@@ -177,7 +177,11 @@ export class SenderPool {
       if (incarnation === null || !this.#isReachable(member) || !this.#isCaughtUp(member)) return [];
       const id = memberIdOf(member);
       return [
-        { id, holder: { nodeId, incarnation, instance }, slots: maxInFlightOf?.(id, incarnation) ?? BASE_IN_FLIGHT },
+        {
+          id,
+          holder: { nodeId, incarnation, instance },
+          slots: maxInFlightOf?.(id, incarnation) ?? FALLBACK_MAX_IN_FLIGHT,
+        },
       ];
     });
   }
@@ -278,7 +282,7 @@ class AppliedLag {
  * Tracks the nodes that had claims of a task and may not know yet that those claims have ended: holders of a task that
  * the last entry changed, and nodes that were declared lost.
  */
-export class FormerHolders {
+export class FormerClaimHolderTracker {
   /** The holders of the tasks that the last entry changed. */
   readonly #changedInEntry = new Map<TaskId, readonly string[]>();
   /** The lost holders per task, oldest first. The size is bounded by the claims of one lease period. */

@@ -1,26 +1,26 @@
 import type { Clock } from '../clock.ts';
 import { invariant } from '../invariant.ts';
-import type { BulkItemOutcome, PutResult, SubmitOutcome, UnavailableReason, WriteCommand } from '../node/api.ts';
+import type { BulkItemOutcome, PutTaskResult, SubmitOutcome, UnavailableReason, WriteCommand } from '../node/api.ts';
 import type { LogIndex } from '../raft/types.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import { DECISION_CHARS_MAX } from '../replication/limits.ts';
-import type { DeposedPolicy, ProposeOutcome } from '../replication/proposal-queue.ts';
+import type { LeadershipLossPolicy, ProposeOutcome } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
-import { findKeyOwner, keyTakenRefusal } from '../replication/task-by-key.ts';
+import { createKeyTakenRefusal, findKeyOwner } from '../replication/task-by-key.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { accessScopeOf } from '../tasks/access-scope.ts';
+import { pickAccessScope } from '../tasks/access-scope.ts';
 import {
   type ChangeCommand,
   type Command,
   type CommandId,
   type CreateTask,
-  commandResultKey,
+  createRefusal,
+  formatCommandResultKey,
   isCommandResultKey,
   type PutTask,
   type Refusal,
   type RunTask,
-  refusal,
   type UpdateTask,
 } from '../tasks/command.ts';
 import {
@@ -34,14 +34,14 @@ import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { LogDecision, Precondition } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { CommandDone } from '../tasks/event.ts';
-import { resultVersionOf } from '../tasks/evolve.ts';
+import { parseResultTaskVersion } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { isManualRunCommand } from '../tasks/manual-runs.ts';
-import { type NamespacedKey, namespacedKeyOf, toNamespacedKey } from '../tasks/namespaced-key.ts';
+import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import { nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
-import { rowOfTaskKey } from '../tasks/task-key.ts';
-import { DECISION_ATTEMPTS_MAX, RETRY_AFTER_MS } from './limits.ts';
+import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
+import { DECISION_ATTEMPTS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 
 /**
  * Decides client commands on the leader, against the applied state, with optimistic concurrency: if the state changes
@@ -93,12 +93,12 @@ export class CommandHandler {
 
   async #findStoredOutcome(command: Command, by: string, commandId: CommandId): Promise<SubmitOutcome | null> {
     const { projection } = this.#options;
-    const record = await projection.readKey(commandResultKey(commandId));
+    const record = await projection.readKey(formatCommandResultKey(commandId));
     if (record === undefined) return null;
     const task = await projection.readTask(record.taskId);
     const unknown: SubmitOutcome = { outcome: 'unknown', taskId: record.taskId };
     if (task === undefined) return unknown;
-    const version = resultVersionOf(record);
+    const version = parseResultTaskVersion(record);
     const created = command.type === 'CreateTask' || (command.type === 'PutTask' && version === null);
     // An earlier leader committed the command, and may not have waited for the nodes that held claims then.
     const { replica, waitForSenders } = this.#options;
@@ -118,10 +118,10 @@ export class CommandHandler {
 
   #decide(command: Command, by: string, commandId: CommandId | null): Promise<SubmitOutcome> {
     if (command.type === 'PutTask')
-      return this.#serialize(rowOfTaskKey(keyOfPut(command)), () => this.#keyed.put(command, by, commandId));
+      return this.#serialize(encodeTaskKeyRowKey(keyOfPut(command)), () => this.#keyed.put(command, by, commandId));
     if (command.type !== 'CreateTask')
       return this.#serialize(command.taskId, () => this.#change(command, by, commandId));
-    const key = namespacedKeyOf(command.draft);
+    const key = getNamespacedKey(command.draft);
     return key === null
       ? this.#create(command, this.contextOf(by), commandId)
       : this.#keyed.create(command, key, by, commandId);
@@ -184,13 +184,13 @@ export class CommandHandler {
     if (record === undefined) return unavailableOutcome('overloaded');
     if (record.fingerprint !== idempotency?.fingerprint) {
       return refusedOutcome(
-        refusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
+        createRefusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
       );
     }
     const task = await projection.readTask(record.taskId);
     if (task === undefined)
       return refusedOutcome(
-        refusal('task_not_found', `this key belongs to task ${record.taskId}, which no longer exists`),
+        createRefusal('task_not_found', `this key belongs to task ${record.taskId}, which no longer exists`),
       );
     return { outcome: 'committed', task, created: false };
   }
@@ -241,7 +241,7 @@ export class CommandHandler {
     const open = task === undefined ? [] : await this.#readRunsFor(command, task);
     const key = newKeyOf(command, task);
     const owner = key === null ? null : await findKeyOwner(projection, key);
-    if (key !== null && owner?.isActive === true) return refusedOutcome(keyTakenRefusal(key, owner));
+    if (key !== null && owner?.isActive === true) return refusedOutcome(createKeyTakenRefusal(key, owner));
     // Use the current time rather than the request's, because changes of one task queue behind each other.
     const context = this.contextOf(by);
     const decided = decideChange(command, task, open, context, owner?.taskId);
@@ -264,7 +264,7 @@ export class CommandHandler {
     if (commandId !== null && isDuplicateCommand(failed)) return this.#replayCommand(originalCommand, by, commandId);
     if (failed.type !== 'has-task-key') return null;
     const later = await findKeyOwner(projection, failed.key);
-    return later === null ? null : refusedOutcome(keyTakenRefusal(failed.key, later));
+    return later === null ? null : refusedOutcome(createKeyTakenRefusal(failed.key, later));
   }
 
   /** Reads the executions that the decision depends on. */
@@ -286,7 +286,7 @@ export class CommandHandler {
   #propose(
     decision: LogDecision,
     applied: (index: LogIndex) => void,
-    deposedPolicy: DeposedPolicy = 'doubt',
+    deposedPolicy: LeadershipLossPolicy = 'doubt',
   ): Promise<ProposeOutcome> {
     const { replica, clock } = this.#options;
     return new Promise((settle) => {
@@ -347,7 +347,7 @@ function withCommandResult(
   if (commandId === null) return decision;
   return {
     ...decision,
-    requires: [{ type: 'key-is-free', key: commandResultKey(commandId) }, ...decision.requires],
+    requires: [{ type: 'key-is-free', key: formatCommandResultKey(commandId) }, ...decision.requires],
     events: [...decision.events, { type: 'CommandDone', commandId, ...result }],
   };
 }
@@ -413,7 +413,7 @@ class KeyedWriteHandler {
     // Without the barrier, a deposed leader might refuse the request because of a task that no longer exists.
     if (!(await replica.readBarrier())) return unavailableOutcome('no_leader');
     const owner = await findKeyOwner(projection, key);
-    if (owner?.isActive === true) return refuse(command, keyTakenRefusal(key, owner));
+    if (owner?.isActive === true) return refuse(command, createKeyTakenRefusal(key, owner));
     const retry = () => this.create(command, key, by, commandId, decisions + 1);
     const keyed = {
       former: owner?.taskId ?? null,
@@ -447,7 +447,7 @@ class KeyedWriteHandler {
       taskId: owner.taskId,
       version: null,
       changes,
-      ...accessScopeOf(command),
+      ...pickAccessScope(command),
     };
     const outcome = await change(update, owner.task, by, commandId, command);
     return outcome === null ? retry() : withPutResult(outcome, { result: 'changed', changed });
@@ -455,13 +455,13 @@ class KeyedWriteHandler {
 }
 
 /** An existing put result takes precedence: it comes from a repeated decision or from an earlier request. */
-const withPutResult = (outcome: SubmitOutcome, put: PutResult): SubmitOutcome =>
+const withPutResult = (outcome: SubmitOutcome, put: PutTaskResult): SubmitOutcome =>
   outcome.outcome === 'committed' ? { put, ...outcome } : outcome;
 
 interface BulkCommandHandlerOptions {
   readonly projection: Projection;
   readonly replica: Replica;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly commandHandler: CommandHandler;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly group: number;
@@ -484,7 +484,7 @@ export class BulkCommandHandler {
   async submit(commands: readonly WriteCommand[], by: string, rpcId: CommandId): Promise<readonly BulkItemOutcome[]> {
     const { projection, leadership } = this.#options;
     const { term } = leadership;
-    const shared = await projection.readKey(commandResultKey(rpcId));
+    const shared = await projection.readKey(formatCommandResultKey(rpcId));
     // Another leader may have executed the RPC in the meantime.
     if (!leadership.mayDecide || leadership.term !== term) return commands.map(() => unavailableOutcome('no_leader'));
     const create =
@@ -505,7 +505,7 @@ export class BulkCommandHandler {
     const { commandHandler, taskIdAt } = this.#options;
     const context = commandHandler.contextOf(by);
     if (commands.some(isSimpleCreate)) {
-      const requires = [{ type: 'key-is-free', key: commandResultKey(commandId) }] as const;
+      const requires = [{ type: 'key-is-free', key: formatCommandResultKey(commandId) }] as const;
       const taskId = taskIdAt(context.nowMs);
       void this.#propose({ requires, events: [{ type: 'CommandDone', commandId, taskId }], by });
     }
@@ -551,12 +551,15 @@ type NotCommitted = Exclude<SubmitOutcome, { readonly outcome: 'committed' }>;
 export const unavailableOutcome = (reason: UnavailableReason): NotCommitted => ({
   outcome: 'unavailable',
   reason,
-  retryAfterMs: RETRY_AFTER_MS,
+  retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
 });
 
 export const refusedOutcome = (refusal: Refusal): NotCommitted => ({ outcome: 'refused', refusal });
 
-const TOO_LARGE = refusal('task_too_large', `a change can have at most ${DECISION_CHARS_MAX} characters in the log`);
+const TOO_LARGE = createRefusal(
+  'task_too_large',
+  `a change can have at most ${DECISION_CHARS_MAX} characters in the log`,
+);
 
 /** The outcome of a decision that the proposal queue refused. */
 const toRefusedProposalOutcome = (why: Extract<ProposeOutcome, { readonly kind: 'refused' }>['why']): NotCommitted =>

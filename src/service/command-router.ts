@@ -6,11 +6,11 @@ import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient, LeaderForwarder } from '../rpc/leader-rpc.ts';
 import { estimateJsonBytes } from '../rpc/messages.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { type Command, type CommandId, commandResultKey, type PutTask } from '../tasks/command.ts';
+import { type Command, type CommandId, formatCommandResultKey, type PutTask } from '../tasks/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide.ts';
 import { decodeEntry } from '../tasks/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { resultVersionOf } from '../tasks/evolve.ts';
+import { parseResultTaskVersion } from '../tasks/evolve.ts';
 import { applyFeatureGates } from '../tasks/feature-gates.ts';
 import type { TaskId } from '../tasks/task.ts';
 import {
@@ -133,7 +133,7 @@ export async function findCreationOutcome(
   context: DecisionContext,
   { projection, replica }: { readonly projection: Projection; readonly replica: Replica },
 ): Promise<SubmitOutcome | null> {
-  const record = await projection.readKey(commandResultKey(commandId));
+  const record = await projection.readKey(formatCommandResultKey(commandId));
   if (record === undefined) {
     const taskId = findTaskIdInLog(commandId, replica);
     return taskId === null ? null : { outcome: 'unknown', taskId };
@@ -141,7 +141,8 @@ export async function findCreationOutcome(
   const task = await projection.readTask(record.taskId);
   // The change was committed, but only a leader knows whether a node may still send the old version of the task. The
   // outcome is therefore reported as unknown.
-  if (task === undefined || resultVersionOf(record) !== null) return { outcome: 'unknown', taskId: record.taskId };
+  if (task === undefined || parseResultTaskVersion(record) !== null)
+    return { outcome: 'unknown', taskId: record.taskId };
   // The creation is committed and applied here. The task may have been changed since.
   const change = { type: 'UpdateTask', taskId: task.taskId, version: null, changes: draft } as const;
   return { outcome: 'committed', task: reconstructTaskAtVersion(task, 1, change, context), created: true };

@@ -1,9 +1,9 @@
 import type { DryRunResult } from '../node/api.ts';
-import { type KeyOwner, keyTakenRefusal } from '../replication/task-by-key.ts';
+import { createKeyTakenRefusal, type KeyOwner } from '../replication/task-by-key.ts';
 import { ok, refused } from '../result.ts';
 import type { CreateTask, PutTask } from '../tasks/command.ts';
 import { type DecisionContext, decideCreate, decideUpdate } from '../tasks/decide.ts';
-import { namespacedKeyOf } from '../tasks/namespaced-key.ts';
+import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
 
@@ -15,7 +15,7 @@ export function dryRunWrite(
   { task: owner, past }: Pick<KeyOwner, 'task' | 'past'>,
   context: DecisionContext,
 ): DryRunResult {
-  const key = namespacedKeyOf(command.draft);
+  const key = getNamespacedKey(command.draft);
   if (command.type === 'PutTask') {
     const verdict = planPut(command, owner, context, past);
     if (!verdict.ok) return verdict;
@@ -28,7 +28,7 @@ export function dryRunWrite(
     if (verdict.value.kind === 'over') return ok({ result: 'unchanged', changed: [], isOver: true });
     if (verdict.value.kind === 'unchanged') return ok({ result: 'unchanged', changed: [] });
   } else if (key !== null && owner !== undefined && owner.finishedAtMs === null) {
-    return refused(keyTakenRefusal(key, owner));
+    return refused(createKeyTakenRefusal(key, owner));
   }
   const creation: CreateTask = { type: 'CreateTask', draft: command.draft, idempotency: null };
   // `H` fields and jitter depend on the task id, but any id is sufficient for validation.

@@ -1,8 +1,8 @@
 import type { Clock } from '../clock.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
-import { exposedSecretsOf } from '../delivery/http/interpolate-secrets.ts';
+import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
 import { redactSecrets } from '../delivery/http/redact-secrets.ts';
-import { NO_SECRETS, type Secrets } from '../delivery/http/secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from '../delivery/http/secrets.ts';
 import { verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { ReportOutcome, UnavailableReason } from '../node/api.ts';
@@ -12,7 +12,7 @@ import type { StateMeta } from '../tasks/entities.ts';
 import { classifyReport, type JobReport } from '../tasks/job.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
 import type { TaskId } from '../tasks/task.ts';
-import { RETRY_AFTER_MS } from './limits.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import type { QueryService } from './queries.ts';
 
 /**
@@ -24,7 +24,7 @@ interface JobReportHandlerOptions {
   readonly resultHandler: ResultHandler;
   readonly clock: Clock;
   readonly projection: Pick<Projection, 'readTask'>;
-  readonly secrets?: Secrets | undefined;
+  readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
   readonly meta: () => StateMeta;
@@ -38,7 +38,7 @@ const RETRY_DELAY_MS = 50;
 const unavailable = (reason: UnavailableReason): ReportOutcome => ({
   outcome: 'unavailable',
   reason,
-  retryAfterMs: RETRY_AFTER_MS,
+  retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
 });
 
 export class JobReportHandler {
@@ -82,10 +82,10 @@ export class JobReportHandler {
    * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
    */
   async #redactMessage(message: string, taskId: TaskId, token: string): Promise<string> {
-    const { projection, secrets = NO_SECRETS, signature } = this.#options;
+    const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
     const definition = (await projection.readTask(taskId))?.definition;
     const { url = '', headers = {} } = definition?.callback ?? {};
-    const revealed = exposedSecretsOf(
+    const revealed = collectExposedSecrets(
       { url, headers, signature: definition?.signature ?? signature ?? undefined },
       secrets,
     );

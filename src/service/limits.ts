@@ -9,7 +9,7 @@ export const TARGET_LIST_BYTES_MAX = 256 * 1_024;
 /** How many times a decision is attempted when concurrent changes invalidate its preconditions. */
 export const DECISION_ATTEMPTS_MAX = 8;
 /** The retry delay that the node suggests to clients while it is unavailable. */
-export const RETRY_AFTER_MS = 1_000;
+export const UNAVAILABLE_RETRY_AFTER_MS = 1_000;
 /** The maximum number and total size of tasks in one bulk RPC to the leader. The leader decides them together. */
 export const RPC_BATCH_TASKS_MAX = 128;
 export const RPC_BATCH_BYTES_MAX = 256 * 1_024;

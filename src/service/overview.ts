@@ -1,10 +1,17 @@
 import { type Clock, createPeriodicYield } from '../clock.ts';
-import type { Consistency, ExecutionWithTask, FailingTaskRow, Forecast, Overview, ReadOutcome } from '../node/api.ts';
+import type {
+  Consistency,
+  ExecutionWithTask,
+  FailingTaskRow,
+  OverviewService,
+  ReadOutcome,
+  RunForecast,
+} from '../node/api.ts';
 import { countFiresByMinute } from '../schedule/fires-by-minute.ts';
 import type {
-  DueMinute,
+  DueCountByMinute,
   DuePosition,
-  DueSchedule,
+  DueScheduleGroup,
   Projection,
   ProjectionPage,
   RunRef,
@@ -25,12 +32,12 @@ type ListReads = <T>(
   consistency?: Consistency,
 ) => Promise<ReadOutcome<T>>;
 
-export function createOverview(
+export function createOverviewService(
   list: ListReads,
   projection: Projection,
   clock: Clock,
   planner: ForecastPlanner,
-): Overview {
+): OverviewService {
   const forecastCache = new ForecastCache(projection, clock, planner);
   return {
     failing: (filter, cursor, limit, consistency) =>
@@ -119,7 +126,7 @@ class ForecastCache {
   readonly #projection: ForecastSource;
   readonly #planner: ForecastPlanner;
   readonly #clock: Clock;
-  #latest: { untilMs: number; readonly forecast: Promise<Forecast> } | null = null;
+  #latest: { untilMs: number; readonly forecast: Promise<RunForecast> } | null = null;
 
   constructor(projection: ForecastSource, clock: Clock, planner: ForecastPlanner) {
     this.#planner = planner;
@@ -127,7 +134,7 @@ class ForecastCache {
     this.#clock = clock;
   }
 
-  read(): Promise<Forecast> {
+  read(): Promise<RunForecast> {
     const startedAtMs = this.#clock.monotonicMs();
     if (this.#latest !== null && startedAtMs < this.#latest.untilMs) return this.#latest.forecast;
     const forecast = computeForecast(this.#projection, this.#clock.nowMs(), this.#planner);
@@ -150,7 +157,7 @@ export async function computeForecast(
   projection: ForecastSource,
   nowMs: number,
   planner: ForecastPlanner,
-): Promise<Forecast> {
+): Promise<RunForecast> {
   const fromMs = Math.floor(nowMs / MINUTE_MS) * MINUTE_MS;
   const untilMs = fromMs + FORECAST_MINUTES * MINUTE_MS;
   const minutes = new Array<number>(FORECAST_MINUTES).fill(0);
@@ -165,7 +172,7 @@ export async function computeForecast(
   /** The number of expanded tasks that are due at the last instant read. */
   let tasksAtLastInstant = 0;
   while (expanded < EXPANDED_TASKS_MAX && steps < FORECAST_STEPS_MAX) {
-    const page: ProjectionPage<DueSchedule, DuePosition> = await projection.dueSchedules(
+    const page: ProjectionPage<DueScheduleGroup, DuePosition> = await projection.dueSchedules(
       after,
       untilMs - 1,
       TASK_PAGE_SIZE,
@@ -187,7 +194,7 @@ export async function computeForecast(
   const lastMs = after?.dueAtMs ?? fromMs;
   count(lastMs, -tasksAtLastInstant);
   for (let afterMs: number | null = lastMs - 1; afterMs !== null; ) {
-    const page: ProjectionPage<DueMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
+    const page: ProjectionPage<DueCountByMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
     for (const { atMs, tasks } of page.rows) count(atMs, tasks);
     afterMs = page.through;
   }

@@ -8,11 +8,11 @@ import type {
   TaskView,
   UnavailableReason,
 } from '../node/api.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import { READ_DEADLINE_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
-import type { DeadLetter, MissedCursor, Projection, TaskFilter } from '../store/state/projection.ts';
+import type { DeadLetter, MissedRunsCursor, Projection, TaskFilter } from '../store/state/projection.ts';
 import type { EntityRef } from '../tasks/entry.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { toNamespacedKey } from '../tasks/namespaced-key.ts';
@@ -20,7 +20,7 @@ import { excludeNotifications } from '../tasks/notification.ts';
 import { isVisibleToClients } from '../tasks/preclaim.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
-import { RETRY_AFTER_MS } from './limits.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 
 /**
  * Serves client reads on any node. Unless the client accepts a stale read, a read reflects every previously
@@ -30,7 +30,7 @@ interface QueryServiceOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly clock: Clock;
-  readonly leadership: Pick<Leadership, 'timeoutReason'>;
+  readonly leadership: Pick<LeadershipTracker, 'timeoutReason'>;
   readonly isSingleNode: () => boolean;
   /** Returns why reads are unavailable, or null if they are served. */
   readonly onClosed: (consistency: Consistency) => UnavailableReason | null;
@@ -125,10 +125,10 @@ export class QueryService {
   }
 
   listMissed(
-    cursor: MissedCursor | null,
+    cursor: MissedRunsCursor | null,
     limit: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedCursor>>> {
+  ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedRunsCursor>>> {
     return this.list(async (projection) => {
       const found = await projection.newestMissed(cursor, limit);
       const read = await Promise.all(
@@ -151,7 +151,11 @@ export class QueryService {
     const { onClosed, leadership } = this.#options;
     const isReady = onClosed(consistency) === null && (consistency === 'stale' || (await this.#waitForReadBarrier()));
     if (!isReady)
-      return { ok: false, reason: onClosed(consistency) ?? leadership.timeoutReason, retryAfterMs: RETRY_AFTER_MS };
+      return {
+        ok: false,
+        reason: onClosed(consistency) ?? leadership.timeoutReason,
+        retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
+      };
     return { ok: true, value: await read(this.#options.projection) };
   }
 

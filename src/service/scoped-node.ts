@@ -8,8 +8,8 @@ import type {
 } from '../node/api.ts';
 import { createScopedFeed } from '../observability/events/scoped-feed.ts';
 import { ok, refused } from '../result.ts';
-import { accessScopeOf, isInScope, keyTakenOutOfScope } from '../tasks/access-scope.ts';
-import { type AccessScope, type Command, type Refusal, refusal } from '../tasks/command.ts';
+import { createOutOfScopeKeyRefusal, isInScope, pickAccessScope } from '../tasks/access-scope.ts';
+import { type AccessScope, type Command, createRefusal, type Refusal } from '../tasks/command.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import { refusedOutcome, toBulkItemOutcome } from './command-handler.ts';
@@ -54,7 +54,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
 
   /** Adds the scope to a command. A new task gets the scope's tags unless it already has one of them. */
   function scopeCommand<C extends Command>(command: C): C {
-    const scoped = { ...command, ...accessScopeOf(scope), ...scopeIdempotencyKey(namespace, command) };
+    const scoped = { ...command, ...pickAccessScope(scope), ...scopeIdempotencyKey(namespace, command) };
     if (!('draft' in scoped)) return scoped;
     const draft = { ...scoped.draft, ...namespaceField(pathNamespace) };
     const isTagged = tags === undefined || draft.tags.some((tag) => tags.includes(tag));
@@ -62,19 +62,21 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
   }
 
   const checkNamespace = (command: Command): Refusal | null =>
-    'draft' in command && namespace !== undefined && namespace !== pathNamespace ? namespaceRefusal(namespace) : null;
+    'draft' in command && namespace !== undefined && namespace !== pathNamespace
+      ? createMissingNamespaceRefusal(namespace)
+      : null;
 
   /** The key may belong to a task outside the scope, whose id the refusal must not reveal. */
   async function redactKeyOwner(command: Command, refusal: Refusal): Promise<Refusal> {
     if (refusal.taskId === undefined) return refusal;
     const task = await readTask(refusal.taskId, 'stale');
-    return task.ok && task.value !== undefined ? refusal : keyTakenOutOfScope(keyOf(command));
+    return task.ok && task.value !== undefined ? refusal : createOutOfScopeKeyRefusal(keyOf(command));
   }
 
   async function redactOutcome(command: Command, outcome: SubmitOutcome): Promise<SubmitOutcome> {
     if (outcome.outcome === 'committed' && !isInScope(outcome.task, scope))
       return refusedOutcome(
-        refusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
+        createRefusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
       );
     return outcome.outcome === 'refused' ? refusedOutcome(await redactKeyOwner(command, outcome.refusal)) : outcome;
   }
@@ -190,8 +192,8 @@ const namespaceField = (namespace: string | undefined) => (namespace === undefin
 /**
  * The refusal for a request without the token's namespace, which would put new tasks and keys outside all namespaces.
  */
-export const namespaceRefusal = (namespace: string): Refusal =>
-  refusal(
+export const createMissingNamespaceRefusal = (namespace: string): Refusal =>
+  createRefusal(
     'namespace_refused',
     `your token is restricted to the namespace ${namespace}: use /v1/namespaces/${namespace}/tasks, or "--namespace ${namespace}"`,
   );

@@ -5,7 +5,7 @@ import { ok } from '../result.ts';
 import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import { estimateJsonBytes } from '../rpc/messages.ts';
-import type { TargetHealth } from '../scheduler/breaker/target-health.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
@@ -13,8 +13,8 @@ import type { CommandId } from '../tasks/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
-import { urlOfReceiver } from '../tasks/receiver.ts';
-import { RETRY_AFTER_MS, TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from './limits.ts';
+import { formatReceiverUrl } from '../tasks/receiver.ts';
+import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;
@@ -23,7 +23,7 @@ interface TargetQueriesOptions {
   readonly core: RaftCore;
   readonly meta: () => StateMeta;
   readonly nextRpcId: () => CommandId;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly leaderForwarder: LeaderForwarder;
   readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'retryTargets'>;
 }
@@ -67,7 +67,7 @@ type TargetQueryOutcome =
   | ReturnType<typeof unavailable>;
 
 const unavailable = (reason: UnavailableReason) =>
-  ({ outcome: 'unavailable', reason, retryAfterMs: RETRY_AFTER_MS }) as const;
+  ({ outcome: 'unavailable', reason, retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS }) as const;
 
 export function buildTargetList(
   tripped: readonly TrackedTarget[],
@@ -78,7 +78,7 @@ export function buildTargetList(
   const trippedNames = new Set(tripped.map(({ name }) => name));
   const isUp = (target: string | null): target is string => target !== null && !trippedNames.has(target);
   const connected = new Map(
-    Object.entries(connectedWorkers).map(([receiver, worker]) => [urlOfReceiver(receiver), worker]),
+    Object.entries(connectedWorkers).map(([receiver, worker]) => [formatReceiverUrl(receiver), worker]),
   );
   const queuesByTarget = Map.groupBy(queues, ({ target }) => target);
   const getDepth = (target: string | null): number => sumDepths(queuesByTarget.get(target) ?? []);

@@ -1,6 +1,6 @@
 import type { Clock } from '../clock.ts';
 import type { SendLease } from '../delivery/send-lease.ts';
-import type { Leadership } from '../replication/leadership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
 import { NO_LEADER_WAIT_MS } from '../replication/limits.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { isExpired, type StoredToken } from '../tasks/grant.ts';
@@ -27,13 +27,13 @@ export type TokenCheckResult =
   | { readonly kind: 'good'; readonly token: ClusterToken }
   | { readonly kind: 'unknown' | 'expired' }
   /** No leader is reachable, or this node has not caught up with it. */
-  | { readonly kind: 'unsure'; readonly why: Leadership['timeoutReason'] };
+  | { readonly kind: 'unsure'; readonly why: LeadershipTracker['timeoutReason'] };
 
 interface TokenAuthenticatorOptions {
   readonly meta: () => StateMeta;
   /** The cluster clock. */
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
-  readonly leadership: Pick<Leadership, 'timeoutReason'>;
+  readonly leadership: Pick<LeadershipTracker, 'timeoutReason'>;
   readonly lease: Pick<SendLease, 'renewIfNeeded' | 'acquire'>;
   /** Resolves when this node has applied everything that was acknowledged before the call. */
   readonly confirm: () => Promise<boolean>;

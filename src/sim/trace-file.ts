@@ -4,19 +4,19 @@ import type { Effect, Input } from '../raft/ports.ts';
 import { step } from '../raft/step.ts';
 import type { LogIndex } from '../raft/types.ts';
 import {
-  type NoteLine,
-  type StepLine,
+  type NoteRecord,
+  type StepRecord,
   TRACE_FORMAT,
   TRACE_VERSION,
   type TraceHeader,
-  type TransitionLine,
+  type TransitionRecord,
 } from '../trace/format.ts';
-import { sanitizeTraceLine, stripEntryData } from '../trace/sanitize-line.ts';
-import { isIdleStep, type ObservedStep, toStepLine } from '../trace/step-line.ts';
+import { sanitizeTraceRecord, stripEntryData } from '../trace/sanitize-line.ts';
+import { isIdleStep, type ObservedStep, toStepRecord } from '../trace/step-line.ts';
 
 /** A source of trace lines, such as the tracer of a full node. */
 export interface TraceLineSource {
-  onRecord: ((line: StepLine | TransitionLine) => void) | null;
+  onRecord: ((line: StepRecord | TransitionRecord) => void) | null;
   setEnabled(on: boolean): void;
 }
 
@@ -39,12 +39,12 @@ export interface TraceFile {
 export function createTraceFile(write: (line: object) => void): TraceFile {
   let lines = 0;
   const written = new Set<string>();
-  const writeLine = (line: NoteLine | StepLine | TransitionLine): void => {
+  const writeLine = (line: NoteRecord | StepRecord | TransitionRecord): void => {
     lines += 1;
     write({ ...line, line: lines });
   };
   /** Entry data is the same on all nodes, so it is written only once. */
-  const stripRepeatedData = (line: StepLine | TransitionLine): StepLine | TransitionLine => {
+  const stripRepeatedData = (line: StepRecord | TransitionRecord): StepRecord | TransitionRecord => {
     if (line.what !== 'step' || line.wrote === undefined) return line;
     const wrote = line.wrote.map((entry) => {
       const key = `${entry.index}/${entry.term}`;
@@ -78,7 +78,7 @@ export function createTraceFile(write: (line: object) => void): TraceFile {
     },
     attach(source, worldMs) {
       source.onRecord = (line) =>
-        writeLine({ ...sanitizeTraceLine(stripRepeatedData(line)), atMs: roundToMicroseconds(worldMs()) });
+        writeLine({ ...sanitizeTraceRecord(stripRepeatedData(line)), atMs: roundToMicroseconds(worldMs()) });
       source.setEnabled(true);
     },
     end() {
@@ -104,7 +104,7 @@ export function createStepTracer(file: TraceFile, node: string, worldMs: () => n
       // The first line is always written, because it records the initial state.
       if (line === 1 || !isIdleStep(observed)) {
         line += 1;
-        source.onRecord?.(toStepLine(observed));
+        source.onRecord?.(toStepRecord(observed));
       }
       return effects;
     },

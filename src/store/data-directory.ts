@@ -4,14 +4,14 @@ import { resolve } from 'node:path';
 import type { ClusterId, Configuration, Incarnation, InstanceId, NodeId } from '../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from './checksummed-json.ts';
 import { makeDirectoryDurably, writeFileDurably } from './durable-file.ts';
-import { checkAccess, lockDirectory } from './exclusive-lock.ts';
+import { assertDirectoryAccess, lockDirectory } from './exclusive-lock.ts';
 import { StorageRefused } from './log/log-store.ts';
-import { newerFormatError, STORE_FORMAT, storeFormatFor } from './store-format.ts';
+import { newerFormatError, STORE_FORMAT_VERSION, selectStoreFormatVersion } from './store-format.ts';
 import { groupPaths, identityPaths } from './store-layout.ts';
 
 const ID_BYTES = 12;
 
-export interface Identity {
+export interface NodeIdentity {
   readonly clusterId: ClusterId;
   readonly nodeId: NodeId;
   /**
@@ -31,7 +31,7 @@ export interface Identity {
   readonly aloneFrom?: Incarnation;
 }
 
-export interface IdentityRecord extends Identity {
+export interface IdentityRecord extends NodeIdentity {
   /** The store format version, which never decreases (see `store-format.ts`). */
   readonly format: number;
   /** Once this is true, a missing log means that the log was lost, not that the directory is new. */
@@ -47,7 +47,7 @@ export interface IdentityRecord extends Identity {
 
 export interface DataDirectory {
   readonly path: string;
-  readonly identity: Identity;
+  readonly identity: NodeIdentity;
   readonly format: number;
   readonly logCreated: boolean;
   /** Whether `joinCluster` was called in this incarnation or an earlier one. */
@@ -117,7 +117,7 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
         writeIdentity(path, record);
       },
       raiseFormat(configuration) {
-        const format = storeFormatFor(configuration);
+        const format = selectStoreFormatVersion(configuration);
         if (format <= record.format) return;
         record = { ...record, format };
         writeIdentity(path, record);
@@ -134,9 +134,9 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
  * Returns a new identity for a node that leaves its cluster and becomes the only member of a new one. The caller must
  * persist it before the next start.
  */
-export const toSingleNodeIdentity = (identity: Identity): Identity => ({
+export const toSingleNodeIdentity = (identity: NodeIdentity): NodeIdentity => ({
   ...identity,
-  clusterId: randomId() as ClusterId,
+  clusterId: generateRandomId() as ClusterId,
   aloneFrom: (identity.incarnation + 1) as Incarnation,
 });
 
@@ -147,9 +147,9 @@ function nextIncarnationRecord(path: string, nodeId: NodeId): IdentityRecord {
   if (stored === undefined) {
     return {
       format: 1,
-      clusterId: randomId() as ClusterId,
+      clusterId: generateRandomId() as ClusterId,
       nodeId,
-      instance: randomId() as InstanceId,
+      instance: generateRandomId() as InstanceId,
       incarnation: FIRST_INCARNATION,
       logCreated: false,
     };
@@ -170,7 +170,7 @@ function nextIncarnationRecord(path: string, nodeId: NodeId): IdentityRecord {
 export function readIdentity(path: string): IdentityRecord | undefined {
   const present = identityPaths(path).filter((file) => existsSync(file));
   if (present.length === 0) {
-    checkAccess(path);
+    assertDirectoryAccess(path);
     const group = groupPaths(path);
     if (!existsSync(group.log) && !existsSync(group.guard)) return undefined;
     throw new StorageRefused(
@@ -203,8 +203,8 @@ function parseIdentity(path: string, text: string): IdentityRecord | undefined {
   const record = parseChecksummedJson(text);
   if (record === undefined) return undefined;
   const { format, clusterId, nodeId, instance, incarnation, logCreated, joined, restoring, aloneFrom } = record;
-  if (!isNonNegativeInteger(format) || format > STORE_FORMAT)
-    throw newerFormatError(resolve(path), format, STORE_FORMAT);
+  if (!isNonNegativeInteger(format) || format > STORE_FORMAT_VERSION)
+    throw newerFormatError(resolve(path), format, STORE_FORMAT_VERSION);
   if (typeof clusterId !== 'string' || typeof nodeId !== 'string' || typeof instance !== 'string') return undefined;
   if (!isNonNegativeInteger(incarnation) || typeof logCreated !== 'boolean') return undefined;
   return {
@@ -220,7 +220,7 @@ function parseIdentity(path: string, text: string): IdentityRecord | undefined {
   };
 }
 
-export const randomId = (): string => randomBytes(ID_BYTES).toString('hex');
+export const generateRandomId = (): string => randomBytes(ID_BYTES).toString('hex');
 
 export function writeIdentity(path: string, record: IdentityRecord): void {
   for (const file of identityPaths(path)) {

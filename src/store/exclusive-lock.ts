@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { StorageRefused } from './log/log-store.ts';
-import { incompatibleBinaryError } from './sqlite-support.ts';
+import { diagnoseIncompatibleBinary } from './sqlite-support.ts';
 import { lockPath } from './store-layout.ts';
 
 interface DirectoryLock {
@@ -28,9 +28,9 @@ export function lockDirectory(directory: string): DirectoryLock {
     return { release: () => database.close() };
   } catch (error) {
     if (isInUse(error)) throw directoryInUseError(directory, path, error);
-    const incompatible = incompatibleBinaryError(error);
+    const incompatible = diagnoseIncompatibleBinary(error);
     if (incompatible !== null) throw incompatible;
-    checkAccess(directory);
+    assertDirectoryAccess(directory);
     throw new StorageRefused(
       'io',
       `cannot lock ${path}: ${error instanceof Error ? error.message : String(error)}`,
@@ -57,7 +57,7 @@ export function lockDirectoryReadOnly(directory: string): DirectoryLock {
   } catch (error) {
     database?.close();
     if (isInUse(error)) throw directoryInUseError(directory, path, error);
-    const incompatible = incompatibleBinaryError(error);
+    const incompatible = diagnoseIncompatibleBinary(error);
     if (incompatible !== null) throw incompatible;
     return { release: () => undefined };
   }
@@ -68,7 +68,7 @@ export function lockDirectoryReadOnly(directory: string): DirectoryLock {
  * sudo. Without this check, SQLite only reports that it cannot open the file, and files in an unsearchable directory
  * appear to be missing.
  */
-export function checkAccess(directory: string): void {
+export function assertDirectoryAccess(directory: string): void {
   for (const path of [directory, lockPath(directory)].filter((one) => existsSync(one))) {
     try {
       accessSync(path, constants.R_OK | constants.W_OK | (path === directory ? constants.X_OK : 0));

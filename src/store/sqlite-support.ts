@@ -14,7 +14,8 @@ export function detectSqliteVersion(): Result<string, StorageRefused> {
     return ok(String(version));
   } catch (error) {
     return refused(
-      incompatibleBinaryError(error) ?? new StorageRefused('io', String(error), 'Install the packages again.', error),
+      diagnoseIncompatibleBinary(error) ??
+        new StorageRefused('io', String(error), 'Install the packages again.', error),
     );
   }
 }
@@ -23,7 +24,7 @@ export function detectSqliteVersion(): Result<string, StorageRefused> {
  * Returns an error that explains why the better-sqlite3 binary is incompatible with this machine, or null if `error`
  * has another cause.
  */
-export function incompatibleBinaryError(error: unknown): StorageRefused | null {
+export function diagnoseIncompatibleBinary(error: unknown): StorageRefused | null {
   if (!(error instanceof Error) || !('code' in error)) return null;
   const isMissing = error.code === 'MODULE_NOT_FOUND' && error.message.includes('better_sqlite3.node');
   if (error.code !== 'ERR_DLOPEN_FAILED' && !isMissing) return null;
@@ -31,7 +32,7 @@ export function incompatibleBinaryError(error: unknown): StorageRefused | null {
   const cause =
     binary === undefined
       ? `does not run on this machine (${process.platform} ${process.arch}): ${error.message.split('\n')[0]}`
-      : `needs glibc ${requiredGlibcVersion(binary)}, and this machine has ${installedGlibcVersion()}`;
+      : `needs glibc ${readRequiredGlibcVersion(binary)}, and this machine has ${installedGlibcVersion()}`;
   const folder = dirname(fileURLToPath(import.meta.resolve('better-sqlite3/package.json')));
   return new StorageRefused(
     'unfit_binary',
@@ -44,7 +45,7 @@ export function incompatibleBinaryError(error: unknown): StorageRefused | null {
 /**
  * Returns the newest glibc version that the binary requires. The dynamic loader reports only the first missing version.
  */
-export function requiredGlibcVersion(binary: string): string {
+export function readRequiredGlibcVersion(binary: string): string {
   const minors = readFileSync(binary, 'latin1').matchAll(/\bGLIBC_2\.(\d+)/g);
   return `2.${Math.max(...Array.from(minors, ([, minor]) => Number(minor)))}`;
 }

@@ -6,13 +6,13 @@ import { StorageRefused } from './log/log-store.ts';
  * every log entry version since 9, because an older xcron would otherwise start on newer state and drop the content
  * that it does not know.
  */
-export const STORE_FORMAT = 3;
+export const STORE_FORMAT_VERSION = 3;
 
 /**
  * Returns the store format for a cluster configuration. The format stays unchanged until all members are upgraded, so
  * that each member can still be downgraded.
  */
-export const storeFormatFor = ({ featureLevel = 1 }: Configuration): number => Math.max(1, featureLevel - 7);
+export const selectStoreFormatVersion = ({ featureLevel = 1 }: Configuration): number => Math.max(1, featureLevel - 7);
 
 export const NEWER_DATA_REMEDY =
   'Run the newer xcron that wrote it. The only way to downgrade is to restore the whole cluster from a backup that this version made.';

@@ -1,4 +1,4 @@
-import { type AccessScope, type ChangeCommand, type Refusal, refusal } from './command.ts';
+import { type AccessScope, type ChangeCommand, createRefusal, type Refusal } from './command.ts';
 import type { Task } from './task.ts';
 
 /**
@@ -6,7 +6,7 @@ import type { Task } from './task.ts';
  * that it decides on, because an earlier check could be stale.
  */
 
-export const accessScopeOf = ({ within, namespace }: AccessScope): AccessScope => ({
+export const pickAccessScope = ({ within, namespace }: AccessScope): AccessScope => ({
   ...(within === undefined ? {} : { within }),
   ...(namespace === undefined ? {} : { namespace }),
 });
@@ -18,13 +18,13 @@ export const isInScope = ({ definition }: Pick<Task, 'definition'>, { within, na
 /** Rejects a command outside the caller's scope. Out-of-scope tasks are reported as not found. */
 export function checkScope(command: ChangeCommand, task: Task): Refusal | null {
   const { within, taskId } = command;
-  if (!isInScope(task, command)) return refusal('task_not_found', `no task has the id ${taskId}`);
+  if (!isInScope(task, command)) return createRefusal('task_not_found', `no task has the id ${taskId}`);
   if (within === undefined || command.type !== 'UpdateTask' || command.changes.tags === undefined) return null;
   const { tags } = command.changes;
   if (tags?.some((tag) => within.includes(tag)) === true) return null;
-  return refusal('tags_refused', `must keep one of the tags of your token: ${within.join(', ')}`, '/tags');
+  return createRefusal('tags_refused', `must keep one of the tags of your token: ${within.join(', ')}`, '/tags');
 }
 
 /** Creates the refusal for a key that an out-of-scope task holds, without revealing that task. */
-export const keyTakenOutOfScope = (key: string): Refusal =>
-  refusal('key_taken', `the key ${JSON.stringify(key)} is used by a task that your token cannot access`, '/key');
+export const createOutOfScopeKeyRefusal = (key: string): Refusal =>
+  createRefusal('key_taken', `the key ${JSON.stringify(key)} is used by a task that your token cannot access`, '/key');

@@ -38,7 +38,7 @@ export function nextBackfillRun(
  * The numbers of the open runs that have started. Runs that are still queued in a backfill are excluded, because they
  * block no other run.
  */
-export const startedOpenRuns = ({ openRuns, backfills }: Task): readonly number[] =>
+export const listStartedOpenRuns = ({ openRuns, backfills }: Task): readonly number[] =>
   backfills === undefined ? openRuns : openRuns.filter((open) => !backfills.some(({ run }) => run === open));
 
 /**
@@ -48,7 +48,7 @@ export const startedOpenRuns = ({ openRuns, backfills }: Task): readonly number[
 export function mustBackfillRunWait(task: Task, { run }: Execution, nowMs: number): boolean {
   const { backfills = [], definition, nextAtMs } = task;
   if (backfills[0]?.run !== run) return true;
-  const started = startedOpenRuns(task).length;
+  const started = listStartedOpenRuns(task).length;
   if (definition.overlap === 'allow') return started >= BACKFILL_CONCURRENCY;
   return started > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
 }
@@ -86,7 +86,7 @@ export function recordBackfilledSpan(task: Task, span: DueSpan): Task {
  * After a clock steps back, due times that were scanned for a backfill come up again, and the schedule may have sent
  * them since.
  */
-export const replannedAtMs = ({ records }: Task): number | null =>
+export const findLastReplanMs = ({ records }: Task): number | null =>
   records.findLast(({ type }) => type === 'TaskReplanned')?.atMs ?? null;
 
 export interface BackfillRequest {

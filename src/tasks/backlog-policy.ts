@@ -4,7 +4,7 @@ import type { DueTimesSkipped } from './event.ts';
 import type { Execution } from './execution.ts';
 import { decideExpiry } from './expiry.ts';
 import { MISFIRE_AFTER_MS, OUTAGE_FAILS_RUN_AFTER_MS, OUTAGE_WAIT_MAX_MS } from './limits.ts';
-import { failureKindOf } from './outage.ts';
+import { classifyTargetFailure } from './outage.ts';
 import { findOutageSkipRecord } from './recorded-outages.ts';
 import {
   hasDefaultAttempts,
@@ -72,7 +72,7 @@ export function decideSupersededRetry(
   isRouteDown: boolean,
 ): RunEndDecision | null {
   const last = execution.attempts.at(-1);
-  if (last === undefined || !isAwaitingRetry(execution) || failureKindOf(last) === null) return null;
+  if (last === undefined || !isAwaitingRetry(execution) || classifyTargetFailure(last) === null) return null;
   const keepsFailing = isRetryPaced(execution) || (isRouteDown && task.definition.overlap === 'allow');
   if (!keepsFailing || context.nowMs < supersededAtMs(task, execution, context.planner)) return null;
   const verdict = endSupersededRun(task, execution, {

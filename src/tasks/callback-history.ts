@@ -1,5 +1,5 @@
 import type { Execution } from './execution.ts';
-import { TASK_RECORDS_KEPT } from './limits.ts';
+import { TASK_HISTORY_RECORDS_MAX } from './limits.ts';
 import type { Callback, FormerCallback, Task, TaskRecord } from './task.ts';
 
 /**
@@ -54,7 +54,8 @@ export function callbackAtLastAttempt(
     sent === undefined ? atMs >= last.claimedAtMs && changed.includes('callback') : sent.version >= last.version,
   );
   const [oldest] = records;
-  const mayBeLost = oldest !== undefined && records.length >= TASK_RECORDS_KEPT && oldest.atMs >= last.claimedAtMs;
+  const mayBeLost =
+    oldest !== undefined && records.length >= TASK_HISTORY_RECORDS_MAX && oldest.atMs >= last.claimedAtMs;
   if (mayBeLost && next?.sent?.version !== last.version) return null;
   return next === undefined ? definition.callback : (next.sent?.callback ?? null);
 }

@@ -1,14 +1,14 @@
 import { ok, type Result, refused } from '../result.ts';
-import { mustBackfillRunWait, nextBackfillRun, startedOpenRuns } from './backfill.ts';
+import { listStartedOpenRuns, mustBackfillRunWait, nextBackfillRun } from './backfill.ts';
 import { firstUnexpiredDueMs, latestDueMs, nextDueMs, nextPollAtMs, type SchedulePlanner } from './due-times.ts';
 import type { StateMeta } from './entities.ts';
 import type { LogDecision, Precondition } from './entry.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type { ClaimHolder, ExecutionClaimed, TaskEvent } from './event.ts';
-import { type Attempt, type Execution, scheduledExecutionId } from './execution.ts';
-import { MISFIRE_AFTER_MS, MISFIRE_MAX_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MAX_MS } from './limits.ts';
+import { type Attempt, type Execution, formatScheduledExecutionId } from './execution.ts';
+import { MISFIRE_AFTER_MS, MISFIRE_RUNS_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MISFIRE_AFTER_MS } from './limits.ts';
 import { createBackfillRunEvent } from './manual-runs.ts';
-import { mayBePreclaimed, unsentReasonOf } from './preclaim.ts';
+import { findUnsentReason, mayBePreclaimed } from './preclaim.ts';
 import type { SkipReason, Task } from './task.ts';
 
 /**
@@ -62,7 +62,7 @@ export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDeci
   const { taskId, version, nextAtMs: dueAtMs } = task;
   if (task.state !== 'scheduled' || dueAtMs === null || dueAtMs > nowMs) return null;
   const { awaySinceMs } = context;
-  const isBusy = task.definition.overlap === 'skip' && startedOpenRuns(task).length > 0;
+  const isBusy = task.definition.overlap === 'skip' && listStartedOpenRuns(task).length > 0;
   const throughMs = isBusy ? nowMs : misfireSkipThroughMs(task, dueAtMs, context);
   if (throughMs === null) return null;
   const cause = buildSkipCause(isBusy ? 'overlap' : awaySinceMs === undefined ? 'no_sender' : 'target_down', context);
@@ -122,7 +122,7 @@ function isPastScheduleEnd({ definition: { schedule } }: Task, dueAtMs: number, 
  */
 export function postponedUntilMs(task: Task, execution: Execution | undefined, context: MisfireContext): number | null {
   const hasStarted =
-    execution !== undefined && (unsentReasonOf(execution) === null || execution.revivedAtMs !== undefined);
+    execution !== undefined && (findUnsentReason(execution) === null || execution.revivedAtMs !== undefined);
   const dueAtMs = execution === undefined ? task.nextAtMs : execution.scheduledAtMs;
   if (task.state !== 'scheduled' || hasStarted || dueAtMs === null || !wasMissed(dueAtMs, context)) return null;
   return context.planner.offUntilMs(task.definition.schedule, context.nowMs);
@@ -191,7 +191,7 @@ function isSupersededByLaterMisfires(
 ): boolean {
   if ((context.level ?? 0) < FEATURE_LEVELS.preclaimState || !wasMissed(dueAtMs, context)) return false;
   if (attempts.some(({ claimedAtMs }) => claimedAtMs >= dueAtMs)) return false;
-  const { misfire, misfireMax = MISFIRE_MAX_DEFAULT } = task.definition;
+  const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT } = task.definition;
   let laterMs: number | null = dueAtMs;
   for (let wanted = misfire === 'all' ? misfireMax : 1; wanted > 0; wanted -= 1) {
     laterMs = nextDueMs(task, laterMs, context.planner);
@@ -206,7 +206,7 @@ function isSupersededByLaterMisfires(
  */
 export function decideSkipMissedRun(task: Task, execution: Execution, context: MisfireContext): LogDecision | null {
   const { taskId, run, scheduledAtMs, attempts } = execution;
-  const why = unsentReasonOf(execution);
+  const why = findUnsentReason(execution);
   // The run already counts towards `maxRuns`, so skipping it would end the task with too few runs.
   if (task.definition.maxRuns !== undefined && !isPastScheduleEnd(task, scheduledAtMs, context)) return null;
   // A run that was retried manually in the meantime is never skipped.
@@ -238,7 +238,7 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
   if (task.state !== 'scheduled' || dueAtMs === null || (nextPollAtMs(task) ?? dueAtMs) > dueByMs)
     return refused('not-due');
   const { overlap, maxRuns } = definition;
-  const started = startedOpenRuns(task);
+  const started = listStartedOpenRuns(task);
   const mustWait = (overlap === 'skip' || overlap === 'queue') && started.length > 0;
   if (mustWait || openRuns.length >= OPEN_RUNS_MAX) return refused('busy');
   const scheduledAtMs = context.isContinuation === true ? dueAtMs : firstDueTimeToSend(task, dueAtMs, context);
@@ -248,7 +248,7 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
     type: 'ExecutionClaimed',
     taskId,
     run,
-    executionId: scheduledExecutionId(taskId, scheduledAtMs),
+    executionId: formatScheduledExecutionId(taskId, scheduledAtMs),
     scheduledAtMs,
     nextAtMs: isLast ? null : nextDueMs(task, scheduledAtMs, planner),
     attempt: 1,
@@ -284,14 +284,14 @@ function firstDueTimeToSend(
   { nowMs, planner, waitedSinceMs = nowMs }: ClaimContext,
 ): number {
   const dueAtMs = firstUnexpiredDueMs(task, knownMs, nowMs, planner);
-  const { misfire, misfireMax = MISFIRE_MAX_DEFAULT, overlap, limit } = task.definition;
+  const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT, overlap, limit } = task.definition;
   // Due times that waited for an earlier run are coalesced into the latest one.
   if (overlap === 'queue') return latestDueMs(task, dueAtMs, nowMs, planner);
   // A due time that is at most MISFIRE_AFTER_MS late is not a misfire, so all of those are sent in order. The same
-  // holds for a due time that only waited for a slot, up to SLOT_WAIT_MAX_MS. Tasks with a limit are exempt from that,
+  // holds for a due time that only waited for a slot, up to SLOT_WAIT_MISFIRE_AFTER_MS. Tasks with a limit are exempt from that,
   // because they wait all the time and should not run that late.
   const missedBeforeMs = overlap === 'allow' && limit === undefined ? Math.min(waitedSinceMs, nowMs) : nowMs;
-  const oldestSendableMs = Math.max(missedBeforeMs - MISFIRE_AFTER_MS, nowMs - SLOT_WAIT_MAX_MS);
+  const oldestSendableMs = Math.max(missedBeforeMs - MISFIRE_AFTER_MS, nowMs - SLOT_WAIT_MISFIRE_AFTER_MS);
   if (dueAtMs >= oldestSendableMs) return dueAtMs;
   const latestMs = latestDueMs(task, dueAtMs, oldestSendableMs - 1, planner);
   return misfire === 'all' ? nthNewestDueMs(task, dueAtMs, latestMs, misfireMax, planner) : latestMs;

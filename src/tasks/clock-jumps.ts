@@ -1,5 +1,5 @@
 import type { ClockJump, StateMeta } from './entities.ts';
-import { CLOCK_JUMPS_KEPT, DEAD_LETTER_RETENTION_MS } from './limits.ts';
+import { DEAD_LETTER_RETENTION_MS, RECORDED_CLOCK_JUMPS_MAX } from './limits.ts';
 
 /** Tracks clock steps in the replicated state, both those of a wrong clock and those that correct one. */
 
@@ -37,7 +37,7 @@ export function recordClockJump(meta: StateMeta, { fromMs, toMs }: ClockJump): S
 function pruneJumps(leaps: readonly ClockJump[], nowMs: number): Pick<StateMeta, 'leaps'> {
   const oldestMs = ageCutoffMs(nowMs, DEAD_LETTER_RETENTION_MS, leaps);
   const relevant = leaps.filter(({ toMs }) => toMs > oldestMs);
-  if (relevant.length > CLOCK_JUMPS_KEPT) {
+  if (relevant.length > RECORDED_CLOCK_JUMPS_MAX) {
     const lengthOf = (leap: ClockJump): number => leap.toMs - leap.fromMs;
     relevant.splice(relevant.indexOf(relevant.reduce((a, b) => (lengthOf(b) < lengthOf(a) ? b : a))), 1);
   }

@@ -1,4 +1,4 @@
-import { type PutTask, type Refusal, type RequestConditions, refusal } from './command.ts';
+import { createRefusal, type PutTask, type Refusal, type RequestConditions } from './command.ts';
 import type { Task } from './task.ts';
 
 /**
@@ -25,7 +25,7 @@ const matchesAny = (versions: NonNullable<RequestConditions['match']>, task: Tas
     versions.some(({ taskId = task.taskId, version }) => taskId === task.taskId && version === task.version));
 
 const createMismatchRefusal = (task: Task | undefined): Refusal =>
-  refusal(
+  createRefusal(
     'version_mismatch',
     task === undefined
       ? 'no task has this key'

@@ -1,5 +1,5 @@
 import type { Result } from '../result.ts';
-import type { Schedule, ScheduleContext, ScheduleRefusal } from '../schedule/types.ts';
+import type { Schedule, ScheduleParseContext, ScheduleRefusal } from '../schedule/types.ts';
 import type { Execution } from './execution.ts';
 import type { DueSpan, Task, TaskRecord } from './task.ts';
 
@@ -38,7 +38,7 @@ export function nextDueMs(task: SchedulableTask, afterMs: number, planner: Sched
  * Returns the due times that the current schedule has sent or that a client has skipped. A calendar change may later
  * move those runs to another day.
  */
-export function usedDueTimes({ lastScheduledAtMs, sentEarly = [], records }: Task): readonly number[] {
+export function listConsumedDueTimes({ lastScheduledAtMs, sentEarly = [], records }: Task): readonly number[] {
   const changesDueTimes = ({ before, changed = [] }: TaskRecord): boolean =>
     before !== undefined || changed.includes('otherwise') || changed.includes('workdays');
   const changedAtMs = records.findLast(changesDueTimes)?.atMs ?? 0;
@@ -47,7 +47,7 @@ export function usedDueTimes({ lastScheduledAtMs, sentEarly = [], records }: Tas
 }
 
 /** Returns the first due time after `afterMs` that is not one of the `used` runs moved to another day. */
-export function nextUnusedDueMs(
+export function nextUnconsumedDueMs(
   task: SchedulableTask,
   used: readonly number[],
   afterMs: number,
@@ -88,7 +88,10 @@ export function restrictToCurrentSchedule(task: Task): Task {
   // A clock correction since then has already decided what is due, and has corrected the time of the change.
   const isCorrected = records.slice(last + 1).some(({ type, atMs }) => type === 'TaskReplanned' && atMs === throughMs);
   if (isCorrected || (openRuns.length === 0 && (nextAtMs ?? throughMs) >= throughMs)) return task;
-  return { ...task, sentEarly: [{ fromMs: 0, throughMs }, ...(pruneSentEarly(sentEarly, throughMs).sentEarly ?? [])] };
+  return {
+    ...task,
+    sentEarly: [{ fromMs: 0, throughMs }, ...(pruneSentEarlySpans(sentEarly, throughMs).sentEarly ?? [])],
+  };
 }
 
 /**
@@ -126,7 +129,7 @@ export const nextDueExpiresAtMs = (
  * Returns the `sentEarly` spans that end after `ms`. The field is omitted if there are none, so that equal tasks have
  * the same form (invariant I4).
  */
-export function pruneSentEarly(spans: readonly DueSpan[] | undefined, ms: number): Pick<Task, 'sentEarly'> {
+export function pruneSentEarlySpans(spans: readonly DueSpan[] | undefined, ms: number): Pick<Task, 'sentEarly'> {
   const remaining = spans?.filter(({ throughMs }) => throughMs > ms) ?? [];
   return remaining.length === 0 ? {} : { sentEarly: remaining };
 }
@@ -138,7 +141,7 @@ export function pruneSentEarly(spans: readonly DueSpan[] | undefined, ms: number
 export interface SchedulePlanner {
   /** The version of the time zone database in use. */
   readonly tzdata: string;
-  parse(format: string, context: ScheduleContext): Result<Schedule, ScheduleRefusal>;
+  parse(format: string, context: ScheduleParseContext): Result<Schedule, ScheduleRefusal>;
   /** The first fire after `afterMs`. */
   nextFireMs(schedule: Schedule, afterMs: number): number | null;
   /** The last fire up to and including `throughMs`. `knownFireMs` is any fire at or before `throughMs`. */

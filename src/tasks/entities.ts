@@ -66,7 +66,7 @@ export interface StateMeta {
   readonly tokens?: Readonly<Record<string, StoredToken>>;
   /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
   readonly drained?: readonly string[];
-  /** The audit log of admin operations, newest last. At most OPERATIONS_KEPT are retained. */
+  /** The audit log of admin operations, newest last. At most AUDIT_LOG_RECORDS_MAX are retained. */
   readonly operations?: readonly OperationRecord[];
   /**
    * The cluster history (elections, node starts and membership changes), newest last. Absent before the first record.
@@ -98,7 +98,7 @@ export const EMPTY_META: StateMeta = { lastTaskId: '0' as TaskId, logTimeMs: 0, 
  * entity does not exist. An implementation must throw for an entity that it has not loaded, because guessing would make
  * the nodes diverge (invariant I4).
  */
-export interface Entities {
+export interface EntityStore {
   task(taskId: TaskId): Task | undefined;
   /** Adds a new task. The entry being applied contains all of the task's data. */
   addTask(task: Task): void;

@@ -2,7 +2,7 @@ import { ok, type Result, refused } from '../result.ts';
 import type { EntryContent, LogDecision } from './entry.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated } from './event.ts';
-import { scheduledExecutionId } from './execution.ts';
+import { formatScheduledExecutionId } from './execution.ts';
 import { copyStoredFields } from './fields/stored-fields.ts';
 import { createTask } from './new-task.ts';
 import type { Callback, RetryPolicy, Task, TaskDefinition } from './task.ts';
@@ -198,7 +198,7 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
   const { taskId, run, executionId, scheduledAtMs, nextAtMs, attempt, nodeId, incarnation, instance } = claim;
   const isOfTask = due.taskId === taskId && next.taskId === taskId && known.taskId === taskId;
   if (!isOfTask || next.run !== run || due.dueAtMs !== scheduledAtMs || attempt !== 1) return null;
-  if (executionId !== scheduledExecutionId(taskId, scheduledAtMs)) return null;
+  if (executionId !== formatScheduledExecutionId(taskId, scheduledAtMs)) return null;
   const claimed: Required<CompactClaim['claimed']> = {
     taskId,
     run,
@@ -226,7 +226,7 @@ function expandClaim({ version, dueAtMs, ...claimed }: CompactClaim['claimed']):
         type: 'ExecutionClaimed',
         taskId,
         run,
-        executionId: scheduledExecutionId(taskId, dueAtMs),
+        executionId: formatScheduledExecutionId(taskId, dueAtMs),
         scheduledAtMs: dueAtMs,
         nextAtMs,
         attempt: 1,

@@ -1,14 +1,14 @@
 import { invariant, unreachable } from '../invariant.ts';
 import type { CommandId } from './command.ts';
-import type { Entities } from './entities.ts';
+import type { EntityStore } from './entities.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
 import { evolve, findOpenOperation } from './evolve.ts';
 import { hasOpenAttempt } from './execution.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
-import { outageOf } from './recorded-outages.ts';
+import { findRecordedOutage } from './recorded-outages.ts';
 import { isLaterTaskId, type TaskId } from './task.ts';
-import { rowOfTaskKey } from './task-key.ts';
+import { encodeTaskKeyRowKey } from './task-key.ts';
 
 /**
  * A conditional write: events, and the preconditions that the state must meet. Either all events are applied, or none.
@@ -36,7 +36,7 @@ export type ApplyResult = { readonly applied: true } | { readonly applied: false
 const NONE: readonly number[] = [];
 
 /** Returns the indexes of the decisions that were rejected. */
-export function rejectedIndexes(results: readonly ApplyResult[]): readonly number[] {
+export function findRejectedIndexes(results: readonly ApplyResult[]): readonly number[] {
   if (results.every(({ applied }) => applied)) return NONE;
   return results.flatMap(({ applied }, index) => (applied ? [] : [index]));
 }
@@ -44,7 +44,7 @@ export function rejectedIndexes(results: readonly ApplyResult[]): readonly numbe
 const APPLIED: ApplyResult = { applied: true };
 
 /** Applies an entry's decisions in order. Each decision sees the effects of the earlier ones (I5). */
-export function applyEntry(state: Entities, content: EntryContent): readonly ApplyResult[] {
+export function applyEntry(state: EntityStore, content: EntryContent): readonly ApplyResult[] {
   const meta = state.meta();
   const isInOrder = content.v >= FEATURE_LEVELS.clockJumps || content.atMs >= meta.logTimeMs;
   invariant(isInOrder, 'I4', `log time went back from ${meta.logTimeMs} to ${content.atMs}`);
@@ -114,7 +114,7 @@ export type Precondition =
       readonly incarnation: number;
     };
 
-function isSatisfied(precondition: Precondition, state: Entities): boolean {
+function isSatisfied(precondition: Precondition, state: EntityStore): boolean {
   switch (precondition.type) {
     case 'task-is-new':
       return isLaterTaskId(precondition.taskId, state.meta().lastTaskId);
@@ -122,12 +122,12 @@ function isSatisfied(precondition: Precondition, state: Entities): boolean {
       return state.key(precondition.key) === undefined;
     case 'task-key-is-free': {
       const { key, former } = precondition;
-      if ((state.key(rowOfTaskKey(key))?.taskId ?? null) !== former) return false;
+      if ((state.key(encodeTaskKeyRowKey(key))?.taskId ?? null) !== former) return false;
       // The task may be missing after a corrupt state was repaired.
       return former === null || state.task(former)?.finishedAtMs !== null;
     }
     case 'has-task-key':
-      return state.key(rowOfTaskKey(precondition.key))?.taskId === precondition.taskId;
+      return state.key(encodeTaskKeyRowKey(precondition.key))?.taskId === precondition.taskId;
     case 'task-exists':
       return state.task(precondition.taskId) !== undefined;
     case 'task-scheduled':
@@ -176,7 +176,7 @@ function isSatisfied(precondition: Precondition, state: Entities): boolean {
     case 'failure-told':
       return (state.task(precondition.taskId)?.failureTold ?? state.task(precondition.taskId)?.recoveryOwed) === true;
     case 'outage-known':
-      return (outageOf(state.meta(), precondition.target) !== undefined) === precondition.isKnown;
+      return (findRecordedOutage(state.meta(), precondition.target) !== undefined) === precondition.isKnown;
     case 'operation-open':
       return findOpenOperation(state.meta(), precondition.requestId) !== undefined;
     case 'incarnation-is-new': {
@@ -200,7 +200,7 @@ export type EntityRef =
   | { readonly kind: 'key'; readonly key: string };
 
 /** An execution is always used together with its task. */
-export const refsOfRun = (taskId: TaskId, run: number): readonly EntityRef[] => [
+export const buildRunEntityRefs = (taskId: TaskId, run: number): readonly EntityRef[] => [
   { kind: 'task', taskId },
   { kind: 'execution', taskId, run },
 ];
@@ -212,30 +212,31 @@ type RunPrecondition = Extract<
 const isRunPrecondition = (one: Precondition): one is RunPrecondition =>
   one.type === 'attempt-due' || one.type === 'attempt-open' || one.type === 'job-open' || one.type === 'run-failed';
 
-export function entityRefsOf(content: EntryContent): readonly EntityRef[] {
+export function collectEntityRefs(content: EntryContent): readonly EntityRef[] {
   const refs: EntityRef[] = [];
   for (const decision of content.pairs) {
     for (const requirement of decision.requires) {
       if (requirement.type === 'key-is-free') refs.push({ kind: 'key', key: requirement.key });
       else if (requirement.type === 'task-key-is-free') {
         const { key, former } = requirement;
-        refs.push({ kind: 'key', key: rowOfTaskKey(key) });
+        refs.push({ kind: 'key', key: encodeTaskKeyRowKey(key) });
         if (former !== null) refs.push({ kind: 'task', taskId: former });
-      } else if (requirement.type === 'has-task-key') refs.push({ kind: 'key', key: rowOfTaskKey(requirement.key) });
+      } else if (requirement.type === 'has-task-key')
+        refs.push({ kind: 'key', key: encodeTaskKeyRowKey(requirement.key) });
       else if (isRunPrecondition(requirement)) {
         const { taskId, run } = requirement;
-        refs.push(...refsOfRun(taskId, run));
+        refs.push(...buildRunEntityRefs(taskId, run));
       } else if ('taskId' in requirement && requirement.type !== 'task-is-new') {
         refs.push({ kind: 'task', taskId: requirement.taskId });
       }
     }
     for (const event of decision.events) {
       if (event.type === 'TaskReplanned')
-        refs.push(...(event.setRight?.runs ?? []).flatMap((run) => refsOfRun(event.taskId, run)));
+        refs.push(...(event.setRight?.runs ?? []).flatMap((run) => buildRunEntityRefs(event.taskId, run)));
       if (event.type === 'ExecutionsWithdrawn' || event.type === 'RunsReplaced')
-        refs.push(...event.runs.flatMap((run) => refsOfRun(event.taskId, run)));
+        refs.push(...event.runs.flatMap((run) => buildRunEntityRefs(event.taskId, run)));
       // The run may not have started, but consumers of the log still look it up.
-      if (event.type === 'SuccessMissed') refs.push(...refsOfRun(event.taskId, event.run));
+      if (event.type === 'SuccessMissed') refs.push(...buildRunEntityRefs(event.taskId, event.run));
       if (event.type === 'TaskCancelled') refs.push({ kind: 'open-executions', taskId: event.taskId });
     }
   }

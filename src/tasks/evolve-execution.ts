@@ -10,7 +10,7 @@ import type {
 } from './event.ts';
 import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState } from './execution.ts';
 import { transitionExecution } from './lifecycle.ts';
-import { ATTEMPTS_KEPT, LATE_AFTER_MS } from './limits.ts';
+import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from './limits.ts';
 import { isUnsentPreclaim } from './preclaim.ts';
 import type { Task } from './task.ts';
 
@@ -113,7 +113,7 @@ export function claimAttempt(
     delete draft.backfill;
     if (isUnsentPreclaim(execution) && atMs - execution.scheduledAtMs > LATE_AFTER_MS) draft.late = true;
     draft.attempts.push(openAttempt(task, number, sender, atMs));
-    if (draft.attempts.length > ATTEMPTS_KEPT) draft.attempts.shift();
+    if (draft.attempts.length > RETAINED_ATTEMPTS_MAX) draft.attempts.shift();
   });
 }
 
@@ -163,7 +163,11 @@ export function endAttempt(
 }
 
 /** Marks the execution as running at its target, which reports the result later. */
-export function awaitJob(execution: Execution, { silentAtMs, accepted, word }: JobAwaited, atMs: number): Execution {
+export function markJobRunning(
+  execution: Execution,
+  { silentAtMs, accepted, word }: JobAwaited,
+  atMs: number,
+): Execution {
   return produce(execution, (draft) => {
     draft.state = transitionExecution(execution.state, 'AWAIT');
     draft.nextAttemptAtMs = silentAtMs;

@@ -6,9 +6,9 @@ import { addBackfill, recordBackfilledSpan, removeBackfill } from './backfill.ts
 import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from './callback-history.ts';
 import { recordClockJump } from './clock-jumps.ts';
 import type { ClusterRecord } from './cluster-history.ts';
-import { type CommandId, commandResultKey } from './command.ts';
-import { pruneSentEarly } from './due-times.ts';
-import type { Entities, IdempotencyRecord, StateMeta } from './entities.ts';
+import { type CommandId, formatCommandResultKey } from './command.ts';
+import { pruneSentEarlySpans } from './due-times.ts';
+import type { EntityStore, IdempotencyRecord, StateMeta } from './entities.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type {
   DueTimesSkipped,
@@ -21,13 +21,13 @@ import type {
   TaskUpdated,
 } from './event.ts';
 import {
-  awaitJob,
   beginExecution,
   claimAttempt,
   closeExecution,
   correctExecutionTimes,
   endAttempt,
   isEnded,
+  markJobRunning,
   markPreclaimDue,
   requestExecution,
   requeueExecution,
@@ -36,11 +36,11 @@ import {
 import type { Execution } from './execution.ts';
 import { canTransitionTask, transitionTask } from './lifecycle.ts';
 import {
-  CLUSTER_RECORDS_KEPT,
+  AUDIT_LOG_RECORDS_MAX,
+  CLUSTER_HISTORY_RECORDS_MAX,
   COMMAND_RESULT_RETENTION_MS,
   IDEMPOTENCY_KEY_RETENTION_MS,
-  OPERATIONS_KEPT,
-  TASK_RECORDS_KEPT,
+  TASK_HISTORY_RECORDS_MAX,
 } from './limits.ts';
 import { storeSuccessDeadline } from './monitored-tasks.ts';
 import {
@@ -50,19 +50,19 @@ import {
   setNamedLimit,
   setTargetSettings,
 } from './named-limits.ts';
-import { namespacedKeyOf } from './namespaced-key.ts';
+import { getNamespacedKey } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
 import type { OperationRecord } from './operation.ts';
 import { applyTargetChanges, findOutageSkipRecord, recordBacklogNotified } from './recorded-outages.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
-import { assignTaskKey, rowOfTaskKey, savePurgedRunCount } from './task-key.ts';
+import { assignTaskKey, encodeTaskKeyRowKey, savePurgedRunCount } from './task-key.ts';
 import { setToken } from './tokens.ts';
 
 /**
  * Applies one event to the state. The result depends only on the arguments, not on a clock, randomness or time zones
  * (invariant I3). It is called once per event, in log order (invariant I4). `version` is the entry version.
  */
-export function evolve(state: Entities, event: TaskEvent, by: string, atMs: number, version: number): void {
+export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: number, version: number): void {
   switch (event.type) {
     case 'TaskCreated': {
       state.addTask(createTask(event, by, atMs));
@@ -70,17 +70,17 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       if (event.idempotency !== undefined) {
         state.putKey({ ...event.idempotency, taskId: event.taskId, expiresAtMs: atMs + IDEMPOTENCY_KEY_RETENTION_MS });
       }
-      const key = namespacedKeyOf(event.definition);
+      const key = getNamespacedKey(event.definition);
       if (key !== null) assignTaskKey(state, key, event.taskId);
       return;
     }
     case 'TaskUpdated': {
       const { taskId, definition, nextAtMs, changed, keepsSent } = event;
       const task = requireTask(state, taskId);
-      const [key, before] = [namespacedKeyOf(definition), namespacedKeyOf(task.definition)];
+      const [key, before] = [getNamespacedKey(definition), getNamespacedKey(task.definition)];
       if (key !== before) {
         // An updated task always holds its key. For a completed task, a precondition guarantees that.
-        if (before !== null) state.removeKey(rowOfTaskKey(before));
+        if (before !== null) state.removeKey(encodeTaskKeyRowKey(before));
         if (key !== null) assignTaskKey(state, key, taskId);
       }
       const isReopened = task.finishedAtMs !== null && nextAtMs !== null;
@@ -123,7 +123,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       assertNextRun(task, event.run);
       state.putExecution(requestExecution(task, event, atMs));
       const { run, backfill, idempotency } = event;
-      const opened = openRun(task, run, null);
+      const opened = addOpenRun(task, run, null);
       state.putTask(backfill === undefined ? opened : addBackfill(opened, run, backfill.scheduledAtMs, backfill));
       if (idempotency !== undefined)
         state.putKey({ ...idempotency, taskId: task.taskId, expiresAtMs: atMs + IDEMPOTENCY_KEY_RETENTION_MS });
@@ -151,7 +151,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       return;
     case 'SuccessMissed': {
       const task = requireTask(state, event.taskId);
-      const records = [...taskHistoryOf(task), { atMs, type: event.type, by }].slice(-TASK_RECORDS_KEPT);
+      const records = [...buildTaskHistory(task), { atMs, type: event.type, by }].slice(-TASK_HISTORY_RECORDS_MAX);
       state.putTask({ ...task, records, ...(event.isTold === true ? { failureTold: true } : {}) });
       return;
     }
@@ -169,7 +169,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       const task = requireTask(state, event.taskId);
       assertNextRun(task, event.run);
       state.putExecution(beginExecution(task, { ...event, sender: event, atMs }, version), true);
-      state.putTask(openRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs));
+      state.putTask(addOpenRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs));
       return;
     }
     case 'ExecutionFellDue':
@@ -206,7 +206,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
       if (event.isTold === true) state.putTask({ ...requireTask(state, event.taskId), failureTold: true });
       return;
     case 'JobAwaited':
-      state.putExecution(awaitJob(requireRun(state, event.taskId, event.run), event, atMs));
+      state.putExecution(markJobRunning(requireRun(state, event.taskId, event.run), event, atMs));
       return;
     case 'AttemptLost':
       state.putExecution(
@@ -371,7 +371,7 @@ export function evolve(state: Entities, event: TaskEvent, by: string, atMs: numb
 const NO_TASK = '0' as TaskId;
 
 function storeCommandResult(
-  state: Entities,
+  state: EntityStore,
   commandId: CommandId,
   taskId: TaskId,
   atMs: number,
@@ -380,11 +380,11 @@ function storeCommandResult(
   const expiresAtMs = atMs + COMMAND_RESULT_RETENTION_MS;
   // Only clients' idempotency keys need a fingerprint, so the field can store the version here.
   const fingerprint = version === undefined ? '' : String(version);
-  state.putKey({ key: commandResultKey(commandId), fingerprint, taskId, expiresAtMs });
+  state.putKey({ key: formatCommandResultKey(commandId), fingerprint, taskId, expiresAtMs });
 }
 
 /** Returns the task version that a stored command result created, or null if no version was stored. */
-export const resultVersionOf = ({ fingerprint }: IdempotencyRecord): number | null =>
+export const parseResultTaskVersion = ({ fingerprint }: IdempotencyRecord): number | null =>
   fingerprint === '' ? null : Number(fingerprint);
 
 /**
@@ -405,32 +405,32 @@ function assertNextRun(task: Task, run: number): void {
  * Records the time of the last success. Recurring callbacks pass it to the target, which can then process only newer
  * data.
  */
-function recordSuccess(state: Entities, { taskId, startedAtMs }: ExecutionSucceeded): void {
+function recordSuccess(state: EntityStore, { taskId, startedAtMs }: ExecutionSucceeded): void {
   const task = requireTask(state, taskId);
   if (task.definition.schedule.kind === 'once' || startedAtMs <= (task.lastSuccessMs ?? 0)) return;
   state.putTask({ ...task, lastSuccessMs: startedAtMs });
 }
 
-function clearFailureNotified(state: Entities, taskId: TaskId, recoveryOwed: boolean): void {
+function clearFailureNotified(state: EntityStore, taskId: TaskId, recoveryOwed: boolean): void {
   const task = requireTask(state, taskId);
   if (task.failureTold === undefined && task.recoveryOwed === undefined) return;
   const { failureTold: _, recoveryOwed: _owed, ...rest } = task;
   state.putTask(recoveryOwed ? { ...rest, recoveryOwed } : rest);
 }
 
-function endRun(state: Entities, execution: Execution, atMs: number, version: number): void {
+function endRun(state: EntityStore, execution: Execution, atMs: number, version: number): void {
   invariant(isEnded(execution), 'I7', `run ${execution.run} of task ${execution.taskId} has not ended`);
   state.putExecution(execution);
   state.putTask(closeRun(requireTask(state, execution.taskId), execution.run, atMs, version));
 }
 
-function requireTask(state: Entities, taskId: TaskId): Task {
+function requireTask(state: EntityStore, taskId: TaskId): Task {
   const task = state.task(taskId);
   invariant(task !== undefined, 'I4', `an event names task ${taskId}, which does not exist`);
   return task;
 }
 
-function requireRun(state: Entities, taskId: TaskId, run: number): Execution {
+function requireRun(state: EntityStore, taskId: TaskId, run: number): Execution {
   const execution = state.execution(taskId, run);
   invariant(execution !== undefined, 'I4', `an event names run ${run} of task ${taskId}, which does not exist`);
   return execution;
@@ -448,10 +448,10 @@ const createCompletionRecord = (atMs: number): TaskRecord => ({ atMs, type: 'Tas
  * Returns the task's history. The completion record is synthesized here, and is only stored if the task runs again.
  * Otherwise the last run of every task would rewrite its whole definition.
  */
-export function taskHistoryOf({ state, finishedAtMs, records }: Task): readonly TaskRecord[] {
+export function buildTaskHistory({ state, finishedAtMs, records }: Task): readonly TaskRecord[] {
   if (state !== 'completed' || finishedAtMs === null) return records;
   const isStored = records.some(({ type, atMs }) => type === 'TaskCompleted' && atMs === finishedAtMs);
-  return isStored ? records : [...records, createCompletionRecord(finishedAtMs)].slice(-TASK_RECORDS_KEPT);
+  return isStored ? records : [...records, createCompletionRecord(finishedAtMs)].slice(-TASK_HISTORY_RECORDS_MAX);
 }
 
 /** Applies a client command to a task: performs the transition, increments the version, and adds a history record. */
@@ -488,7 +488,7 @@ export function applyTaskCommand(
     version: task.version + 1,
     updatedAtMs: atMs,
     nextAtMs,
-    records: trimCallbackHistory([...earlier, record].slice(-TASK_RECORDS_KEPT)),
+    records: trimCallbackHistory([...earlier, record].slice(-TASK_HISTORY_RECORDS_MAX)),
   };
   if (transition !== 'CANCEL') return updated;
   const { backfills: _backfills, ...rest } = updated;
@@ -510,7 +510,7 @@ function previousScheduleFields(old: Schedule, next: Schedule): Pick<TaskRecord,
  * Adds an open run to the task. `passedMs` is the time up to which no due time can come up again. For a preclaimed run,
  * it is earlier than the run's due time.
  */
-export function openRun(
+export function addOpenRun(
   task: Task,
   run: number,
   taken: { scheduledAtMs: number; nextAtMs: number | null } | null,
@@ -521,7 +521,7 @@ export function openRun(
     state: transitionTask(task.state, 'FIRE'),
     runCount: run,
     openRuns: [...task.openRuns, run],
-    records: taskHistoryOf(task),
+    records: buildTaskHistory(task),
     // A finished task that runs again is unfinished until that run ends.
     finishedAtMs: null,
   };
@@ -530,7 +530,7 @@ export function openRun(
   const fired = { ...opened, ...counted, lastScheduledAtMs: taken.scheduledAtMs, nextAtMs: taken.nextAtMs };
   if ((fired.sentEarly ?? fired.putOff) === undefined) return fired;
   const { sentEarly, putOff: _, ...rest } = fired;
-  return { ...rest, ...pruneSentEarly(sentEarly, Math.min(taken.scheduledAtMs, passedMs)) };
+  return { ...rest, ...pruneSentEarlySpans(sentEarly, Math.min(taken.scheduledAtMs, passedMs)) };
 }
 
 /** Reopens a run that had ended. Retention checks the run again afterwards. */
@@ -539,7 +539,7 @@ const reopenRun = (task: Task, run: number): Task => ({
   state: transitionTask(task.state, 'FIRE'),
   openRuns: [...task.openRuns, run].sort((one, other) => one - other),
   prunedThroughRun: Math.min(task.prunedThroughRun, run - 1),
-  records: taskHistoryOf(task),
+  records: buildTaskHistory(task),
   finishedAtMs: null,
 });
 
@@ -548,13 +548,13 @@ function replan(task: Task, { type, nextAtMs, setRight }: TaskReplanned, by: str
   const record: TaskRecord = { atMs, type, by };
   const { putOff: _, ...unchanged } = task;
   const planned: Task = { ...unchanged, nextAtMs };
-  const records = taskHistoryOf(task);
+  const records = buildTaskHistory(task);
   // A calendar change has given the finished task due times again.
   const reopened =
     setRight === undefined && task.finishedAtMs !== null && nextAtMs !== null
       ? { ...planned, state: transitionTask(task.state, 'REOPEN'), finishedAtMs: null }
       : planned;
-  if (setRight === undefined) return { ...reopened, records: [...records, record].slice(-TASK_RECORDS_KEPT) };
+  if (setRight === undefined) return { ...reopened, records: [...records, record].slice(-TASK_HISTORY_RECORDS_MAX) };
   const { takenThroughMs, sentEarly, anchorMs } = setRight;
   const { sentEarly: _early, ...rest } = anchorMs === undefined ? planned : setIntervalAnchor(planned, anchorMs);
   const clampToNow = (ms: number): number => Math.min(ms, atMs);
@@ -570,8 +570,8 @@ function replan(task: Task, { type, nextAtMs, setRight }: TaskReplanned, by: str
         .flatMap((one) => trimSkipRecord(one, takenThroughMs))
         .map((one) => ({ ...one, atMs: clampToNow(one.atMs) })),
       record,
-    ].slice(-TASK_RECORDS_KEPT),
-    ...pruneSentEarly(sentEarly, 0),
+    ].slice(-TASK_HISTORY_RECORDS_MAX),
+    ...pruneSentEarlySpans(sentEarly, 0),
   };
 }
 
@@ -604,7 +604,7 @@ function finishIfDone(task: Task, atMs: number, isStored: boolean): Task {
     ...task,
     state: transitionTask(task.state, 'FINISH'),
     finishedAtMs: atMs,
-    records: isStored ? [...task.records, createCompletionRecord(atMs)].slice(-TASK_RECORDS_KEPT) : task.records,
+    records: isStored ? [...task.records, createCompletionRecord(atMs)].slice(-TASK_HISTORY_RECORDS_MAX) : task.records,
   };
 }
 
@@ -622,7 +622,7 @@ export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atM
       throughMs: Math.max(throughMs, before?.throughMs ?? throughMs),
       ...(reason === undefined ? {} : { reason }),
     });
-    if (draft.records.length > TASK_RECORDS_KEPT) draft.records.shift();
+    if (draft.records.length > TASK_HISTORY_RECORDS_MAX) draft.records.shift();
     if (nextAtMs === undefined) return;
     draft.nextAtMs = nextAtMs;
     if (throughMs <= atMs) draft.lastScheduledAtMs = Math.max(task.lastScheduledAtMs ?? throughMs, throughMs);
@@ -676,7 +676,7 @@ function recordNodeStart(meta: StateMeta, nodeId: string, atMs: number): StateMe
  * retained, because it shows when the problem began.
  */
 function trimClusterHistory(records: readonly ClusterRecord[]): readonly ClusterRecord[] {
-  if (records.length <= CLUSTER_RECORDS_KEPT) return records;
+  if (records.length <= CLUSTER_HISTORY_RECORDS_MAX) return records;
   const groups = Map.groupBy(records, ({ type, nodeId }) => `${type} ${nodeId}`);
   const largestGroup = [...groups.values()].reduce((longest, group) =>
     group.length > longest.length ? group : longest,
@@ -688,12 +688,12 @@ function trimClusterHistory(records: readonly ClusterRecord[]): readonly Cluster
 /** The audit log in the state: requested admin operations and their outcomes. */
 
 /** Returns the newest record with this request id, because an id can be reused after some time. */
-export const operationOf = (meta: StateMeta, requestId: CommandId): OperationRecord | undefined =>
+export const findOperationRecord = (meta: StateMeta, requestId: CommandId): OperationRecord | undefined =>
   meta.operations?.findLast((record) => record.requestId === requestId);
 
 /** The operation with this id, if its outcome is not recorded yet. */
 export function findOpenOperation(meta: StateMeta, requestId: CommandId): OperationRecord | undefined {
-  const record = operationOf(meta, requestId);
+  const record = findOperationRecord(meta, requestId);
   return record?.ended === undefined ? record : undefined;
 }
 
@@ -703,7 +703,7 @@ function recordOperationRequest(
   by: string,
   atMs: number,
 ): StateMeta {
-  const operations = [...(meta.operations ?? []), { requestId, operation, by, atMs }].slice(-OPERATIONS_KEPT);
+  const operations = [...(meta.operations ?? []), { requestId, operation, by, atMs }].slice(-AUDIT_LOG_RECORDS_MAX);
   return { ...meta, operations };
 }
 

@@ -74,7 +74,7 @@ export interface Execution {
   /** Whether the execution started more than LATE_AFTER_MS after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
-  /** The newest attempts, at most ATTEMPTS_KEPT. */
+  /** The newest attempts, at most RETAINED_ATTEMPTS_MAX. */
   readonly attempts: readonly Attempt[];
   /**
    * The number of failed attempts that count for the retry policy. Attempts that were lost with a node, or never sent,
@@ -97,10 +97,11 @@ export interface Execution {
   readonly backfill?: BackfillPlan;
 }
 
-export const scheduledExecutionId = (taskId: TaskId, scheduledAtMs: number): ExecutionId =>
+export const formatScheduledExecutionId = (taskId: TaskId, scheduledAtMs: number): ExecutionId =>
   `${taskId}-${scheduledAtMs}` as ExecutionId;
 
-export const manualExecutionId = (taskId: TaskId, run: number): ExecutionId => `${taskId}-run-${run}` as ExecutionId;
+export const formatManualExecutionId = (taskId: TaskId, run: number): ExecutionId =>
+  `${taskId}-run-${run}` as ExecutionId;
 
 /** Whether a node holds a claim on the run, and is either waiting for the due time or sending the request. */
 export const hasOpenAttempt = (

@@ -1,7 +1,7 @@
 import type { Result } from '../result.ts';
 import { ok, refused } from '../result.ts';
 import type { Command, PutTask, Refusal, RequestConditions, TaskDraft } from './command.ts';
-import { refusal } from './command.ts';
+import { createRefusal } from './command.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 import { TASK_FIELD_ENTRIES } from './fields/task-fields.ts';
 import { isReceiverUrl } from './receiver.ts';
@@ -36,7 +36,7 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
   }
   if (command.type === 'RetryRun') {
     const message = 'a member of the cluster still runs a version that cannot retry a run: finish the upgrade first';
-    return refused(refusal('feature_level_too_low', message));
+    return refused(createRefusal('feature_level_too_low', message));
   }
   const isNewerCommand =
     command.type === 'SkipRun' || command.type === 'BackfillTask' || command.type === 'StopBackfill';
@@ -62,14 +62,14 @@ function draftFieldsOf(command: Command): Partial<TaskDraft> {
 }
 
 const COMMAND_REFUSED = refused(
-  refusal(
+  createRefusal(
     'feature_level_too_low',
     'a member of the cluster still runs a version that does not support this request: finish the upgrade first',
   ),
 );
 
 const NAMESPACE_REFUSED = refused(
-  refusal(
+  createRefusal(
     'feature_level_too_low',
     'a member of the cluster still runs a version without namespaces: finish the upgrade first',
   ),
@@ -77,14 +77,14 @@ const NAMESPACE_REFUSED = refused(
 
 /** An older leader would not check the token's tags. */
 const TAGS_REFUSED = refused(
-  refusal(
+  createRefusal(
     'feature_level_too_low',
     'a member of the cluster still runs a version without restricted tokens: finish the upgrade first',
   ),
 );
 
 const KEY_REFUSED = refused(
-  refusal(
+  createRefusal(
     'feature_level_too_low',
     'a member of the cluster still runs a version without task keys: finish the upgrade first',
     '/key',
@@ -133,7 +133,7 @@ function checkGatedFields(draft: Partial<TaskDraft>, level: number) {
   const [unsupported] = GATED_FEATURES.find(([, since, isUsed]) => since > level && isUsed(draft)) ?? [];
   if (unsupported === undefined) return null;
   const message = `a member of the cluster still runs a version that does not support this /${unsupported}: finish the upgrade first`;
-  return refused(refusal('feature_level_too_low', message, `/${unsupported}`));
+  return refused(createRefusal('feature_level_too_low', message, `/${unsupported}`));
 }
 
 function downgradeCallback({ callback }: Partial<TaskDraft>): Pick<Partial<TaskDraft>, 'callback'> {

@@ -2,7 +2,7 @@ import { unreachable } from '../invariant.ts';
 import type { LogDecision, Precondition } from './entry.ts';
 import type { JobAwaited } from './event.ts';
 import { type Attempt, type Execution, hasOpenAttempt, type JobProgress } from './execution.ts';
-import { DEFAULT_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from './limits.ts';
+import { DEFAULT_JOB_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from './limits.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
 import { decideRetry, type OutcomeContext } from './retry-policy.ts';
 import type { Task, TaskDefinition } from './task.ts';
@@ -23,10 +23,15 @@ export type JobOutcome =
 
 export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as const;
 
-export const jobDeadlineOf = ({ deadlineMs = DEFAULT_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
+export const getJobDeadlineMs = ({ deadlineMs = DEFAULT_JOB_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
 
 /** Decides the consequence of a job report, or of a missed report deadline. */
-export function decideJob(task: Task, execution: Execution, outcome: JobOutcome, context: OutcomeContext): LogDecision {
+export function decideJobOutcome(
+  task: Task,
+  execution: Execution,
+  outcome: JobOutcome,
+  context: OutcomeContext,
+): LogDecision {
   const { nowMs } = context;
   const { taskId, run, state } = execution;
   const lastAttempt = execution.attempts.at(-1);
@@ -41,7 +46,7 @@ export function decideJob(task: Task, execution: Execution, outcome: JobOutcome,
   if (outcome.kind === 'silent') {
     if (task.definition.delivery === 'at_most_once')
       return toDecision({ type: 'ExecutionDoubted', ...attemptRef, error: JOB_ERRORS.silent });
-    const excerpt = `no report for ${Math.round(jobDeadlineOf(task.definition) / 1_000)} s`;
+    const excerpt = `no report for ${Math.round(getJobDeadlineMs(task.definition) / 1_000)} s`;
     const measured = { ...attemptRef, ...times, status: null, error: JOB_ERRORS.silent, excerpt };
     return toDecision(decideRetry(task, execution, measured, context));
   }
@@ -82,7 +87,7 @@ export const createJobAwaited = (
   taskId,
   run,
   attempt: attempts.at(-1)?.number ?? 0,
-  silentAtMs: nowMs + jobDeadlineOf(definition),
+  silentAtMs: nowMs + getJobDeadlineMs(definition),
   ...details,
 });
 
@@ -101,7 +106,7 @@ export function decideDeadlineExtension(
   schedulingSinceMs: number,
   nowMs: number,
 ): LogDecision | null {
-  const silentAtMs = schedulingSinceMs + Math.min(jobDeadlineOf(task.definition), JOB_REPORT_GRACE_MS);
+  const silentAtMs = schedulingSinceMs + Math.min(getJobDeadlineMs(task.definition), JOB_REPORT_GRACE_MS);
   // A manually advanced clock, as in an application's tests, stops at each deadline. That is not a period without a
   // leader.
   const isManualClock = execution.nextAttemptAtMs === schedulingSinceMs;
@@ -114,7 +119,7 @@ export function decideDeadlineExtension(
 export function progressThrottleMs({ definition }: Task, execution: Execution, nowMs: number): number {
   const word = execution.state === 'running' ? execution.attempts.at(-1)?.word : undefined;
   if (word === undefined) return 0;
-  const pauseMs = Math.min(PROGRESS_INTERVAL_MAX_MS, jobDeadlineOf(definition) / 4);
+  const pauseMs = Math.min(PROGRESS_INTERVAL_MAX_MS, getJobDeadlineMs(definition) / 4);
   return Math.min(pauseMs, word.atMs + pauseMs - nowMs);
 }
 

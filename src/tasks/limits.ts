@@ -6,7 +6,7 @@
  */
 export const MISFIRE_AFTER_MS = 10_000;
 /** The misfire threshold for due times that waited for a slot at their target while there was a leader. */
-export const SLOT_WAIT_MAX_MS = 60_000;
+export const SLOT_WAIT_MISFIRE_AFTER_MS = 60_000;
 /** If a clock steps back and later forward by the same amount, within this tolerance, it was wrong in between. */
 export const CLOCK_CORRECTION_TOLERANCE_MS = 10_000;
 /**
@@ -15,11 +15,11 @@ export const CLOCK_CORRECTION_TOLERANCE_MS = 10_000;
  */
 export const CLOCK_RESTART_TOLERANCE_MS = 120_000;
 /** How many missed due times the misfire policy `all` sends by default. */
-export const MISFIRE_MAX_DEFAULT = 100;
-export const MISFIRE_MAX_UPPER_BOUND = 1_000;
+export const MISFIRE_RUNS_DEFAULT = 100;
+export const MISFIRE_RUNS_MAX = 1_000;
 export const MAX_RUNS_UPPER_BOUND = 1_000_000_000;
 /** The maximum number of days or day ranges that a task may exclude. No array in a request may be longer. */
-export const EXCEPT_ITEMS_MAX = 64;
+export const EXCLUDED_DAY_ITEMS_MAX = 64;
 /** A one-time task whose instant is at most this far in the past fires immediately. An older instant is rejected. */
 export const INSTANT_PAST_MAX_MS = 60_000;
 /** An execution that starts later than this after its due time is marked as late. */
@@ -43,27 +43,27 @@ export const BACKFILL_SPANS_MAX = 50;
 export const BACKFILLED_SPANS_MAX = 100;
 /** The maximum number of future runs per task that can be skipped manually. Each is stored until its due time. */
 export const SKIPPED_RUNS_MAX = 100;
-export const EXECUTIONS_KEPT = 50;
+export const RETAINED_EXECUTIONS_PER_TASK = 50;
 /**
- * Executions are only deleted when there are this many more than EXECUTIONS_KEPT, so that one log entry deletes several
+ * Executions are only deleted when there are this many more than RETAINED_EXECUTIONS_PER_TASK, so that one log entry deletes several
  * of them.
  */
-export const EXECUTIONS_PRUNE_SLACK = 10;
+export const EXECUTIONS_PRUNE_MARGIN = 10;
 export const DEAD_LETTER_RETENTION_MS = 30 * 86_400_000;
 export const FINISHED_TASK_RETENTION_MS = 7 * 86_400_000;
 export const IDEMPOTENCY_KEY_RETENTION_MS = 86_400_000;
 /** How long a command result is retained for retried requests. Nodes stop retrying much earlier. */
 export const COMMAND_RESULT_RETENTION_MS = 600_000;
 /** The maximum number of clock jumps that are recorded, so that they can be excluded when ages are computed. */
-export const CLOCK_JUMPS_KEPT = 32;
+export const RECORDED_CLOCK_JUMPS_MAX = 32;
 /** The number of admin operations in the audit log. The Raft log also has older operations until it is compacted. */
-export const OPERATIONS_KEPT = 100;
+export const AUDIT_LOG_RECORDS_MAX = 100;
 /** The number of records in the cluster history. Frequent elections must not fill the state. */
-export const CLUSTER_RECORDS_KEPT = 100;
+export const CLUSTER_HISTORY_RECORDS_MAX = 100;
 /** The audit log truncates a longer rejection reason. */
 export const OPERATION_REASON_CHARS_MAX = 300;
-export const ATTEMPTS_KEPT = 20;
-export const TASK_RECORDS_KEPT = 50;
+export const RETAINED_ATTEMPTS_MAX = 20;
+export const TASK_HISTORY_RECORDS_MAX = 50;
 /** The pattern for the name of a limit that tasks share. */
 export const LIMIT_NAME_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
 export const RETRY_ATTEMPTS_MAX = 100;
@@ -76,32 +76,32 @@ export const RETRY_AFTER_MAX_MS = 86_400_000;
  * so a deployment or restart of several minutes loses no run, and 98 of 100 runs survive a half-hour outage of their
  * target. Webhook services often retry for a day or more, but their long delays do not suit a schedule.
  */
-export const DEFAULT_RETRY = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 } as const;
+export const DEFAULT_RETRY_POLICY = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 } as const;
 /** The default retry policy of the first release, which stored tasks still have. */
-export const FIRST_DEFAULT_RETRY = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 } as const;
+export const FIRST_RELEASE_RETRY_POLICY = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 } as const;
 export const BACKOFF_FACTOR = 2;
 /** How many more requests a run with the default policy gets while a gateway reports its target as unavailable. */
-export const SPARE_ATTEMPTS = 32;
+export const GATEWAY_ERROR_EXTRA_ATTEMPTS = 32;
 /** How many retries follow the normal backoff before the rest is paced. */
-export const QUICK_RETRIES = 3;
+export const RETRIES_BEFORE_PACING = 3;
 /** Paced delays grow with the age of the failure plus this offset, so that the first ones are not tiny. */
-export const PACING_OFFSET_MS = 10_000;
+export const RETRY_PACING_OFFSET_MS = 10_000;
 /** How long before `give_up_after` the last paced attempt is made. */
 export const FINAL_ATTEMPT_MARGIN_MS = 5_000;
 /**
  * The time limit for one attempt, from connecting to the end of the response. This value must not change, because
  * stored tasks without a timeout rely on it.
  */
-export const DEFAULT_TIMEOUT_MS = 30_000;
-export const TIMEOUT_MIN_MS = 100;
-export const TIMEOUT_MAX_MS = 3_600_000;
+export const DEFAULT_ATTEMPT_TIMEOUT_MS = 30_000;
+export const ATTEMPT_TIMEOUT_MIN_MS = 100;
+export const ATTEMPT_TIMEOUT_MAX_MS = 3_600_000;
 /**
  * How long a target may work on a run without a report. This value must not change, because stored tasks without a
  * deadline rely on it.
  */
-export const DEFAULT_DEADLINE_MS = 3_600_000;
-export const DEADLINE_MIN_MS = 1_000;
-export const DEADLINE_MAX_MS = 30 * 86_400_000;
+export const DEFAULT_JOB_DEADLINE_MS = 3_600_000;
+export const JOB_DEADLINE_MIN_MS = 1_000;
+export const JOB_DEADLINE_MAX_MS = 30 * 86_400_000;
 /** The range for a success deadline, measured from the run's due time. */
 export const SUCCESS_DEADLINE_MIN_MS = 1_000;
 export const SUCCESS_DEADLINE_MAX_MS = 30 * 86_400_000;
@@ -120,7 +120,7 @@ export const JOB_REPORT_GRACE_MS = 60_000;
  * The retry delay after an attempt for which the sender had no free slot. Claiming it again immediately would only fill
  * the log.
  */
-export const WITHHELD_RETRY_MS = 1_000;
+export const NO_FREE_SLOT_RETRY_MS = 1_000;
 
 /** How long a one-time run waits for a target that is down before the run fails. */
 export const OUTAGE_WAIT_MAX_MS = 86_400_000;
@@ -134,4 +134,4 @@ export const OUTAGE_FAILS_RUN_AFTER_MS = 3_600_000;
 /** The maximum number of purged tasks whose run count is saved under their key. */
 export const PURGED_RUN_COUNTS_MAX = 1_000_000;
 /** The maximum number of outages in the replicated state. Further outages are known only to the leader. */
-export const OUTAGES_KEPT = 1_000;
+export const RECORDED_OUTAGES_MAX = 1_000;

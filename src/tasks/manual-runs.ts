@@ -1,19 +1,19 @@
 import { unreachable } from '../invariant.ts';
 import { ok, type Result, refused } from '../result.ts';
-import { nextBackfillRun, replannedAtMs } from './backfill.ts';
+import { findLastReplanMs, nextBackfillRun } from './backfill.ts';
 import {
   type BackfillTask,
   type ChangeCommand,
+  createRefusal,
   type ManualRunCommand,
   type Refusal,
-  refusal,
   type SkipRun,
 } from './command.ts';
 import { nextDueMs, nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
 import type { Precondition } from './entry.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
-import { type Execution, manualExecutionId, scheduledExecutionId } from './execution.ts';
+import { type Execution, formatManualExecutionId, formatScheduledExecutionId } from './execution.ts';
 import { BACKFILLED_SPANS_MAX, BACKFILLS_MAX, OPEN_RUNS_MAX, SKIPPED_RUNS_MAX } from './limits.ts';
 import { isFutureRun } from './preclaim.ts';
 import type { Task } from './task.ts';
@@ -58,7 +58,7 @@ export function decideManualRun(
   if (command.type === 'StopBackfill') return decideStopBackfill(task);
   if (task.state === 'paused')
     return refused(
-      refusal(
+      createRefusal(
         'task_paused',
         'the task is paused: resume it first, or give it a new schedule if its last due time has passed',
       ),
@@ -67,7 +67,7 @@ export function decideManualRun(
   if (command.type === 'RetryWaiting') return decideRetryWaiting(task, open, context);
   if (task.openRuns.length >= OPEN_RUNS_MAX) {
     const message = `the task has ${task.openRuns.length} unfinished runs; at most ${OPEN_RUNS_MAX} are allowed`;
-    return refused(refusal('task_busy', message));
+    return refused(createRefusal('task_busy', message));
   }
   const run = task.runCount + 1;
   switch (command.type) {
@@ -84,7 +84,7 @@ export function decideManualRun(
     }
     case 'RunTask': {
       const { own, idempotency = null, trace } = command;
-      const executionId = manualExecutionId(taskId, run);
+      const executionId = formatManualExecutionId(taskId, run);
       const optionalFields = {
         ...(own === undefined ? {} : { own }),
         ...(idempotency === null ? {} : { idempotency }),
@@ -116,7 +116,7 @@ function decideRetryWaiting(task: Task, open: readonly Execution[], { nowMs }: M
   const { taskId } = task;
   const waiting = open.filter((execution) => execution.state === 'waiting' && !isFutureRun(execution, nowMs));
   const isDue = (nextPollAtMs(task) ?? Number.POSITIVE_INFINITY) <= nowMs;
-  if (waiting.length === 0 && !isDue) return refused(refusal('run_not_failed', 'the task has no waiting runs'));
+  if (waiting.length === 0 && !isDue) return refused(createRefusal('run_not_failed', 'the task has no waiting runs'));
   const revived = waiting.map(({ run }): TaskEvent => ({ type: 'ExecutionRevived', taskId, run }));
   return ok({
     requires: waiting.map(requireStillWaiting),
@@ -133,7 +133,7 @@ function decideSkipRun(
   const { taskId, nextAtMs, sentEarly = [] } = task;
   if (sentEarly.length >= SKIPPED_RUNS_MAX)
     return refused(
-      refusal('task_busy', `${sentEarly.length} upcoming runs are already skipped: pause the task instead`),
+      createRefusal('task_busy', `${sentEarly.length} upcoming runs are already skipped: pause the task instead`),
     );
   const skipped = { type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs: dueAtMs } as const;
   const isNext: Precondition[] = nextAtMs === null ? [] : [{ type: 'task-due', taskId, dueAtMs: nextAtMs }];
@@ -153,7 +153,7 @@ function decideSkipRun(
   const shownMs = nextPollAtMs(task);
   if (nextAtMs === null || shownMs !== dueAtMs) {
     const next = shownMs === null ? 'there is none' : `it is due at ${new Date(shownMs).toISOString()}`;
-    return refused(refusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
+    return refused(createRefusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
   }
   const events = [
     { ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(restrictToCurrentSchedule(task), dueAtMs, context.planner) },
@@ -172,16 +172,16 @@ function decideBackfill(
   const taken = [...backfills, ...(again ? [] : backfilled)];
   const isTaken = taken.some((one) => spans.some((two) => one.fromMs <= two.throughMs && two.fromMs <= one.throughMs));
   const endMs = task.state === 'scheduled' ? Math.min(nowMs, (nextAtMs ?? Number.POSITIVE_INFINITY) - 1) : nowMs;
-  const isReplanned = replannedAtMs(task) !== scanReplannedAtMs;
+  const isReplanned = findLastReplanMs(task) !== scanReplannedAtMs;
   // Since the due times were scanned, another backfill was requested or the schedule changed.
   if (first === null || isTaken || isReplanned || spans.some(({ throughMs }) => throughMs > endMs))
-    return refused(refusal('version_mismatch', 'the task has changed since its due times were looked up'));
+    return refused(createRefusal('version_mismatch', 'the task has changed since its due times were looked up'));
   if (backfills.length >= BACKFILLS_MAX || backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX) {
     const message =
       backfills.length >= BACKFILLS_MAX
         ? `${backfills.length} backfills of the task are in progress; wait until one of them has finished`
         : `${backfilled.length} separate ranges of the task were backfilled; choose a range that is adjacent to one of them`;
-    return refused(refusal('task_busy', message));
+    return refused(createRefusal('task_busy', message));
   }
   const plan = { sinceMs: Math.min(sinceMs, first.scheduledAtMs), ...first, ...(again ? { again } : {}) } as const;
   // If the clock steps back before this decision is applied, the schedule may send some of these due times itself.
@@ -203,13 +203,13 @@ export function createBackfillRunEvent(
   plan: NonNullable<Extract<TaskEvent, { type: 'ExecutionRequested' }>['backfill']>,
 ): TaskEvent {
   const executionId =
-    plan.again === true ? manualExecutionId(taskId, run) : scheduledExecutionId(taskId, plan.scheduledAtMs);
+    plan.again === true ? formatManualExecutionId(taskId, run) : formatScheduledExecutionId(taskId, plan.scheduledAtMs);
   return { type: 'ExecutionRequested', taskId, run, executionId, backfill: plan };
 }
 
 function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {
   const runs = backfills.map(({ run }) => run);
-  if (runs.length === 0) return refused(refusal('version_mismatch', 'the task has no backfill in progress'));
+  if (runs.length === 0) return refused(createRefusal('version_mismatch', 'the task has no backfill in progress'));
   return ok({
     requires: [
       { type: 'executions-open', taskId, runs },

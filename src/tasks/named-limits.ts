@@ -9,7 +9,7 @@ export const CALENDARS_MAX = 200;
 export const CALENDARS_CHARS_MAX = 400_000;
 
 /** Named limits and target settings are limited in number, because all of them are stored in one row of the state. */
-export const LIMITS_MAX = 100;
+export const CONFIGURED_LIMITS_MAX = 100;
 
 /** The highest concurrency of one target, for all nodes together. Each node's `max_in_flight` still applies. */
 export const TARGET_CONCURRENCY_MAX = 10_000;

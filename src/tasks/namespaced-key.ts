@@ -9,7 +9,7 @@ export type NamespacedKey = Brand<string, 'NamespacedKey'>;
 export const toNamespacedKey = (namespace: string | null | undefined, key: string): NamespacedKey =>
   (namespace == null ? key : `${namespace}\n${key}`) as NamespacedKey;
 
-export const namespacedKeyOf = ({
+export const getNamespacedKey = ({
   namespace,
   key,
 }: {

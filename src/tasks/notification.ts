@@ -11,7 +11,7 @@ import type {
 import type { NotificationFormat } from './fields/choices.ts';
 import type { NotificationConfig } from './fields/notification-field.ts';
 import { TASK_FIELDS } from './fields/task-fields.ts';
-import { DEFAULT_RETRY } from './limits.ts';
+import { DEFAULT_RETRY_POLICY } from './limits.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from './task.ts';
 import type { EndedRun } from './unsent-runs.ts';
 
@@ -126,7 +126,7 @@ export interface BacklogAlert {
  * Returns null for a task whose due times are skipped during an outage: one of its runs fails after an hour, so no
  * separate alert is needed.
  */
-export function backlogAlertOf(definition: TaskDefinition, hasStarted: boolean): BacklogAlert | null {
+export function getBacklogAlert(definition: TaskDefinition, hasStarted: boolean): BacklogAlert | null {
   const { onFailure, schedule, misfire } = definition;
   if (
     onFailure?.waiting !== true ||
@@ -196,7 +196,7 @@ export function buildNotificationTask(
     tags: [NOTIFICATION_TAG, ...tags],
     schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
     callback: { url, method: 'POST', headers, body: JSON.stringify(format === 'chat' ? { text } : body) },
-    retry: DEFAULT_RETRY,
+    retry: DEFAULT_RETRY_POLICY,
     misfire: 'latest',
     overlap: 'allow',
     delivery: 'at_least_once',

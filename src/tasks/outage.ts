@@ -1,5 +1,5 @@
 import type { Attempt } from './execution.ts';
-import { receiverNameOf, urlOfReceiver } from './receiver.ts';
+import { formatReceiverUrl, parseReceiverName } from './receiver.ts';
 
 /** An origin, a route or the prefix of a health check that is down. */
 export interface Outage {
@@ -49,7 +49,7 @@ export function isTargetFailure({ error, status = 0, retryAfterMs }: Failure): b
 }
 
 /** Returns the kind of a stored failure, or null if the failure is attributed to the run rather than the target. */
-export function failureKindOf(failure: Pick<Attempt, 'isAway' | 'status' | 'error'>): FailureKind | null {
+export function classifyTargetFailure(failure: Pick<Attempt, 'isAway' | 'status' | 'error'>): FailureKind | null {
   const { status, error } = failure;
   if (failure.isAway !== true) return null;
   if (status === null) return UNREACHABLE.has(error ?? '') ? 'unreachable' : 'no_response';
@@ -74,9 +74,9 @@ export function parseTargetKeys(url: string): {
   readonly location: string;
 } {
   const { origin: urlOrigin, pathname } = new URL(url);
-  const receiver = receiverNameOf(url);
+  const receiver = parseReceiverName(url);
   // `URL.origin` is only defined for web schemes, so a receiver's origin is built from its name.
-  const origin = receiver === null ? urlOrigin : urlOfReceiver(receiver);
+  const origin = receiver === null ? urlOrigin : formatReceiverUrl(receiver);
   const segments = pathname.split('/').map((segment) => (isVariableSegment(segment) ? '*' : segment));
   return { origin, path: `${origin}${segments.join('/')}`, location: `${origin}${pathname}` };
 }

@@ -3,7 +3,7 @@ import type { LogDecision } from './entry.ts';
 import type { TaskEvent } from './event.ts';
 import type { Execution } from './execution.ts';
 import { createJobAwaited } from './job.ts';
-import { RETRY_AFTER_MAX_MS, WITHHELD_RETRY_MS } from './limits.ts';
+import { NO_FREE_SLOT_RETRY_MS, RETRY_AFTER_MAX_MS } from './limits.ts';
 import { isTargetFailure } from './outage.ts';
 import { isPreclaimed } from './preclaim.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
@@ -92,7 +92,7 @@ function toOutcomeEvent(
       return {
         type: 'AttemptWithheld',
         ...attemptRef,
-        nextAttemptAtMs: Math.max(nowMs + (outcome.changed ? 0 : WITHHELD_RETRY_MS), notBeforeMs),
+        nextAttemptAtMs: Math.max(nowMs + (outcome.changed ? 0 : NO_FREE_SLOT_RETRY_MS), notBeforeMs),
       };
     case 'lost':
       // The target may have accepted the run and may work on it for hours, so the run must not be resent immediately.

@@ -76,7 +76,7 @@ export function isVisibleToClients(execution: Execution, nowMs: number): boolean
  * Returns why a waiting run may never have been sent: its claims were released, or the nodes that preclaimed it were
  * lost. Returns null if the run has started.
  */
-export function unsentReasonOf(execution: Execution): 'given_back' | 'node_lost' | null {
+export function findUnsentReason(execution: Execution): 'given_back' | 'node_lost' | null {
   const { state, trigger, failures, attempts, scheduledAtMs } = execution;
   if (state !== 'waiting' || trigger !== 'schedule' || failures > 0 || attempts.length === 0) return null;
   if (isUnsent(execution)) return 'given_back';
@@ -91,7 +91,7 @@ export function becameDueWhilePaused(task: Task, execution: Execution, nowMs: nu
   const { scheduledAtMs } = execution;
   // After a pause, nodes release their unsent preclaims. A run that is held for longer than that is already in flight.
   const mayStillBeReleased = isPreclaimed(execution) && nowMs - scheduledAtMs < PRECLAIM_RELEASE_MS;
-  if (scheduledAtMs > nowMs || !(mayStillBeReleased || unsentReasonOf(execution) !== null)) return false;
+  if (scheduledAtMs > nowMs || !(mayStillBeReleased || findUnsentReason(execution) !== null)) return false;
   const pausedAtMs = lastPausedAtMs(task);
   return pausedAtMs === null ? isUnsent(execution) : scheduledAtMs >= pausedAtMs;
 }

@@ -1,7 +1,7 @@
-import { startedOpenRuns } from './backfill.ts';
+import { listStartedOpenRuns } from './backfill.ts';
 import { decideClaim, decideSkipDueTimes } from './claim.ts';
 import { nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
-import { openRun, recordSkip } from './evolve.ts';
+import { addOpenRun, recordSkip } from './evolve.ts';
 import { MAX_RUNS_UPPER_BOUND } from './limits.ts';
 import type { Task } from './task.ts';
 
@@ -36,7 +36,7 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
       const when = atMs > nowMs ? 'after the excluded days' : 'as soon as possible';
       notes = [...notes, `this time has passed: it is sent ${when}`];
     }
-    simulated = { ...openRun(simulated, claimed.run, claimed), openRuns: [] };
+    simulated = { ...addOpenRun(simulated, claimed.run, claimed), openRuns: [] };
     const { maxRuns = MAX_RUNS_UPPER_BOUND } = simulated.definition;
     if ((simulated.scheduledRuns ?? 0) >= maxRuns) notes = [...notes, 'max_runs: this is the last run'];
     yield { atMs: claimed.scheduledAtMs, notes };
@@ -47,7 +47,7 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
 /** The duration of a run is unknown, but a run that is open now may still be open at the next due time. */
 function overlapNotes(task: Task): readonly string[] {
   const { overlap } = task.definition;
-  if (startedOpenRuns(task).length === 0 || overlap === 'allow') return [];
+  if (listStartedOpenRuns(task).length === 0 || overlap === 'allow') return [];
   const then = { skip: 'this one is skipped', queue: 'this one waits for it', replace: 'it is cancelled' }[overlap];
   return [`overlap: if the current run has not finished by then, ${then}`];
 }

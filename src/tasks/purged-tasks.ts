@@ -4,7 +4,7 @@ import type { TaskDraft } from './command.ts';
 import { buildDefinition, type DecisionContext, parseDraftSchedule } from './decide.ts';
 import type { IdempotencyRecord } from './entities.ts';
 import { FINISHED_TASK_RETENTION_MS } from './limits.ts';
-import { continueSchedule, isSameSchedule } from './same-schedule.ts';
+import { carryOverScheduleState, isSameSchedule } from './same-schedule.ts';
 import type { Task, TaskId } from './task.ts';
 
 /**
@@ -42,7 +42,7 @@ const NO_TASK_ID = '1' as TaskId;
 function parseIgnoringEnd(draft: TaskDraft, purged: PurgedTaskRuns | null, context: DecisionContext) {
   const parseContext = draft.endsAtMs == null ? context : { ...context, nowMs: 0 };
   const parsed = parseDraftSchedule(draft, purged?.taskId ?? NO_TASK_ID, parseContext);
-  return parsed.ok && purged !== null ? ok(continueSchedule(purged.schedule, parsed.value)) : parsed;
+  return parsed.ok && purged !== null ? ok(carryOverScheduleState(purged.schedule, parsed.value)) : parsed;
 }
 
 /**

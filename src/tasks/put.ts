@@ -1,11 +1,11 @@
 import type { Result } from '../result.ts';
 import { ok, refused } from '../result.ts';
 import type { Schedule } from '../schedule/types.ts';
-import { isInScope, keyTakenOutOfScope } from './access-scope.ts';
+import { createOutOfScopeKeyRefusal, isInScope } from './access-scope.ts';
 import { minifyJson } from './callback-text.ts';
 import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
 import { checkConditions } from './conditions.ts';
-import { buildDefinition, type DecisionContext, draftOf, parseUpdatedSchedule } from './decide.ts';
+import { buildDefinition, type DecisionContext, definitionToDraft, parseUpdatedSchedule } from './decide.ts';
 import { hasReachedMaxRuns, nextDueMs } from './due-times.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
@@ -17,11 +17,11 @@ import type { Callback, Task, TaskDefinition } from './task.ts';
 type PutPlan =
   /** `scheduledRuns` carries over the run count of a purged task with the same key and schedule. */
   | { readonly kind: 'create'; readonly scheduledRuns?: number }
-  | { readonly kind: 'change'; readonly changes: TaskChanges; readonly changed: readonly TaskField[] }
+  | { readonly kind: 'change'; readonly changes: TaskChanges; readonly changed: readonly TaskDraftKey[] }
   | { readonly kind: 'unchanged' }
   | { readonly kind: 'over'; readonly task: Task };
 
-export type TaskField = keyof TaskDraft;
+export type TaskDraftKey = keyof TaskDraft;
 
 /**
  * Compares an upsert request with the newest task that held the key. Any node can do this, and nothing is written if
@@ -35,7 +35,7 @@ export function planPut(
 ): Result<PutPlan, Refusal> {
   const { draft, version } = command;
   const task = holder !== undefined && isInScope(holder, command) ? holder : undefined;
-  if (holder?.finishedAtMs === null && task === undefined) return refused(keyTakenOutOfScope(draft.key));
+  if (holder?.finishedAtMs === null && task === undefined) return refused(createOutOfScopeKeyRefusal(draft.key));
   const conditionFailure = checkConditions(version, task);
   if (conditionFailure !== null) return refused(conditionFailure);
   if (task === undefined || task.state === 'cancelled') {
@@ -92,15 +92,15 @@ function hasPassed(draft: TaskDraft, task: Task, context: DecisionContext): bool
 }
 
 /** Picks the given fields from the draft. Null resets a field to its default. */
-const pickChanges = (fields: readonly TaskField[], draft: TaskDraft): TaskChanges => ({
+const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): TaskChanges => ({
   ...Object.fromEntries(fields.map((field) => [field, draft[field] ?? null])),
   ...(draft.trace === undefined ? {} : { trace: draft.trace }),
 });
 
 /** The fields that differ between two definitions. */
-function changedFields(before: TaskDefinition, after: TaskDefinition): readonly TaskField[] {
-  const [one, other] = [draftOf(before), draftOf(after)];
-  const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskField[];
+function changedFields(before: TaskDefinition, after: TaskDefinition): readonly TaskDraftKey[] {
+  const [one, other] = [definitionToDraft(before), definitionToDraft(after)];
+  const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
   return fields.filter((field) => {
     if (field === 'tags') return !isDeepEqual(one.tags.toSorted(), other.tags.toSorted());
     if (field === 'callback') return !isDeepEqual(normalizeCallback(one.callback), normalizeCallback(other.callback));

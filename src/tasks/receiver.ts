@@ -8,7 +8,7 @@ const SCHEME = 'xcron://';
 const NAME = /^xcron:\/\/([a-z0-9-]+)/;
 
 /** The outage reason when no receiver is connected. */
-export const NOT_CONNECTED = 'not_connected';
+export const NOT_CONNECTED_REASON = 'not_connected';
 
 export const isReceiverUrl = (url: string): boolean => url.startsWith(SCHEME);
 
@@ -17,17 +17,17 @@ export const qualifyReceiverName = (namespace: string | undefined, name: string)
   namespace === undefined ? name : `${name}.${namespace}`;
 
 /** Returns the URL of a receiver, given its internal name. */
-export const urlOfReceiver = (receiver: string): string => `${SCHEME}${receiver}`;
+export const formatReceiverUrl = (receiver: string): string => `${SCHEME}${receiver}`;
 
 /** Returns the internal name of the receiver in this URL, or null if it is not a receiver URL. */
-export const receiverNameOf = (url: string): string | null =>
+export const parseReceiverName = (url: string): string | null =>
   isReceiverUrl(url) ? (url.slice(SCHEME.length).split(/[/?#]/, 1)[0] ?? null) : null;
 
 /** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
-export const effectiveCallbackUrl = ({
+export const resolveCallbackUrl = ({
   namespace,
   callback: { url },
 }: Pick<TaskDefinition, 'namespace'> & { readonly callback: { readonly url: string } }): string =>
   namespace === undefined || !isReceiverUrl(url)
     ? url
-    : url.replace(NAME, (_, name: string) => urlOfReceiver(qualifyReceiverName(namespace, name)));
+    : url.replace(NAME, (_, name: string) => formatReceiverUrl(qualifyReceiverName(namespace, name)));

@@ -1,12 +1,12 @@
 import type { RecordedOutage, StateMeta } from './entities.ts';
 import type { TargetsChanged, WaitingTold } from './event.ts';
-import { OUTAGES_KEPT } from './limits.ts';
+import { RECORDED_OUTAGES_MAX } from './limits.ts';
 import { isPathOfOrigin } from './outage.ts';
 import type { Task, TaskRecord } from './task.ts';
 
 /** The outages recorded in the state, and the due times that a task missed during one. */
 
-export const outageOf = ({ outages }: StateMeta, target: string): RecordedOutage | undefined =>
+export const findRecordedOutage = ({ outages }: StateMeta, target: string): RecordedOutage | undefined =>
   outages?.find((one) => one.target === target);
 
 /**
@@ -18,7 +18,7 @@ export function applyTargetChanges(meta: StateMeta, { down, back, forsaken = [] 
   const changed = new Set([...forsaken, ...[...down, ...back].map(({ target }) => target)]);
   const isPartOfDown = (target: string): boolean => down.some((origin) => isPathOfOrigin(target, origin.target));
   const after = [...outages.filter(({ target }) => !changed.has(target) && !isPartOfDown(target)), ...down]
-    .slice(0, OUTAGES_KEPT)
+    .slice(0, RECORDED_OUTAGES_MAX)
     .sort((one, other) => (one.target < other.target ? -1 : 1));
   return after.length === 0 ? rest : { ...rest, outages: after };
 }

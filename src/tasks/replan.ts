@@ -1,5 +1,11 @@
 import type { IntervalSchedule } from '../schedule/types.ts';
-import { latestDueMs, nextDueMs, nextUnusedDueMs, type SchedulePlanner, usedDueTimes } from './due-times.ts';
+import {
+  latestDueMs,
+  listConsumedDueTimes,
+  nextDueMs,
+  nextUnconsumedDueMs,
+  type SchedulePlanner,
+} from './due-times.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from './entities.ts';
 import type { LogDecision } from './entry.ts';
 import type { ClockCorrection } from './event.ts';
@@ -12,7 +18,7 @@ import {
   INSTANT_PAST_MAX_MS,
   MISFIRE_AFTER_MS,
 } from './limits.ts';
-import { namespacedKeyOf } from './namespaced-key.ts';
+import { getNamespacedKey } from './namespaced-key.ts';
 import { isFutureRun, wasWithdrawnUnsent } from './preclaim.ts';
 import { removeJitter } from './same-schedule.ts';
 import { type DueSpan, TASK_ID_EPOCH_MS, type Task } from './task.ts';
@@ -194,7 +200,7 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   const { schedule } = task.definition;
   if (schedule.kind === 'once' || task.state === 'cancelled') return null;
   if (knownMs !== null && knownMs <= nowMs) return putOff === undefined ? null : createReplanDecision(task, knownMs);
-  const nextAtMs = nextUnusedDueMs(task, usedDueTimes(task), Math.max(nowMs, sentMs ?? 0), planner);
+  const nextAtMs = nextUnconsumedDueMs(task, listConsumedDueTimes(task), Math.max(nowMs, sentMs ?? 0), planner);
   if (nextAtMs === knownMs) return null;
   const decision = createReplanDecision(task, nextAtMs);
   // A run can move into the past, in which case it is skipped.
@@ -217,7 +223,7 @@ const RUN_MOVE_MAX_MS = 366 * 86_400_000;
  */
 function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: ClockCorrection): LogDecision {
   const { taskId, version, runCount } = task;
-  const key = namespacedKeyOf(task.definition);
+  const key = getNamespacedKey(task.definition);
   return {
     requires:
       task.finishedAtMs === null
@@ -238,7 +244,7 @@ function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: Cl
  * Returns the due times that a client skipped. They stay skipped after a backward clock step, whereas due times that a
  * policy or a schedule change skipped because of the wrong clock become due again.
  */
-export const manuallySkippedSpans = ({ records }: Task): readonly DueSpan[] =>
+export const listManuallySkippedSpans = ({ records }: Task): readonly DueSpan[] =>
   records.flatMap(({ by, atMs, fromMs, throughMs }, at) => {
     const before = records[at - 1];
     const isOfChange = before?.type === 'TaskUpdated' && before.atMs === atMs;
@@ -261,7 +267,7 @@ function sentEarlyOf(
 ): readonly DueSpan[] {
   // A backfill in progress continues.
   const byBackfills = [...(task.backfilled ?? []), ...(task.backfills ?? [])];
-  const sent: DueSpan[] = [...(task.sentEarly ?? []), ...byBackfills, ...manuallySkippedSpans(task)];
+  const sent: DueSpan[] = [...(task.sentEarly ?? []), ...byBackfills, ...listManuallySkippedSpans(task)];
   let runBefore = 0;
   let sentBeforeMs = afterMs;
   for (const execution of newest.toReversed()) {

@@ -3,16 +3,16 @@ import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from './event
 import type { Attempt, Execution } from './execution.ts';
 import {
   BACKOFF_FACTOR,
-  DEFAULT_RETRY,
+  DEFAULT_RETRY_POLICY,
   FINAL_ATTEMPT_MARGIN_MS,
-  FIRST_DEFAULT_RETRY,
+  FIRST_RELEASE_RETRY_POLICY,
+  GATEWAY_ERROR_EXTRA_ATTEMPTS,
   OUTAGE_WAIT_CUSTOM_RETRY_MS,
   OUTAGE_WAIT_MAX_MS,
-  PACING_OFFSET_MS,
-  QUICK_RETRIES,
-  SPARE_ATTEMPTS,
+  RETRIES_BEFORE_PACING,
+  RETRY_PACING_OFFSET_MS,
 } from './limits.ts';
-import { type FailureKind, failureKindOf } from './outage.ts';
+import { classifyTargetFailure, type FailureKind } from './outage.ts';
 import type { RetryPolicy, Task } from './task.ts';
 
 /**
@@ -28,11 +28,11 @@ export interface OutcomeContext {
   /** A random number in [0, 1) for the backoff jitter. */
   readonly random: number;
   /** Absent until all members support outages. */
-  readonly target?: TargetView;
+  readonly target?: TargetHealthView;
 }
 
 /** What the leader knows about the target, and about the route in the task's namespace. */
-export interface TargetView {
+export interface TargetHealthView {
   readonly unreachableSinceMs: number | null;
   /** When the application last responded on the route. */
   readonly respondedAtMs: number;
@@ -42,13 +42,13 @@ export interface TargetView {
 const isSamePolicy = (a: RetryPolicy, b: RetryPolicy): boolean =>
   a.attempts === b.attempts && a.backoffMs === b.backoffMs && a.backoffMaxMs === b.backoffMaxMs;
 const isDefaultPolicy = (retry: RetryPolicy): boolean =>
-  isSamePolicy(retry, DEFAULT_RETRY) || isSamePolicy(retry, FIRST_DEFAULT_RETRY);
+  isSamePolicy(retry, DEFAULT_RETRY_POLICY) || isSamePolicy(retry, FIRST_RELEASE_RETRY_POLICY);
 /**
  * Whether the policy has the default number of attempts. Such runs survive a one-day outage, regardless of their
  * backoff.
  */
 export const hasDefaultAttempts = (retry: RetryPolicy): boolean =>
-  retry.attempts === DEFAULT_RETRY.attempts || isDefaultPolicy(retry);
+  retry.attempts === DEFAULT_RETRY_POLICY.attempts || isDefaultPolicy(retry);
 
 /** When the run was created or last retried manually. A missed run may have been due long before this. */
 export const runStartedAtMs = ({ createdAtMs, revivedAtMs = 0 }: Execution): number =>
@@ -76,7 +76,7 @@ export function decideRetry(
   waitMinMs = 0,
 ): AttemptFailed | ExecutionFailed {
   const { nowMs, random, target } = context;
-  const kind = failureKindOf(measured);
+  const kind = classifyTargetFailure(measured);
   const backoffMs = Math.max(
     Math.round(backoffCeilingMs(task.definition.retry, execution.failures) * random),
     waitMinMs,
@@ -111,12 +111,14 @@ function planRetry(
   if (kind === 'unreachable') {
     if (nowMs >= endMs) return { delayMs: backoffMs, isFree: false };
     // The circuit breaker holds the retry. The growing delay only matters if connections succeed for other runs.
-    const delayMs = Math.round(backoffCeilingMs(DEFAULT_RETRY, streak.unreachable) * random);
+    const delayMs = Math.round(backoffCeilingMs(DEFAULT_RETRY_POLICY, streak.unreachable) * random);
     return { delayMs: Math.max(0, Math.min(delayMs, remainingMs)), isFree: true };
   }
   const isUnresponsive = target.respondedAtMs < (previousAttemptStartMs(execution) ?? Number.POSITIVE_INFINITY);
   const spares =
-    kind === 'unavailable' && isDefaultPolicy(retry) && isUnresponsive ? SPARE_ATTEMPTS - sparesUsed(execution) : 0;
+    kind === 'unavailable' && isDefaultPolicy(retry) && isUnresponsive
+      ? GATEWAY_ERROR_EXTRA_ATTEMPTS - sparesUsed(execution)
+      : 0;
   const isFree = spares > 0;
   const attempts = retry.attempts - execution.failures - (isFree ? 0 : 1);
   const attemptsLeft = attempts > 1 && isFree ? attempts + spares - 1 : attempts;
@@ -124,12 +126,12 @@ function planRetry(
   if (remainingMs <= 0 || (!hasDefaultAttempts(retry) && !target.isRouteDown)) return { delayMs: backoffMs, isFree };
   const minimumMs = isDefaultPolicy(retry) ? 0 : backoffMs;
   if (attemptsLeft <= 1) return { delayMs: Math.max(remainingMs, minimumMs), isFree };
-  if (streak.reached < QUICK_RETRIES)
+  if (streak.reached < RETRIES_BEFORE_PACING)
     return {
       delayMs: isDefaultPolicy(retry) ? Math.round(backoffCeilingMs(retry, streak.reached) * random) : backoffMs,
       isFree,
     };
-  const ageMs = nowMs - streak.sinceMs + PACING_OFFSET_MS;
+  const ageMs = nowMs - streak.sinceMs + RETRY_PACING_OFFSET_MS;
   const pacedMs = ageMs * ((1 + remainingMs / ageMs) ** ((0.5 + random) / attemptsLeft) - 1);
   return { delayMs: Math.max(Math.round(pacedMs), minimumMs), isFree };
 }
@@ -152,7 +154,7 @@ function streakOf(execution: Execution, kind: FailureKind, nowMs: number) {
   const streak = { reached: 0, unreachable: 0, sinceMs: nowMs };
   let isSameKind = true;
   for (const attempt of failedAttempts(execution)) {
-    const earlier = failureKindOf(attempt);
+    const earlier = classifyTargetFailure(attempt);
     if (earlier === null) return streak;
     isSameKind &&= (earlier === 'unreachable') === (kind === 'unreachable');
     if (isSameKind) streak.sinceMs = Math.min(streak.sinceMs, attempt.endedAtMs ?? nowMs);
@@ -173,7 +175,8 @@ function streakOf(execution: Execution, kind: FailureKind, nowMs: number) {
 function sparesUsed({ attempts, failures, revivedAtMs = 0 }: Execution): number {
   const before = attempts.findLast(({ claimedAtMs }) => claimedAtMs < revivedAtMs)?.number ?? 0;
   const unsent = attempts.filter(
-    (attempt) => attempt.number > before && (attempt.result === 'withheld' || failureKindOf(attempt) === 'unreachable'),
+    (attempt) =>
+      attempt.number > before && (attempt.result === 'withheld' || classifyTargetFailure(attempt) === 'unreachable'),
   );
   return (attempts.at(-1)?.number ?? 1) - 1 - before - failures - unsent.length;
 }
@@ -193,8 +196,8 @@ export function isAwaitingRetry(execution: Execution): boolean {
 /** Whether the run is past its quick retries, or could not reach its target at all. */
 export function isRetryPaced(execution: Execution): boolean {
   const [last] = failedAttempts(execution);
-  const kind = last === undefined ? null : failureKindOf(last);
-  return kind !== null && (kind === 'unreachable' || streakOf(execution, kind, 0).reached > QUICK_RETRIES);
+  const kind = last === undefined ? null : classifyTargetFailure(last);
+  return kind !== null && (kind === 'unreachable' || streakOf(execution, kind, 0).reached > RETRIES_BEFORE_PACING);
 }
 
 /** Whether a waiting retry may be sent before its time. */
@@ -205,7 +208,7 @@ export function mayExpediteRetry(
 ): boolean {
   const [last] = failedAttempts(execution);
   if (last === undefined) return false;
-  const kind = failureKindOf(last);
+  const kind = classifyTargetFailure(last);
   // A 429 or 503 response may have specified a time in `Retry-After`.
   if (kind === null) return by === 'operator' && last.status !== 429 && last.status !== 503;
   // The last attempt is reserved for the deadline, so that a shorter outage cannot fail the run.
@@ -216,7 +219,7 @@ export function mayExpediteRetry(
 /** The earliest time for an expedited retry. An explicit backoff is never shortened, regardless of its jitter. */
 export function earliestRetryMs({ definition: { retry } }: Task, execution: Execution): number {
   const [last] = failedAttempts(execution);
-  if (last === undefined || isDefaultPolicy(retry) || failureKindOf(last) === 'unreachable') return 0;
+  if (last === undefined || isDefaultPolicy(retry) || classifyTargetFailure(last) === 'unreachable') return 0;
   return Math.min(
     execution.nextAttemptAtMs ?? 0,
     (last.endedAtMs ?? 0) + backoffCeilingMs(retry, execution.failures - 1),

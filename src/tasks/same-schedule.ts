@@ -9,7 +9,7 @@ const zoneOf = ({ timezone = 'UTC' }: IntervalSchedule): string => timezone;
  * unchanged schedule, which must never lose a due time, so an unchanged interval keeps its anchor. An interval without
  * a time zone stays without one, unless the request sets a zone or workdays, which need one.
  */
-export function continueSchedule(before: Schedule, requested: Schedule, isZoneRequested = false): Schedule {
+export function carryOverScheduleState(before: Schedule, requested: Schedule, isZoneRequested = false): Schedule {
   // The request gives the resolved instant instead of the original text.
   if (
     before.kind === 'once' &&

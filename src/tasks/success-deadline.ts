@@ -1,13 +1,13 @@
 import { refused } from '../result.ts';
 import type { Schedule } from '../schedule/types.ts';
-import { type Refusal, refusal } from './command.ts';
+import { createRefusal, type Refusal } from './command.ts';
 import { hasReachedMaxRuns, type SchedulePlanner } from './due-times.ts';
 import type { LogDecision, Precondition } from './entry.ts';
 import type { SuccessExpected } from './event.ts';
-import { type Execution, scheduledExecutionId } from './execution.ts';
+import { type Execution, formatScheduledExecutionId } from './execution.ts';
 import type { SuccessDeadline } from './fields/field-codecs.ts';
 import { DEADLINE_CHECK_MAX_MS } from './monitored-tasks.ts';
-import { manuallySkippedSpans } from './replan.ts';
+import { listManuallySkippedSpans } from './replan.ts';
 import type { Task, TaskDefinition, TaskId } from './task.ts';
 
 /**
@@ -26,7 +26,7 @@ export function validateSuccessDeadline({ expect }: Pick<TaskDefinition, 'expect
   if (expect === undefined || 'withinMs' in expect || timezoneOf(schedule) !== undefined) return null;
   const message =
     'is a time of day, but an instant or an interval has no time zone: use "within", which counts from the due time';
-  return refused<Refusal>(refusal('schedule_refused', `expect: succeeded_by ${message}`, '/expect/succeeded_by'));
+  return refused<Refusal>(createRefusal('schedule_refused', `expect: succeeded_by ${message}`, '/expect/succeeded_by'));
 }
 
 /** Returns the time by which the run due at `dueAtMs` must have succeeded. */
@@ -48,7 +48,7 @@ function dailyScheduleAt({ byMinutes }: { readonly byMinutes: number }, schedule
 /** The first due time after `afterMs` that should have a run, whether the task is paused or not. */
 function firstExpectedMs(task: Task, afterMs: number, planner: SchedulePlanner): number | null {
   const { definition, lastScheduledAtMs, finishedAtMs } = task;
-  const skipped = [...manuallySkippedSpans(task), ...(task.sentEarly ?? [])];
+  const skipped = [...listManuallySkippedSpans(task), ...(task.sentEarly ?? [])];
   for (let atMs = planner.nextFireMs(definition.schedule, afterMs); atMs !== null; ) {
     // There are no due times after the last allowed run or after the task has finished.
     if ((hasReachedMaxRuns(task) || finishedAtMs !== null) && atMs > (lastScheduledAtMs ?? 0)) return null;
@@ -138,7 +138,7 @@ export function checkSuccessDeadline(
 function missingRunOf(task: Task, due: readonly Execution[], dueAtMs: number): MissingRun {
   const started = due.find(({ trigger }) => trigger === 'schedule');
   if (started !== undefined) return { ...started, attempts: started.attempts.at(-1)?.number ?? 0 };
-  const executionId = scheduledExecutionId(task.taskId, dueAtMs);
+  const executionId = formatScheduledExecutionId(task.taskId, dueAtMs);
   return { executionId, run: task.runCount + 1, scheduledAtMs: dueAtMs, attempts: 0 };
 }
 

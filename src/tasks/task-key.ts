@@ -1,4 +1,4 @@
-import type { Entities } from './entities.ts';
+import type { EntityStore } from './entities.ts';
 import type { RunsRemembered } from './event.ts';
 import { PURGED_RUN_COUNTS_MAX } from './limits.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
@@ -14,9 +14,9 @@ import type { TaskId } from './task.ts';
  */
 const PREFIX = 'task\n';
 
-export const rowOfTaskKey = (key: NamespacedKey): string => `${PREFIX}${key}`;
+export const encodeTaskKeyRowKey = (key: NamespacedKey): string => `${PREFIX}${key}`;
 
-export const taskKeyOf = (row: string): NamespacedKey => row.slice(PREFIX.length) as NamespacedKey;
+export const decodeTaskKeyRowKey = (row: string): NamespacedKey => row.slice(PREFIX.length) as NamespacedKey;
 
 /**
  * The expiry time of rows that never expire. SQLite would reject larger numbers, because it converts them from floating
@@ -24,8 +24,8 @@ export const taskKeyOf = (row: string): NamespacedKey => row.slice(PREFIX.length
  */
 const NEVER_MS = Date.UTC(10_000, 0);
 
-export function assignTaskKey(state: Entities, key: NamespacedKey, taskId: TaskId): void {
-  state.putKey({ key: rowOfTaskKey(key), fingerprint: '', taskId, expiresAtMs: NEVER_MS });
+export function assignTaskKey(state: EntityStore, key: NamespacedKey, taskId: TaskId): void {
+  state.putKey({ key: encodeTaskKeyRowKey(key), fingerprint: '', taskId, expiresAtMs: NEVER_MS });
 }
 
 /**
@@ -35,15 +35,17 @@ export function assignTaskKey(state: Entities, key: NamespacedKey, taskId: TaskI
  */
 const TOMBSTONE_BASE_MS = Date.UTC(5_000, 0);
 
-export function savePurgedRunCount(state: Entities, { taskId, key, schedule, scheduledRuns }: RunsRemembered): void {
+export function savePurgedRunCount(state: EntityStore, { taskId, key, schedule, scheduledRuns }: RunsRemembered): void {
   const { runsRemembered = 0, ...meta } = state.meta();
   const fingerprint = JSON.stringify({ schedule, scheduledRuns });
-  state.putKey({ key: rowOfTaskKey(key), fingerprint, taskId, expiresAtMs: TOMBSTONE_BASE_MS + runsRemembered });
+  state.putKey({ key: encodeTaskKeyRowKey(key), fingerprint, taskId, expiresAtMs: TOMBSTONE_BASE_MS + runsRemembered });
   state.putMeta({ ...meta, runsRemembered: runsRemembered + 1 });
 }
 
 /** Returns the expiry range of the oldest tombstones, which exceed the limit. */
-export const excessTombstoneRange = (runsRemembered = 0): { readonly fromMs: number; readonly beforeMs: number } => ({
+export const getExcessTombstoneRange = (
+  runsRemembered = 0,
+): { readonly fromMs: number; readonly beforeMs: number } => ({
   fromMs: TOMBSTONE_BASE_MS,
   beforeMs: TOMBSTONE_BASE_MS + runsRemembered - PURGED_RUN_COUNTS_MAX,
 });

@@ -19,7 +19,7 @@ export const TASK_KEY_CHARS_MAX = 200;
  */
 const KEY = String.raw`[^\s\u0000-\u001f\u007f-\u009f](?:[^\u0000-\u001f\u007f-\u009f]*[^\s\u0000-\u001f\u007f-\u009f])?`;
 export const TASK_KEY_PATTERN = `^${KEY}$`;
-export const NAMED_BY_KEY_PATTERN = `^${KEY_PREFIX}${KEY}$`;
+export const TASK_KEY_REF_PATTERN = `^${KEY_PREFIX}${KEY}$`;
 export const TASK_NAME_PATTERN = `^([1-9][0-9]{0,18}|${KEY_PREFIX}${KEY})$`;
 const TASK_KEY = new RegExp(TASK_KEY_PATTERN, 'u');
 

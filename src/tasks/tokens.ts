@@ -9,7 +9,7 @@ export const TOKEN_TAGS_MAX = 10;
 export const TOKEN_RECEIVERS_MAX = 20;
 
 /** Returns the token with this name. Names are user input, so they may collide with properties of Object.prototype. */
-export const tokenOf = ({ tokens = {} }: StateMeta, name: string): StoredToken | undefined =>
+export const findStoredToken = ({ tokens = {} }: StateMeta, name: string): StoredToken | undefined =>
   Object.hasOwn(tokens, name) ? tokens[name] : undefined;
 
 /**

@@ -1,9 +1,9 @@
-import type { StepLine, TracedMessage, TraceLine } from './format.ts';
+import type { StepRecord, TracedMessage, TraceRecord } from './format.ts';
 import { replayRoleMachine } from './role-replay.ts';
 
 /** Returns a one-line description of a trace line. */
 
-export function describeTraceLine(line: TraceLine): string {
+export function describeTraceRecord(line: TraceRecord): string {
   switch (line.what) {
     case 'step':
       return describeStep(line) || 'timer tick';
@@ -24,7 +24,7 @@ export function describeTraceLine(line: TraceLine): string {
  */
 const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['PROPOSED', 'READ_ASKED']);
 
-function describeStep(line: StepLine): string {
+function describeStep(line: StepRecord): string {
   const parts: string[] = [];
   for (const { event, from, to, refused } of replayRoleMachine(line)) {
     if (ROUTINE_EVENTS.has(event.type)) continue;
@@ -89,7 +89,7 @@ export interface TraceFilter {
 
 export const EMPTY_TRACE_FILTER: TraceFilter = { node: null, kind: null, term: null, task: '' };
 
-export function matchesTraceFilter(line: TraceLine, { node, kind, term, task }: TraceFilter): boolean {
+export function matchesTraceFilter(line: TraceRecord, { node, kind, term, task }: TraceFilter): boolean {
   // Gaps pass the other filters, because the missing lines might have matched them.
   if (line.what === 'gap') return node === null || line.node === node;
   if (node !== null && line.node !== node) return false;
@@ -98,7 +98,7 @@ export function matchesTraceFilter(line: TraceLine, { node, kind, term, task }: 
   return task === '' || mentionsTask(line, task);
 }
 
-function isOfKind(line: TraceLine, kind: string): boolean {
+function isOfKind(line: TraceRecord, kind: string): boolean {
   if (line.what === 'move') return line.machine === kind;
   if (line.what !== 'step') return line.what === kind;
   if (kind === 'role') return line.moves !== undefined && line.before?.role !== line.role;
@@ -112,7 +112,7 @@ function isOfKind(line: TraceLine, kind: string): boolean {
   return line.got?.some(hasKind) === true || line.sent?.some(hasKind) === true;
 }
 
-function mentionsTask(line: TraceLine, task: string): boolean {
+function mentionsTask(line: TraceRecord, task: string): boolean {
   if (line.what === 'move') return line.of.startsWith(task);
   if (line.what === 'note') return JSON.stringify(line.says ?? {}).includes(task);
   return line.what === 'step' && line.wrote?.some(({ data }) => data?.includes(task) === true) === true;

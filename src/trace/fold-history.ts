@@ -1,5 +1,5 @@
 import type { CommittedEntry, TraceIndex } from './trace-index.ts';
-import { type FoldedEntry, TracedTasks } from './traced-tasks.ts';
+import { type FoldedEntry, TraceEntityStore } from './traced-tasks.ts';
 
 /**
  * Time travel for the debugger: computes the state of all tasks after any committed entry of a trace. It folds forward
@@ -9,18 +9,18 @@ import { type FoldedEntry, TracedTasks } from './traced-tasks.ts';
 /** The state of all tasks after one committed entry, and the changes that the entry made. */
 export interface StateAtEntry {
   /** Do not modify or retain this object: folding the next entry mutates it. */
-  readonly state: TracedTasks;
+  readonly state: TraceEntityStore;
   readonly entry: CommittedEntry;
   readonly folded: FoldedEntry;
 }
 
 const CHECKPOINT_INTERVAL_ENTRIES = 256;
 
-export class FoldHistory {
+export class TaskStateReplayer {
   readonly #trace: TraceIndex;
   /** State checkpoints, keyed by the index of their last entry. */
-  readonly #checkpoints = new Map<number, TracedTasks>();
-  #state = new TracedTasks();
+  readonly #checkpoints = new Map<number, TraceEntityStore>();
+  #state = new TraceEntityStore();
   #last: StateAtEntry | null = null;
 
   constructor(trace: TraceIndex) {
@@ -39,7 +39,8 @@ export class FoldHistory {
       if (entry === undefined) break;
       const folded = this.#state.fold(entry, (pair) => this.#trace.failedPreconditionOf(entry.index, pair));
       this.#last = { state: this.#state, entry, folded };
-      if (next % CHECKPOINT_INTERVAL_ENTRIES === 0) this.#checkpoints.set(entry.index, new TracedTasks(this.#state));
+      if (next % CHECKPOINT_INTERVAL_ENTRIES === 0)
+        this.#checkpoints.set(entry.index, new TraceEntityStore(this.#state));
     }
     return this.#last;
   }
@@ -53,7 +54,8 @@ export class FoldHistory {
     const reached = this.#last?.entry.index ?? 0;
     let from = reached < index ? reached : 0;
     for (const at of this.#checkpoints.keys()) if (at < index && at > from) from = at;
-    if (from !== reached || this.#last === null) this.#state = new TracedTasks(this.#checkpoints.get(from) ?? null);
+    if (from !== reached || this.#last === null)
+      this.#state = new TraceEntityStore(this.#checkpoints.get(from) ?? null);
     const next = committed.findIndex((entry) => entry.index > from);
     return next < 0 ? committed.length : next;
   }

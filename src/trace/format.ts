@@ -67,7 +67,7 @@ export interface RejectedDecision {
 }
 
 /** One Raft step on one node: its inputs, its effects, and the resulting state. */
-export interface StepLine extends TracedRole {
+export interface StepRecord extends TracedRole {
   readonly what: 'step';
   /** The line number, which starts at 1 for each process of the node. */
   readonly line: number;
@@ -93,7 +93,7 @@ export interface StepLine extends TracedRole {
 }
 
 /** A transition of one of the node's lifecycle machines, or of an attempt machine. */
-export interface TransitionLine {
+export interface TransitionRecord {
   readonly what: 'move';
   readonly line: number;
   readonly atMs: number;
@@ -108,7 +108,7 @@ export interface TransitionLine {
 }
 
 /** An event in the nodes' environment, such as a fault, a start or a client request. */
-export interface NoteLine {
+export interface NoteRecord {
   readonly what: 'note';
   readonly line: number;
   readonly atMs: number;
@@ -121,7 +121,7 @@ export interface NoteLine {
  * Marks missing lines of a node. Either there were too many to retain or send, or, if `why` is `unseen`, the node was
  * unreachable.
  */
-export interface GapLine {
+export interface GapRecord {
   readonly what: 'gap';
   readonly atMs: number;
   readonly node: string;
@@ -129,9 +129,9 @@ export interface GapLine {
   readonly why?: 'unseen';
 }
 
-export interface EndLine {
+export interface EndRecord {
   readonly what: 'end';
   readonly lines: number;
 }
 
-export type TraceLine = StepLine | TransitionLine | NoteLine | GapLine;
+export type TraceRecord = StepRecord | TransitionRecord | NoteRecord | GapRecord;

@@ -41,7 +41,7 @@ const entry = objectWith({ index: isCount, term: isCount, kind: isText, data: op
 const peer = objectWith({ state: isText, match: isCount, next: isCount, inFlight: isCount });
 const at = { line: isCount, atMs: isNumber };
 
-export const TRACE_LINE_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
+export const TRACE_RECORD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   step: {
     ...at,
     ...role,
@@ -78,9 +78,9 @@ export const isTraceHeader = (value: unknown): value is TraceHeader => header(va
  * Classifies a parsed line as `line`, `end`, or `unknown` for a type that this build does not know. Any other result is
  * an error message.
  */
-export function classifyTraceLine(value: unknown): 'line' | 'end' | 'unknown' | (string & {}) {
+export function classifyTraceRecord(value: unknown): 'line' | 'end' | 'unknown' | (string & {}) {
   if (!isRecord(value) || typeof value.what !== 'string') return 'it has no field "what"';
-  const checks = Object.hasOwn(TRACE_LINE_SCHEMAS, value.what) ? TRACE_LINE_SCHEMAS[value.what] : undefined;
+  const checks = Object.hasOwn(TRACE_RECORD_SCHEMAS, value.what) ? TRACE_RECORD_SCHEMAS[value.what] : undefined;
   if (checks === undefined) return 'unknown';
   for (const [name, check] of Object.entries(checks)) {
     if (!check(value[name])) return `"${name}" of a ${value.what} is ${formatExcerpt(value[name])}`;

@@ -1,6 +1,6 @@
 import { tryParseJson } from '../try-parse-json.ts';
-import { type EndLine, TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceLine } from './format.ts';
-import { classifyTraceLine, isTraceHeader } from './line-schema.ts';
+import { type EndRecord, TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceRecord } from './format.ts';
+import { classifyTraceRecord, isTraceHeader } from './line-schema.ts';
 
 /**
  * A parsed trace file. After an error, it has a message for the user and all lines before the error, so a truncated
@@ -8,7 +8,7 @@ import { classifyTraceLine, isTraceHeader } from './line-schema.ts';
  */
 export interface ParsedTrace {
   readonly header: TraceHeader;
-  readonly lines: readonly TraceLine[];
+  readonly lines: readonly TraceRecord[];
   /** The message for the user, or null if the file is complete and was fully understood. */
   readonly problem: string | null;
 }
@@ -22,9 +22,9 @@ export function readTrace(text: string): ParsedTrace | UnreadableTrace {
   const parsedHeader = readHeader(text);
   if (parsedHeader.header === null) return parsedHeader;
   const { header } = parsedHeader;
-  const lines: TraceLine[] = [];
+  const lines: TraceRecord[] = [];
   const skipped = new Map<string, number>();
-  let end: EndLine | null = null;
+  let end: EndRecord | null = null;
   let number = 1;
   for (const { row, ends } of rowsAfter(text, parsedHeader.length)) {
     number += 1;
@@ -46,9 +46,9 @@ export function readTrace(text: string): ParsedTrace | UnreadableTrace {
           : describeTruncation(number, lines.length),
       };
     }
-    const shape = classifyTraceLine(line);
-    if (shape === 'end') end = line as EndLine;
-    else if (shape === 'line') lines.push(line as TraceLine);
+    const shape = classifyTraceRecord(line);
+    if (shape === 'end') end = line as EndRecord;
+    else if (shape === 'line') lines.push(line as TraceRecord);
     else if (shape === 'unknown') {
       const { what } = line as { readonly what: string };
       skipped.set(what, (skipped.get(what) ?? 0) + 1);
@@ -116,7 +116,7 @@ const describeTruncation = (number: number, lines: number): string =>
 function checkCompleteness(
   { version }: TraceHeader,
   lines: number,
-  end: EndLine | null,
+  end: EndRecord | null,
   skipped: ReadonlyMap<string, number>,
 ): string | null {
   const unread = [...skipped].map(([what, count]) => `${count} of "${what}"`).join(', ');
@@ -130,7 +130,7 @@ function checkCompleteness(
 }
 
 /** Serializes a trace to text that `readTrace` parses back unchanged. */
-export function writeTrace(header: TraceHeader, lines: readonly TraceLine[]): string {
-  const end: EndLine = { what: 'end', lines: lines.length };
+export function writeTrace(header: TraceHeader, lines: readonly TraceRecord[]): string {
+  const end: EndRecord = { what: 'end', lines: lines.length };
   return [header, ...lines, end].map((line) => `${JSON.stringify(line)}\n`).join('');
 }

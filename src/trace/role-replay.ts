@@ -1,6 +1,6 @@
 import { type RaftRoleContext, type RaftRoleEvent, raftRoleMachine } from '../../machines/raft-role.ts';
 import { createRoleSnapshot, transitionRole } from '../raft/role.ts';
-import type { StepLine, TracedRole } from './format.ts';
+import type { StepRecord, TracedRole } from './format.ts';
 import { toTracedRole } from './step-line.ts';
 
 /**
@@ -17,7 +17,7 @@ export interface RoleTransition {
   readonly refused: string | null;
 }
 
-export function replayRoleMachine(line: Pick<StepLine, 'before' | 'moves'>): readonly RoleTransition[] {
+export function replayRoleMachine(line: Pick<StepRecord, 'before' | 'moves'>): readonly RoleTransition[] {
   const { before, moves = [] } = line;
   if (before === undefined) return [];
   let at = createRoleSnapshot(before.role, contextOf(before));
@@ -34,13 +34,13 @@ export function replayRoleMachine(line: Pick<StepLine, 'before' | 'moves'>): rea
  * Whether the replay ends in the recorded state. It may not if the machine has changed since the line was written, and
  * the replayed transitions are then unreliable.
  */
-export function replayMatchesTrace(line: StepLine): boolean {
+export function replayMatchesTrace(line: StepRecord): boolean {
   const last = replayRoleMachine(line).at(-1)?.to;
   if (last === undefined) return true;
   return last.role === line.role && last.term === line.term && last.vote === line.vote && last.leader === line.leader;
 }
 
-const contextOf = ({ self, term, vote, leader }: NonNullable<StepLine['before']>): RaftRoleContext => ({
+const contextOf = ({ self, term, vote, leader }: NonNullable<StepRecord['before']>): RaftRoleContext => ({
   self,
   term,
   votedFor: vote,

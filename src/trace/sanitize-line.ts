@@ -1,15 +1,15 @@
-import type { StepLine, TracedEntry, TransitionLine } from './format.ts';
+import type { StepRecord, TracedEntry, TransitionRecord } from './format.ts';
 
 /** Sanitizes a trace line before it leaves the node: limits its size and redacts callback secrets (invariant I11). */
 
 /** The maximum length of an entry's data in a trace line. Longer data is omitted. */
 const ENTRY_CHARS_MAX = 64 * 1_024;
 /** The limit for the data of all entries in one line, so that at least one line always fits in a response page. */
-export const LINE_ENTRY_CHARS_MAX = 128 * 1_024;
+export const RECORD_ENTRY_DATA_CHARS_MAX = 128 * 1_024;
 
-export function sanitizeTraceLine<Line extends StepLine | TransitionLine>(line: Line): Line {
+export function sanitizeTraceRecord<Line extends StepRecord | TransitionRecord>(line: Line): Line {
   if (line.what !== 'step' || line.wrote === undefined) return line;
-  let remaining = LINE_ENTRY_CHARS_MAX;
+  let remaining = RECORD_ENTRY_DATA_CHARS_MAX;
   const wrote = line.wrote.map((entry) => {
     const chars = entry.data?.length ?? 0;
     if (chars > ENTRY_CHARS_MAX || chars > remaining) return stripEntryData(entry);

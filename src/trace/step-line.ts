@@ -4,7 +4,7 @@ import type { Message } from '../raft/messages.ts';
 import type { Effect, Input } from '../raft/ports.ts';
 import { type RoleSnapshot, roleOf } from '../raft/role.ts';
 import type { Entry, LogIndex, MemberId } from '../raft/types.ts';
-import type { RejectedDecision, StepLine, TracedEntry, TracedMessage, TracedPeer, TracedRole } from './format.ts';
+import type { RejectedDecision, StepRecord, TracedEntry, TracedMessage, TracedPeer, TracedRole } from './format.ts';
 
 /**
  * Converts a Raft step to a trace line. Messages are summarized and snapshot bytes are omitted, so entry data is the
@@ -33,7 +33,7 @@ export const isIdleStep = ({ moves, inputs, effects, refused }: ObservedStep): b
   refused.length === 0 &&
   inputs.every(({ type }) => type === 'tick' || type === 'now');
 
-export function toStepLine(step: ObservedStep): StepLine {
+export function toStepRecord(step: ObservedStep): StepRecord {
   const { core, moves, refused } = step;
   const fields: StepFields = { got: [], sent: [], wrote: [], also: [] };
   for (const input of step.inputs) recordInput(fields, input);
@@ -178,7 +178,7 @@ const ESTIMATED_LINE_BYTES = 320;
 const ESTIMATED_MESSAGE_BYTES = 160;
 
 /** Estimates the size of a line in bytes, both in memory and as JSON. */
-export function estimateLineBytes(line: StepLine): number {
+export function estimateStepRecordBytes(line: StepRecord): number {
   const { got = [], sent = [], also = [], moves = [], wrote = [] } = line;
   const items = got.length + sent.length + also.length + moves.length;
   return wrote.reduce(

@@ -1,5 +1,5 @@
 import type { Precondition } from '../tasks/entry.ts';
-import type { GapLine, StepLine, TracedEntry, TracedRole, TraceHeader, TraceLine } from './format.ts';
+import type { GapRecord, StepRecord, TracedEntry, TracedRole, TraceHeader, TraceRecord } from './format.ts';
 
 /**
  * An in-memory index of a trace. For any line, it returns the state of each node and the entries committed so far. Line
@@ -42,7 +42,7 @@ export interface TraceLimits {
 export class TraceIndex {
   header: TraceHeader;
   readonly #limits: TraceLimits;
-  #lines: TraceLine[] = [];
+  #lines: TraceRecord[] = [];
   /** The index of the oldest retained line. */
   #first = 0;
   readonly #nodes = new Map<string, NodeIndex>();
@@ -85,16 +85,16 @@ export class TraceIndex {
     return this.#lines[0]?.atMs ?? 0;
   }
 
-  line(lineIndex: number): TraceLine | undefined {
+  line(lineIndex: number): TraceRecord | undefined {
     return this.#lines[lineIndex - this.#first];
   }
 
-  append(lines: readonly TraceLine[]): void {
+  append(lines: readonly TraceRecord[]): void {
     for (const line of lines) this.#add(line);
     if (this.#lines.length > this.#limits.linesMax) this.#drop();
   }
 
-  #add(line: TraceLine): void {
+  #add(line: TraceRecord): void {
     const lineIndex = this.end;
     this.#lines.push(line);
     this.lastMs = Math.max(this.lastMs, line.atMs);
@@ -103,7 +103,7 @@ export class TraceIndex {
     if (line.what === 'step') this.#recordStep(line, lineIndex);
   }
 
-  #recordGap({ node, lines, why }: GapLine): void {
+  #recordGap({ node, lines, why }: GapRecord): void {
     if (why !== 'unseen') this.skipped += lines;
     else {
       this.unseen.nodes.add(node);
@@ -111,7 +111,7 @@ export class TraceIndex {
     }
   }
 
-  #recordStep(line: StepLine, lineIndex: number): void {
+  #recordStep(line: StepRecord, lineIndex: number): void {
     const node = this.#getOrCreateNode(line.node);
     node.steps.push(lineIndex);
     const span = node.spans.at(-1);
@@ -173,7 +173,7 @@ export class TraceIndex {
   }
 
   /** Returns a node's last step at or before a line, which has the node's state at that line. */
-  stepAt(node: string, lineIndex: number): StepLine | null {
+  stepAt(node: string, lineIndex: number): StepRecord | null {
     const steps = this.#nodes.get(node)?.steps ?? [];
     const at = findLastAtMost(steps, lineIndex, (step) => step);
     const step = at < 0 ? undefined : this.line(steps[at] ?? -1);

@@ -1,4 +1,4 @@
-import type { StepLine, TransitionLine } from './format.ts';
+import type { StepRecord, TransitionRecord } from './format.ts';
 
 /** The records of a node's trace since the previous request. */
 export interface TracePage {
@@ -6,11 +6,11 @@ export interface TracePage {
   readonly epoch: number;
   /** The number of records that were dropped or did not fit in the page. */
   readonly skipped: number;
-  readonly lines: readonly (StepLine | TransitionLine)[];
+  readonly lines: readonly (StepRecord | TransitionRecord)[];
 }
 
 /** A past time range. It is served from the always-on history and does not enable tracing. */
-export interface TraceSpan {
+export interface TraceTimeRange {
   readonly fromMs: number;
   readonly untilMs: number;
 }

@@ -1,5 +1,5 @@
 import { InvariantBroken } from '../invariant.ts';
-import { EMPTY_META, type Entities, type IdempotencyRecord, type StateMeta } from '../tasks/entities.ts';
+import { EMPTY_META, type EntityStore, type IdempotencyRecord, type StateMeta } from '../tasks/entities.ts';
 import type { EntryContent, Precondition } from '../tasks/entry.ts';
 import { decodeEntry } from '../tasks/entry-codec.ts';
 import type { TaskEvent } from '../tasks/event.ts';
@@ -44,7 +44,7 @@ export interface FoldedEntry {
 
 const EMPTY_RESULT: FoldedEntry = { atMs: null, events: [], changes: [], problem: null };
 
-export class TracedTasks implements Entities {
+export class TraceEntityStore implements EntityStore {
   readonly tasks: Map<TaskId, Task>;
   readonly runs: Map<string, Execution>;
   readonly older: Set<TaskId>;
@@ -52,7 +52,7 @@ export class TracedTasks implements Entities {
   /** The tasks and executions that the current entry changes, with their previous values. */
   readonly #changed = new Map<string, EntityChange>();
 
-  constructor(from: TracedTasks | null = null) {
+  constructor(from: TraceEntityStore | null = null) {
     this.tasks = new Map(from?.tasks);
     this.runs = new Map(from?.runs);
     this.older = new Set(from?.older);

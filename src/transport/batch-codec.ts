@@ -1,7 +1,7 @@
 import type { Message, MessageType } from '../raft/messages.ts';
 import type { ClusterId, Entry, MemberId } from '../raft/types.ts';
 import type { DecodedFrame } from './frame.ts';
-import { memberOf } from './subjects.ts';
+import { buildMemberId } from './subjects.ts';
 import type { PeerBatch } from './transport.ts';
 
 /**
@@ -109,7 +109,7 @@ export function unpackBatch({ head, bytes }: DecodedFrame, from: MemberId, toNod
   if (typeof toInstance !== 'string' || !Array.isArray(raft) || !Array.isArray(notes) || !isWithinDepthLimit(notes))
     return null;
   if (!Number.isFinite(clockMs) || !Number.isFinite(clusterMs)) return null;
-  const to = memberOf(toNodeId, toInstance);
+  const to = buildMemberId(toNodeId, toInstance);
   let at = 0;
   /** Consumes the next `length` bytes, or fewer at the end of the frame. */
   const readBytes = (length: number): Buffer => {

@@ -1,4 +1,4 @@
-import { MESSAGE_BYTES_MIN } from './limits.ts';
+import { NATS_MAX_PAYLOAD_BYTES_MIN } from './limits.ts';
 
 /** Counters for the messages that a transport has sent, received, lost and dropped since startup. */
 export interface TransportCounts {
@@ -36,7 +36,7 @@ export const createTransportCounts = (): TransportCounts => ({
  * Returns a warning if the server's `max_payload` is too small for xcron. Null if it is large enough, or if there is no
  * connection.
  */
-export const maxPayloadWarning = ({ messageBytesMax }: Readonly<TransportCounts>): string | null =>
-  messageBytesMax === 0 || messageBytesMax >= MESSAGE_BYTES_MIN
+export const getMaxPayloadWarning = ({ messageBytesMax }: Readonly<TransportCounts>): string | null =>
+  messageBytesMax === 0 || messageBytesMax >= NATS_MAX_PAYLOAD_BYTES_MIN
     ? null
-    : `the NATS server accepts messages of at most ${messageBytesMax} bytes, but xcron needs ${MESSAGE_BYTES_MIN}: raise its max_payload, preferably to 1MB`;
+    : `the NATS server accepts messages of at most ${messageBytesMax} bytes, but xcron needs ${NATS_MAX_PAYLOAD_BYTES_MIN}: raise its max_payload, preferably to 1MB`;

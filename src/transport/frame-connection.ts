@@ -1,13 +1,13 @@
 import type { NatsConnection } from 'nats';
 import type { Clock } from '../clock.ts';
 import { canFragment, FrameReassembler, fragmentFrame } from './fragments.ts';
-import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, UNREAD_BYTES_MAX } from './limits.ts';
-import type { NatsAccess } from './nats-access.ts';
+import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, SEND_BUFFER_BYTES_MAX } from './limits.ts';
+import type { NatsConnectionConfig } from './nats-access.ts';
 import { ReconnectingConnection } from './reconnecting-connection.ts';
 
 /** A NATS connection that carries frames. It reconnects indefinitely, even if the first attempt fails. */
 interface FrameConnectionOptions {
-  readonly access: NatsAccess;
+  readonly access: NatsConnectionConfig;
   /** The connection name shown in the server's monitoring. */
   readonly name: string;
   readonly pingIntervalMs: number;
@@ -108,7 +108,7 @@ export class FrameConnection {
     const bytesMax = this.messageBytesMax;
     const fits = frame.length <= bytesMax;
     if (frame.length > FRAME_BYTES_MAX || !(fits || canFragment(bytesMax))) return 'too-large';
-    if (this.#unreadBytes + frame.length > UNREAD_BYTES_MAX) return 'unread';
+    if (this.#unreadBytes + frame.length > SEND_BUFFER_BYTES_MAX) return 'unread';
     const [first = frame, ...rest] = fits ? [frame] : fragmentFrame(frame, ++this.#fragmentedFrames, bytesMax);
     connection.publish(subject, first, replyTo === undefined ? undefined : { reply: replyTo });
     for (const fragment of rest) connection.publish(subject, fragment);

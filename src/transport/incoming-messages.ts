@@ -3,7 +3,7 @@ import { isRecord, isWithinDepthLimit, parseOrigin, unpackBatch } from './batch-
 import type { DropCause } from './counts.ts';
 import { type FrameSigner, unpackFrame } from './frame.ts';
 import { TRACKED_SENDERS_MAX } from './limits.ts';
-import { memberOf, type SubjectScope, senderOf } from './subjects.ts';
+import { buildMemberId, parseSubjectSender, type SubjectScope } from './subjects.ts';
 import type { PeerBatch } from './transport.ts';
 
 /**
@@ -27,7 +27,7 @@ interface IncomingOptions {
   readonly signer: FrameSigner;
 }
 
-export class IncomingValidator {
+export class IncomingMessageValidator {
   readonly #options: IncomingOptions;
   readonly #stale = new StaleMessageFilter();
 
@@ -37,16 +37,17 @@ export class IncomingValidator {
 
   validate(subject: string, data: Uint8Array): IncomingMessage {
     const { names, instance, clusterId, signer } = this.#options;
-    const sender = senderOf(subject);
-    const unknown = memberOf(sender, '?');
+    const sender = parseSubjectSender(subject);
+    const unknown = buildMemberId(sender, '?');
     const frame = unpackFrame(subject, data, signer);
     if (!frame.ok) return dropped(unknown, frame.cause);
     const { head } = frame.parts;
     const origin = parseOrigin(head);
     if (origin === null || !isRecord(head)) return dropped(unknown, 'garbled');
-    const from = memberOf(sender, origin.instance);
+    const from = buildMemberId(sender, origin.instance);
     const isDiscovery = Object.hasOwn(head, 'hail');
-    if (isDiscovery && from === memberOf(names.nodeId, instance)) return { kind: 'other-process', payload: head.hail };
+    if (isDiscovery && from === buildMemberId(names.nodeId, instance))
+      return { kind: 'other-process', payload: head.hail };
     // The sender of a discovery message may not belong to a cluster yet, so the cluster id is not checked.
     if (!isDiscovery && (origin.clusterId === null || origin.clusterId !== clusterId()))
       return dropped(from, 'foreign');
@@ -71,7 +72,7 @@ export class IncomingValidator {
 const isSentBy = (from: MemberId, message: unknown): boolean =>
   isRecord(message) &&
   isWithinDepthLimit(message) &&
-  memberOf(String(message.nodeId), String(message.instance)) === from;
+  buildMemberId(String(message.nodeId), String(message.instance)) === from;
 
 /**
  * Parses a peer's report of the latest position seen from `instance`. Null if there is no report, or if it is about

@@ -8,7 +8,7 @@ export const FRAME_BYTES_MAX = 1_024 * 1_024;
  * A cluster does not bootstrap on a server with a smaller `max_payload`, because a frame would need a hundred fragments
  * or more. An existing cluster keeps running and logs a warning.
  */
-export const MESSAGE_BYTES_MIN = 16 * 1_024;
+export const NATS_MAX_PAYLOAD_BYTES_MIN = 16 * 1_024;
 /** Maximum incomplete frames buffered for reassembly. */
 export const PARTIAL_FRAMES_MAX = 32;
 /**
@@ -20,7 +20,7 @@ export const FRAME_HEADER_BYTES_MAX = 960 * 1_024;
  * Backpressure: the NATS client's buffer is unbounded, so frames are dropped while the server has more than this left
  * to read.
  */
-export const UNREAD_BYTES_MAX = 16 * 1_024 * 1_024;
+export const SEND_BUFFER_BYTES_MAX = 16 * 1_024 * 1_024;
 /**
  * The connection flushes to confirm what the server has read only once this much is unconfirmed. Below that, the round
  * trip costs more than it saves.
@@ -56,7 +56,7 @@ export const DUPLICATE_PROBE_TIMEOUT_MS = 1_000;
 /** Minimum interval between the position reports that a node sends to senders of stale messages. */
 export const POSITION_REPORT_INTERVAL_MS = 100;
 /** How long a node waits at shutdown for its last messages to be flushed. */
-export const CLOSE_FLUSH_MS = 500;
+export const CLOSE_FLUSH_TIMEOUT_MS = 500;
 
 /**
  * Maximum size of a batch, measured as JSON with bytes in base64. NATS allows 1 MiB (`max_payload`); the remainder is

@@ -5,7 +5,7 @@ import { CONNECT_TIMEOUT_MS, MISSED_PINGS_MAX, PING_INTERVAL_MS } from './limits
  * The NATS server addresses and this node's credentials. The secrets are in plain text and must never be logged
  * (invariant I11).
  */
-export interface NatsAccess {
+export interface NatsConnectionConfig {
   readonly servers: readonly string[];
   readonly credential: NatsCredential;
   /** PEM contents. If null, TLS is used only when the server requires it, with the system's CA certificates. */
@@ -24,8 +24,8 @@ export type NatsCredential =
  * Client options for a connection to one server. With the client's defaults, detecting a hung server would take
  * minutes.
  */
-export function connectionOptions(
-  access: NatsAccess,
+export function buildConnectionOptions(
+  access: NatsConnectionConfig,
   server: string,
   name: string,
   pingIntervalMs = PING_INTERVAL_MS,
@@ -50,7 +50,7 @@ export function connectionOptions(
 }
 
 /** The host name of a server URL, whose scheme is optional. */
-export const hostOf = (server: string): string =>
+export const extractServerHost = (server: string): string =>
   new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`).hostname.replace(/^\[(.*)\]$/, '$1');
 
 function credentialOptions(credential: NatsCredential): ConnectionOptions {

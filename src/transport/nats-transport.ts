@@ -9,11 +9,11 @@ import {
   packBatch,
   packDiscoveryMessage,
 } from './batch-codec.ts';
-import { createTransportCounts, type DropCause, maxPayloadWarning, type TransportCounts } from './counts.ts';
+import { createTransportCounts, type DropCause, getMaxPayloadWarning, type TransportCounts } from './counts.ts';
 import { DuplicateProcessDetector } from './duplicate-process.ts';
 import { createFrameSigner, type FrameSigner, packFrame } from './frame.ts';
 import { FrameConnection } from './frame-connection.ts';
-import { IncomingValidator, isLaterPosition, type MessagePosition } from './incoming-messages.ts';
+import { IncomingMessageValidator, isLaterPosition, type MessagePosition } from './incoming-messages.ts';
 import {
   PING_INTERVAL_MS,
   POSITION_REPORT_INTERVAL_MS,
@@ -21,18 +21,18 @@ import {
   RECENT_PEERS_MAX,
   RECONNECT_GRACE_MS,
 } from './limits.ts';
-import type { NatsAccess } from './nats-access.ts';
+import type { NatsConnectionConfig } from './nats-access.ts';
 import {
   BROADCAST_ADDRESS,
-  instanceOf,
-  LANES,
-  type Lane,
-  nodeOf,
+  buildProbeReplySubject,
+  buildPublishSubject,
+  buildSubscribePattern,
+  parseMemberInstanceId,
+  parseMemberNodeId,
   parseProbeToken,
-  probeReplySubject,
-  publishSubject,
   type SubjectScope,
-  subscribePattern,
+  TRANSPORT_LANES,
+  type TransportLane,
 } from './subjects.ts';
 import type { PeerBatch, Transport, TransportListener } from './transport.ts';
 
@@ -41,7 +41,7 @@ import type { PeerBatch, Transport, TransportListener } from './transport.ts';
  * is validated before it is delivered (invariant I2).
  */
 export interface NatsTransportOptions {
-  readonly access: NatsAccess;
+  readonly access: NatsConnectionConfig;
   readonly names: SubjectScope;
   readonly instance: InstanceId;
   readonly incarnation: Incarnation;
@@ -53,10 +53,10 @@ export interface NatsTransportOptions {
   /** XCRON_CLUSTER_SECRET. Null means that messages are not signed. */
   readonly secret: string | null;
   readonly clock: Clock;
-  readonly events: NatsEvents;
+  readonly events: NatsConnectionEvents;
 }
 
-export interface NatsEvents {
+export interface NatsConnectionEvents {
   /** `payloadWarning` is set if the server's `max_payload` is too small for xcron, otherwise null. */
   connected(server: string, payloadWarning: string | null): void;
   disconnected(reason: string): void;
@@ -79,11 +79,11 @@ class NatsTransport implements Transport {
   readonly #options: NatsTransportOptions;
   readonly #signer: FrameSigner;
   readonly #counts: TransportCounts = createTransportCounts();
-  readonly #connections: Readonly<Record<Lane, FrameConnection>>;
-  readonly #sequenceNumbers: Record<Lane, number> = { raft: 0, bulk: 0 };
-  readonly #incoming: Readonly<Record<Lane, IncomingValidator>>;
+  readonly #connections: Readonly<Record<TransportLane, FrameConnection>>;
+  readonly #sequenceNumbers: Record<TransportLane, number> = { raft: 0, bulk: 0 };
+  readonly #incoming: Readonly<Record<TransportLane, IncomingMessageValidator>>;
   readonly #entryBytes = new EntryEncodingCache();
-  readonly #recentPeers: Readonly<Record<Lane, Set<MemberId>>> = { raft: new Set(), bulk: new Set() };
+  readonly #recentPeers: Readonly<Record<TransportLane, Set<MemberId>>> = { raft: new Set(), bulk: new Set() };
   #listener: TransportListener | null = null;
   #isCacheClearQueued = false;
   #connectCount = 0;
@@ -97,7 +97,10 @@ class NatsTransport implements Transport {
     this.#options = options;
     this.#signer = createFrameSigner(options.secret);
     const validatorOptions = { ...options, signer: this.#signer };
-    this.#incoming = { raft: new IncomingValidator(validatorOptions), bulk: new IncomingValidator(validatorOptions) };
+    this.#incoming = {
+      raft: new IncomingMessageValidator(validatorOptions),
+      bulk: new IncomingMessageValidator(validatorOptions),
+    };
     this.#duplicateDetector = new DuplicateProcessDetector({
       clock: options.clock,
       publish: (payload, token) => this.#sendControl(options.names.nodeId, payload, token),
@@ -150,10 +153,10 @@ class NatsTransport implements Transport {
 
   async close(): Promise<void> {
     this.#listener = null;
-    await Promise.all(LANES.map((lane) => this.#connections[lane].close()));
+    await Promise.all(TRANSPORT_LANES.map((lane) => this.#connections[lane].close()));
   }
 
-  #connect(lane: Lane): FrameConnection {
+  #connect(lane: TransportLane): FrameConnection {
     const { access, names, clock, events } = this.#options;
     const isRaftLane = lane === 'raft';
     return new FrameConnection({
@@ -162,8 +165,8 @@ class NatsTransport implements Transport {
       pingIntervalMs: isRaftLane ? RAFT_PING_INTERVAL_MS : PING_INTERVAL_MS,
       clock,
       subjects: [
-        subscribePattern(names, lane, names.nodeId),
-        ...(isRaftLane ? [subscribePattern(names, lane, BROADCAST_ADDRESS)] : []),
+        buildSubscribePattern(names, lane, names.nodeId),
+        ...(isRaftLane ? [buildSubscribePattern(names, lane, BROADCAST_ADDRESS)] : []),
       ],
       onMessage: (subject, data) => this.#onMessage(lane, subject, data),
       connected: (server) => {
@@ -171,7 +174,7 @@ class NatsTransport implements Transport {
         this.#connectCount += 1;
         this.#connectedAtMs = clock.monotonicMs();
         if (this.#connectCount > 1) this.#counts.reconnects += 1;
-        events.connected(server, maxPayloadWarning(this.counts()));
+        events.connected(server, getMaxPayloadWarning(this.counts()));
         this.#duplicateDetector.sendProbe();
       },
       disconnected: (reason) => {
@@ -205,19 +208,25 @@ class NatsTransport implements Transport {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#positionReportedAtMs < POSITION_REPORT_INTERVAL_MS) return;
     this.#positionReportedAtMs = nowMs;
-    this.#sendControl(nodeOf(to), { heard: { instance: instanceOf(to), ...last } });
+    this.#sendControl(parseMemberNodeId(to), { heard: { instance: parseMemberInstanceId(to), ...last } });
   }
 
-  #sendBatch(lane: Lane, to: MemberId, batch: PeerBatch, absenceToken?: string): void {
+  #sendBatch(lane: TransportLane, to: MemberId, batch: PeerBatch, absenceToken?: string): void {
     this.#clearEntryCacheAfterTurn();
-    const pack = (origin: FrameOrigin): EncodedPayload => packBatch(origin, instanceOf(to), batch, this.#entryBytes);
-    const isSent = this.#publish(lane, nodeOf(to), pack, absenceToken);
+    const pack = (origin: FrameOrigin): EncodedPayload =>
+      packBatch(origin, parseMemberInstanceId(to), batch, this.#entryBytes);
+    const isSent = this.#publish(lane, parseMemberNodeId(to), pack, absenceToken);
     if (!isSent) this.#listener?.unreachable(to);
     else if (this.#recentPeers[lane].size < RECENT_PEERS_MAX) this.#recentPeers[lane].add(to);
   }
 
   /** Returns whether the frame was sent. With `absenceToken`, the server reports if the subject has no subscriber. */
-  #publish(lane: Lane, to: string, pack: (origin: FrameOrigin) => EncodedPayload, absenceToken?: string): boolean {
+  #publish(
+    lane: TransportLane,
+    to: string,
+    pack: (origin: FrameOrigin) => EncodedPayload,
+    absenceToken?: string,
+  ): boolean {
     const { names, instance, incarnation, clusterId } = this.#options;
     // Without a connection the client would discard the message, so skip encoding it.
     if (!this.#connections[lane].isConnected) {
@@ -231,9 +240,9 @@ class NatsTransport implements Transport {
       incarnation,
       number: this.#sequenceNumbers[lane],
     });
-    const subject = publishSubject(names, lane, to);
+    const subject = buildPublishSubject(names, lane, to);
     const frame = packFrame(subject, headerJson, blobs, this.#signer);
-    const replyTo = absenceToken === undefined ? undefined : probeReplySubject(names, lane, absenceToken);
+    const replyTo = absenceToken === undefined ? undefined : buildProbeReplySubject(names, lane, absenceToken);
     const failure = this.#connections[lane].publish(subject, frame, replyTo);
     if (failure !== null) {
       this.#counts.lost[failure] += 1;
@@ -253,7 +262,7 @@ class NatsTransport implements Transport {
     });
   }
 
-  #onMessage(lane: Lane, subject: string, data: Uint8Array): void {
+  #onMessage(lane: TransportLane, subject: string, data: Uint8Array): void {
     const token = parseProbeToken(subject);
     if (token !== null) {
       if (data.length > 0) return;

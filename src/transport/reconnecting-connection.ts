@@ -2,16 +2,16 @@ import dns from 'node:dns';
 import { connect, type Msg, type NatsConnection, type Subscription } from 'nats';
 import type { Clock, Timer } from '../clock.ts';
 import {
-  CLOSE_FLUSH_MS,
+  CLOSE_FLUSH_TIMEOUT_MS,
   CONNECT_TIMEOUT_MS,
   RECONNECT_JITTER_MS,
   RECONNECT_WAIT_MS,
   SUBSCRIBE_RETRY_MS,
 } from './limits.ts';
-import { connectionOptions, hostOf, type NatsAccess } from './nats-access.ts';
+import { buildConnectionOptions, extractServerHost, type NatsConnectionConfig } from './nats-access.ts';
 
 interface ReconnectingOptions {
-  readonly access: NatsAccess;
+  readonly access: NatsConnectionConfig;
   /** The connection name shown in the server's monitoring. */
   readonly name: string;
   /** The connection is closed if two pings are still outstanding when the third is due. */
@@ -66,7 +66,7 @@ export class ReconnectingConnection {
    */
   async stopListening(): Promise<void> {
     if (this.#subscriptionSet !== null)
-      await this.#withTimeout(CLOSE_FLUSH_MS, this.#subscriptionSet.drain()).catch(() => {});
+      await this.#withTimeout(CLOSE_FLUSH_TIMEOUT_MS, this.#subscriptionSet.drain()).catch(() => {});
   }
 
   /** Closes the connection, after a short wait to flush published messages. */
@@ -76,7 +76,7 @@ export class ReconnectingConnection {
     this.#backoff?.end();
     const connection = this.#connection;
     if (connection === null) return;
-    await this.#withTimeout(CLOSE_FLUSH_MS, connection.flush()).catch(() => {});
+    await this.#withTimeout(CLOSE_FLUSH_TIMEOUT_MS, connection.flush()).catch(() => {});
     await connection.close();
   }
 
@@ -99,8 +99,8 @@ export class ReconnectingConnection {
     let connection: NatsConnection | null = null;
     let subscriptionSet: SubscriptionSet | null = null;
     try {
-      await this.#withTimeout(CONNECT_TIMEOUT_MS, resolveServer(hostOf(url)));
-      connection = await connect(connectionOptions(access, url, name, pingIntervalMs));
+      await this.#withTimeout(CONNECT_TIMEOUT_MS, resolveServer(extractServerHost(url)));
+      connection = await connect(buildConnectionOptions(access, url, name, pingIntervalMs));
       subscriptionSet = new SubscriptionSet(connection, subscriptions, clock, (subject) =>
         permitted(`subscription ${subject}`),
       );

@@ -8,13 +8,13 @@ import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './
 import { restoreDisplayZone, useDisplayZone } from './components/time-zone.ts';
 import { useTitle } from './components/title.ts';
 import { FailureCauses } from './failed/failure-causes.tsx';
-import { MissedList } from './failed/missed-list.tsx';
-import { NowPage } from './now/now-page.tsx';
+import { MissedRunsList } from './failed/missed-list.tsx';
+import { OverviewPage } from './now/now-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
 import { parseRoute, type Route } from './route.ts';
 import { GlobalSearch } from './search/search.tsx';
 import { RunPage } from './tasks/run-page.tsx';
-import { EditTask, NewTask } from './tasks/task-editor.tsx';
+import { EditTaskPage, NewTaskPage } from './tasks/task-editor.tsx';
 import { TaskList } from './tasks/task-list.tsx';
 import { TaskPage } from './tasks/task-page.tsx';
 
@@ -74,7 +74,7 @@ function Dashboard({ page }: { readonly page: PageContext }) {
 function Content({ page, route }: { readonly page: PageContext; readonly route: Route }) {
   switch (route.page) {
     case 'now':
-      return <NowPage page={page} />;
+      return <OverviewPage page={page} />;
     case 'tasks':
       return <TaskList page={page} filter={route.filter} cursors={route.cursors} />;
     case 'task':
@@ -84,13 +84,13 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
     case 'edit':
       return (
         <RequireEditor>
-          <EditTask key={route.taskId} page={page} taskId={route.taskId} />
+          <EditTaskPage key={route.taskId} page={page} taskId={route.taskId} />
         </RequireEditor>
       );
     case 'new':
       return (
         <RequireEditor>
-          <NewTask key={route.like ?? ''} page={page} like={route.like} />
+          <NewTaskPage key={route.like ?? ''} page={page} like={route.like} />
         </RequireEditor>
       );
     case 'cluster':
@@ -98,7 +98,7 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
     case 'failed':
       return <FailureCauses page={page} filter={route.filter} cursors={route.cursors} />;
     case 'missed':
-      return <MissedList page={page} cursors={route.cursors} />;
+      return <MissedRunsList page={page} cursors={route.cursors} />;
     default:
       return (
         <>

@@ -2,7 +2,7 @@ import { render } from 'preact';
 import { RoleProvider } from './components/permission.tsx';
 import { restoreDisplayZone } from './components/time-zone.ts';
 import { DebuggerPage } from './debug/debugger-page.tsx';
-import { createPageContext, isSingleFile } from './page.ts';
+import { createPageContext, isStandaloneFile } from './page.ts';
 import { GlobalSearch } from './search/search.tsx';
 
 restoreDisplayZone();
@@ -12,7 +12,7 @@ if (root !== null)
   render(
     <>
       <DebuggerPage page={page} />
-      {isSingleFile ? null : (
+      {isStandaloneFile ? null : (
         <RoleProvider client={page.client}>
           <GlobalSearch page={page} />
         </RoleProvider>

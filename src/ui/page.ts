@@ -57,7 +57,7 @@ function tabStorage(): TokenStorage {
  * different paths.
  */
 function openTabChannel(base: string): TabChannel | undefined {
-  if (isSingleFile) return undefined;
+  if (isStandaloneFile) return undefined;
   const channel = new BroadcastChannel(`xcron ${base}`);
   return {
     broadcast: (message) => channel.postMessage(message),
@@ -69,4 +69,4 @@ function openTabChannel(base: string): TabChannel | undefined {
  * True if the page was opened as a standalone file from disk (`xcron debug page`). Such a page has no node to call and
  * no other pages to link to.
  */
-export const isSingleFile = typeof location === 'object' && location.protocol === 'file:';
+export const isStandaloneFile = typeof location === 'object' && location.protocol === 'file:';

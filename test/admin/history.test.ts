@@ -14,7 +14,7 @@ const operationRecord = (atMs: number, more: Partial<OperationRecord>): Operatio
   ...more,
 });
 
-test('the history merges operations and their effects by time, with outcomes, and collapses repeats', async () => {
+test('the admin history lists operations, their outcomes and cluster events by time, and merges repeated events into one item', async () => {
   const removed = { type: 'member', nodeId: 'n4', kind: 'voter', change: 'removed', by: 'anonymous' } as const;
   const history: readonly ClusterRecord[] = [
     { type: 'start', atMs: 1_000, nodeId: 'n4' },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
-import type { StepLine } from '../../src/trace/format.ts';
+import type { StepRecord } from '../../src/trace/format.ts';
 import { until } from '../e2e/node-process.ts';
 import { connectOperator, startAdminServiceFixture, withAdminNodes } from './nats-harness.ts';
 
@@ -56,7 +56,7 @@ test('the audit log records that an operation came over NATS, with its request i
     );
   }));
 
-test('a repeated broadcast with the same request id executes once on each node and replays its result', () =>
+test('a NATS admin broadcast that is repeated with the same request id is not executed again, and returns the first result', () =>
   withAdminNodes(server, 'each', async (nodes, { requestAll }) => {
     const level = { level: 'debug', request_id: 'r-1' };
     for (let count = 0; count < 2; count += 1) {
@@ -103,7 +103,7 @@ test('an error response over NATS carries its code and the equivalent HTTP statu
 test('a response that exceeds the NATS message size becomes an error, and the node keeps serving', () =>
   withAdminNodes(server, 'large', async ([first], { request }) => {
     assert.ok(first);
-    const line: StepLine = {
+    const line: StepRecord = {
       what: 'step',
       line: 1,
       atMs: 0,
@@ -161,7 +161,7 @@ test('the NATS admin service reconnects after the server restarts', async () => 
   }
 });
 
-test('set-target applies the SSRF guard to a health check', async () => {
+test('the set-target admin operation rejects a health check URL that the SSRF guard denies', async () => {
   const validateUrl = (url: string) => (url.includes('127.0.0.1') ? 'loopback is denied' : null);
   const { node, service } = await startAdminServiceFixture(server, 'n1', 'checked', { rules: { validateUrl } });
   const operator = await connectOperator(server);

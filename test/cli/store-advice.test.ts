@@ -60,7 +60,7 @@ describe('recovery advice for a corrupt data directory', () => {
   });
   after(() => removeOwn(root));
 
-  test('store check --json lists the corruption in the field damages', async () => {
+  test('store check --json lists the corruption that it finds in the JSON field "damages"', async () => {
     const directory = join(root, 'json-report');
     cpSync(join(root, 'whole'), directory, { recursive: true });
     remove(groupPaths(directory).guard);

@@ -3,15 +3,24 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { findClosestName } from '../../src/cli/did-you-mean.ts';
 import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
-import { formatProgress, formatProgressBar, formatTable, toPrintable, truncateText } from '../../src/cli/terminal.ts';
+import {
+  escapeControlCharacters,
+  formatProgress,
+  formatProgressBar,
+  formatTable,
+  truncateText,
+} from '../../src/cli/terminal.ts';
 import { anyCharacter } from '../any-character.ts';
 
-test('toPrintable escapes terminal control characters and leaves plain text unchanged', () => {
-  assert.equal(toPrintable('\u001b]0;x\u0007\n\u009b\u202e\u2028'), '\\u{1b}]0;x\\u{7}\\n\\u{9b}\\u{202e}\\u{2028}');
-  assert.equal(toPrintable('{"s":"\\u00e9 ü 日本 🎉"}'), '{"s":"\\u00e9 ü 日本 🎉"}');
+test('escapeControlCharacters escapes terminal control characters and leaves plain text unchanged', () => {
+  assert.equal(
+    escapeControlCharacters('\u001b]0;x\u0007\n\u009b\u202e\u2028'),
+    '\\u{1b}]0;x\\u{7}\\n\\u{9b}\\u{202e}\\u{2028}',
+  );
+  assert.equal(escapeControlCharacters('{"s":"\\u00e9 ü 日本 🎉"}'), '{"s":"\\u00e9 ü 日本 🎉"}');
   fc.assert(
     fc.property(fc.string({ unit: anyCharacter }), (text) => {
-      assert.doesNotMatch(toPrintable(text), /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/u);
+      assert.doesNotMatch(escapeControlCharacters(text), /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/u);
     }),
   );
 });

@@ -37,7 +37,7 @@ test('xcron token creates, lists and revokes a token, and the node enforces its 
   assert.match((await admin('create', 'x', '--role', 'viewer', '--expires', 'soon')).err, /expires_at/);
 });
 
-test('xcron token create requires valid --receive names for the receiver role, and for no other', async (t) => {
+test('xcron token create requires valid --receive worker names for the receiver role, and rejects --receive for other roles', async (t) => {
   const { http } = createTestServer({ token: 'the-token-of-the-node' });
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());

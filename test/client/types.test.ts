@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { buildOpenApiDocument } from '../../src/http/openapi.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { addNotifications } from '../../src/tasks/notification.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/outage-notification.ts';
 import { decideOutcome } from '../../src/tasks/outcome.ts';
@@ -72,7 +72,7 @@ function typeOf(schema: Schema): string {
 /** Returns the body of the notification for a failed run. */
 function failureNotificationBody(): string | null {
   const url = 'http://127.0.0.1:9000/';
-  const scenario = new Scenario().create({ retry: { ...DEFAULT_RETRY, attempts: 1 }, onFailure: { url } });
+  const scenario = new Scenario().create({ retry: { ...DEFAULT_RETRY_POLICY, attempts: 1 }, onFailure: { url } });
   scenario.after(60_000).claim();
   const { task, nowMs } = scenario;
   const [pair = assert.fail()] = decideOutcome(task, scenario.run(1), responseOutcome(500), { nowMs, random: 0 });

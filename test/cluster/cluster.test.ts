@@ -92,7 +92,7 @@ test('a paused task sends no callback after the pause is acknowledged, whichever
     assert.equal(sentOf(taskId), sent);
   }));
 
-test('a wiped voter rejoins as a new instance by snapshot and replaces its old membership (known bug 32)', () =>
+test('a voter whose data directory was wiped rejoins from a snapshot and replaces its old member entry (known bug 32)', () =>
   withCluster(async (cluster) => {
     const ids: TaskId[] = [];
     for (let count = 0; count < 40; count += 1)
@@ -137,7 +137,7 @@ test('a wiped voter rejoins as a new instance by snapshot and replaces its old m
     );
   }));
 
-test('a member with a lost log tail does not vote until it has caught up (known bug 30)', () =>
+test('a member that lost the last entries of its log does not vote until it has caught up (known bug 30)', () =>
   withCluster(async (cluster) => {
     const ids: TaskId[] = [];
     for (let count = 0; count < 20; count += 1)

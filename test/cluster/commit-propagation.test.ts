@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Peers } from '../../src/cluster/peers.ts';
+import { PeerMessenger } from '../../src/cluster/peers.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import { type MemberId, memberId } from '../../src/raft/types.ts';
 import { createTransportCounts } from '../../src/transport/counts.ts';
@@ -40,7 +40,7 @@ function createPeers() {
     counts: createTransportCounts,
     send: (_to: MemberId, batch: PeerBatch) => sent.push(batch.raft),
   };
-  const own = new Peers({
+  const own = new PeerMessenger({
     transport: transport as never,
     clock: {
       nextTurn: (run: () => void) => scheduled.push(run),
@@ -81,7 +81,7 @@ test('a deferred commit index update is dropped when a regular append carries th
   assert.deepEqual(sent, [[append(4, false)]]);
 });
 
-test('a deferred commit index update is piggybacked on the next message that lacks that commit index', () => {
+test('a deferred commit index update is sent with the next message to that peer, unless that message already carries it', () => {
   const { own, sent, turn } = createPeers();
   own.sendRaft([append(4, true)]);
   own.sendRaft([heartbeat]);

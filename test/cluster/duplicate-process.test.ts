@@ -63,7 +63,7 @@ test('a node restarts with a higher incarnation if the cluster has recorded a la
   assert.deepEqual(events, ['above 4', 'start anew']);
 });
 
-test('a node that is fenced by a duplicate process waits while that process is running, and reports why', async () => {
+test('a node fenced by a second process with the same identity does not restart while that process runs, and reports why', async () => {
   const { monitor, events, poll } = createMonitor(true, true, false);
   monitor.handleDuplicate(7);
   assert.deepEqual(events, ['above 7']);

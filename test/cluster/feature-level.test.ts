@@ -81,7 +81,7 @@ test('a follower rejects operations that need a higher cluster feature level, wi
     cluster.network.heal();
   }));
 
-test('setting a target’s concurrency is rejected while a member supports only feature level 8', () =>
+test('set-target rejects a concurrency limit with feature_level_too_low while an older member supports only feature level 8', () =>
   withClusterOfLevel(FEATURE_LEVELS.runs, async (cluster) => {
     const operation = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
     const outcome = await leaderOf(cluster).node.operate(operation, by, null);

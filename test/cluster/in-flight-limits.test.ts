@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { InFlightLimits } from '../../src/cluster/in-flight-limits.ts';
-import { PeerStatuses } from '../../src/cluster/status.ts';
+import { InFlightLimitTracker } from '../../src/cluster/in-flight-limits.ts';
+import { PeerStatusTracker } from '../../src/cluster/status.ts';
 import type { MemberId } from '../../src/raft/types.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../src/rpc/limits.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
@@ -17,7 +17,7 @@ const inFlight = { max: 4_096, incarnation: 3 };
 
 test('a member’s advertised in-flight limit applies only to that member, and only until it restarts', () => {
   const core = { self: n1, configuration };
-  const limits = new InFlightLimits({ core, identity: { incarnation: 1 }, maxInFlight: 8 } as never);
+  const limits = new InFlightLimitTracker({ core, identity: { incarnation: 1 }, maxInFlight: 8 } as never);
   assert.deepEqual([limits.get(n1, 1), limits.get(n2, 3)], [8, 512]);
   limits.record(n2, inFlight);
   limits.record(outsider, inFlight);
@@ -31,11 +31,11 @@ test('the RPC parser rejects a message with an invalid in-flight limit', () => {
     assert.equal(parseRpcMessage({ ...message, inFlight: invalid }), null, JSON.stringify(invalid));
 });
 
-test('a follower sends its in-flight limit to a new leader at once, then periodically, even without a URL', () => {
+test('a follower reports its in-flight limit to a new leader immediately and then periodically, even if it advertises no URL', () => {
   const core = { self: n2, monotonicMs: 0, leading: null, configuration };
   const leadership = { remoteLeader: n1, term: 1 };
   const urgent: boolean[] = [];
-  const peerStatuses = new PeerStatuses({
+  const peerStatuses = new PeerStatusTracker({
     core: core as never,
     clock: createSteppedClock(0),
     leadership: leadership as never,

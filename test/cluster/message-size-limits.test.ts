@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { systemClock } from '../../src/clock.ts';
 import { RPC_OUTBOX_BYTES_MAX } from '../../src/cluster/limits.ts';
-import { Peers } from '../../src/cluster/peers.ts';
+import { PeerMessenger } from '../../src/cluster/peers.ts';
 import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX } from '../../src/raft/limits.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import type { EntryKind, MemberId } from '../../src/raft/types.ts';
-import { Leadership } from '../../src/replication/leadership.ts';
+import { LeadershipTracker } from '../../src/replication/leadership.ts';
 import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, PROPOSALS_PENDING_CHARS_MAX } from '../../src/replication/limits.ts';
 import { ProposalQueue } from '../../src/replication/proposal-queue.ts';
 import { LeaderClient, LeaderRpcServer } from '../../src/rpc/leader-rpc.ts';
@@ -18,7 +18,7 @@ import {
   type RpcRequest,
   type SizedRpcMessage,
   splitIntoBatches,
-  withSize,
+  toSizedRpcMessage,
 } from '../../src/rpc/messages.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { CommandId } from '../../src/tasks/command.ts';
@@ -96,7 +96,7 @@ const rpcMessage = heavyText.map((text) => createRpcMessage(text.slice(0, 40_000
 test('batching keeps every batch within the transport limit and loses no message', () => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 6 }), fc.array(rpcMessage, { maxLength: 6 }), (raft, notes) => {
-      const batches = [...splitIntoBatches(raft, notes.map(withSize), assert.fail)];
+      const batches = [...splitIntoBatches(raft, notes.map(toSizedRpcMessage), assert.fail)];
       for (const batch of batches) {
         assert.ok(wireBytes({ ...batch, clockMs: NUMBER, clusterMs: NUMBER }) <= BATCH_BYTES_MAX);
       }
@@ -153,7 +153,7 @@ test('the largest accepted task fits in a log entry and in an RPC message', () =
     ask: { type: 'submit', by: 'token', command },
     term: NUMBER,
   };
-  const batches = [...splitIntoBatches([append(encodeEntry(content))], [withSize(request)], assert.fail)];
+  const batches = [...splitIntoBatches([append(encodeEntry(content))], [toSizedRpcMessage(request)], assert.fail)];
   assert.equal(batches.length, 2);
   for (const batch of batches) assert.ok(wireBytes(batch) <= BATCH_BYTES_MAX);
 });
@@ -169,11 +169,11 @@ test('a node rejects a write that exceeds the peer message size with task_too_la
     await createTaskOn(node, {});
   }));
 
-const createLargeMessage = (): SizedRpcMessage => withSize(createRpcMessage('x'.repeat(200_000)));
+const createLargeMessage = (): SizedRpcMessage => toSizedRpcMessage(createRpcMessage('x'.repeat(200_000)));
 
-function createPeers(sent: PeerBatch[], dropped: string[]): Peers {
+function createPeers(sent: PeerBatch[], dropped: string[]): PeerMessenger {
   const transport = { ...noopTransport, send: (_to: MemberId, batch: PeerBatch) => void sent.push(batch) };
-  return new Peers({
+  return new PeerMessenger({
     transport,
     clock: { ...systemClock, addSample: () => true, ownMs: () => 0, implausibleMs: null },
     dropped: (_from, cause) => dropped.push(cause),
@@ -190,7 +190,7 @@ test('the RPC outbox of a peer is bounded by bytes, and an oversized message is 
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
   assert.equal(sent.flatMap(({ notes }) => notes).length, fitting);
   assert.ok(sent.every((batch) => wireBytes(batch) <= BATCH_BYTES_MAX));
-  peers.sendRpc(n2, withSize(createRpcMessage('x'.repeat(BATCH_BYTES_MAX))));
+  peers.sendRpc(n2, toSizedRpcMessage(createRpcMessage('x'.repeat(BATCH_BYTES_MAX))));
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
   assert.deepEqual(dropped, ['an outgoing RPC message exceeds the maximum message size']);
 });
@@ -200,7 +200,7 @@ const large: RpcRequest = (createLargeMessage().note as Extract<RpcMessage, { ki
 const askId = (at: number): CommandId => `n1/i1/1/${at}` as CommandId;
 
 test('the RPC client that calls the leader limits the total bytes of its pending requests', async () => {
-  const leadership = new Leadership(systemClock, n1);
+  const leadership = new LeadershipTracker(systemClock, n1);
   const leaderClient = new LeaderClient(systemClock, leadership, () => {});
   const outcomes = Array.from({ length: rpcsThatFit + 1 }, (_, at) => leaderClient.call(askId(at), large, 60_000));
   assert.equal((await outcomes.at(-1))?.kind, 'overloaded');
@@ -214,7 +214,7 @@ test('the RPC client that calls the leader limits the total bytes of its pending
 test('the leader RPC server bounds its deferred and in-flight requests by bytes', async () => {
   let started = 0;
   const release: (() => void)[] = [];
-  const leadership = new Leadership(systemClock, n1);
+  const leadership = new LeadershipTracker(systemClock, n1);
   leadership.setLeader(n1, 1);
   const server = new LeaderRpcServer({
     leadership,

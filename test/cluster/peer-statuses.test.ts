@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PeerStatuses } from '../../src/cluster/status.ts';
+import { PeerStatusTracker } from '../../src/cluster/status.ts';
 import type { RaftCore } from '../../src/raft/core.ts';
 import type { MemberId } from '../../src/raft/types.ts';
-import type { Leadership } from '../../src/replication/leadership.ts';
+import type { LeadershipTracker } from '../../src/replication/leadership.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../src/scheduler/limits.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -42,25 +42,25 @@ test('a follower reports a silent leader as not alive, even if its Raft core has
     leading: null,
     leaderContact: { leader, atMs: 0 },
   } as unknown as RaftCore;
-  const leadership = { remoteLeader: leader } as Leadership;
-  const peerStatuses = new PeerStatuses({ core, clock, leadership, httpUrl: () => null, send() {} });
+  const leadership = { remoteLeader: leader } as LeadershipTracker;
+  const peerStatuses = new PeerStatusTracker({ core, clock, leadership, httpUrl: () => null, send() {} });
   assert.equal(peerStatuses.get(leader).alive, true);
   clock.pass(NODE_LOST_TIMEOUT_MS);
   assert.equal(peerStatuses.get(leader).lagMs, NODE_LOST_TIMEOUT_MS);
   assert.equal(peerStatuses.get(leader).alive, false);
 });
 
-test('a leader without a URL still broadcasts member statuses, and wildcard URLs are ignored', () => {
+test('a leader that advertises no HTTP URL still broadcasts member statuses, and wildcard URLs are not advertised', () => {
   const clock = createSteppedClock(0);
   const members = ['n1/a', 'n2/b'] as MemberId[];
   const configuration = { members: members.map((id) => ({ nodeId: id.slice(0, 2), instance: id.slice(3) })) };
   const peers = new Map([['n2/b', { lastContactAtMs: 0, matchIndex: 4 }]]);
   const core = { self: 'n1/a', monotonicMs: 0, durableIndex: 4, leading: { peers }, configuration };
   const sent: unknown[] = [];
-  const peerStatuses = new PeerStatuses({
+  const peerStatuses = new PeerStatusTracker({
     core: core as unknown as RaftCore,
     clock,
-    leadership: { remoteLeader: null } as Leadership,
+    leadership: { remoteLeader: null } as LeadershipTracker,
     httpUrl: () => null,
     send: (to) => sent.push(to),
   });

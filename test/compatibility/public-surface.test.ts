@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
 import { buildProgram } from '../../src/cli/program.ts';
-import { acceptedNamesOf, envVariableOf, SETTING_NAMES } from '../../src/cli/serve/settings.ts';
+import { listAcceptedNames, SETTING_NAMES, toEnvVarName } from '../../src/cli/serve/settings.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
 import { API_ROUTES } from '../../src/http/routes/api-routes.ts';
 import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
@@ -48,7 +48,7 @@ test('routes, commands, flags, settings, metrics, error codes and package export
     ...listRoutes(),
     ...ADMIN_OPERATIONS.map(({ name }) => `operation ${name}`),
     ...listCommands(buildProgram(async () => {}, { out() {}, err() {} })),
-    ...SETTING_NAMES.flatMap(acceptedNamesOf).map((name) => `setting ${envVariableOf(name)}`),
+    ...SETTING_NAMES.flatMap(listAcceptedNames).map((name) => `setting ${toEnvVarName(name)}`),
     ...listMetrics(),
     ...ERROR_CODES.map((code) => `error ${code} ${ERROR_CATALOGUE[code].status} ${ERROR_CATALOGUE[code].number}`),
     ...listPackageExports(),

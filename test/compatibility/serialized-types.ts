@@ -13,7 +13,7 @@ import type { EntryContent } from '../../src/tasks/entry.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { PurgedTaskRuns } from '../../src/tasks/purged-tasks.ts';
 import type { Task } from '../../src/tasks/task.ts';
-import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
+import type { TraceHeader, TraceRecord } from '../../src/trace/format.ts';
 import type { FrameOrigin } from '../../src/transport/batch-codec.ts';
 
 /**
@@ -42,5 +42,5 @@ export interface SerializedTypes {
     readonly discovery: DiscoveryMessage;
     readonly rpc: RpcMessage;
   };
-  readonly trace: { readonly header: TraceHeader; readonly record: TraceLine };
+  readonly trace: { readonly header: TraceHeader; readonly record: TraceRecord };
 }

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import type { Configuration, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
-import type { StateEnd } from '../../src/store/log/log-recovery.ts';
+import type { AppliedPosition } from '../../src/store/log/log-recovery.ts';
 import { type LogStore, StorageRefused } from '../../src/store/log/log-store.ts';
 import { logEntries, logEntry } from './log-store.ts';
 
 export interface LogRecoveryUnderTest {
   /** Opens a store on the same disk each time. The previous store must be closed. */
-  open(options?: { readonly onLostTail?: 'refuse' | 'recover'; readonly state?: StateEnd }): LogStore;
+  open(options?: { readonly onLostTail?: 'refuse' | 'recover'; readonly state?: AppliedPosition }): LogStore;
   /**
    * Removes the last `count` entries although they were acknowledged. With `guardToo`, the guard file no longer reveals
    * the loss either. The store must be closed.
@@ -30,7 +30,7 @@ const jointConfiguration: Configuration = { members: [...twoVoters.members.slice
 const WRITTEN = [logEntry(1, 0, JSON.stringify(twoVoters), 'configuration'), ...logEntries(2, 20, 3)];
 const isCorruption = (error: unknown): boolean => error instanceof StorageRefused && error.code === 'damaged';
 /** A state that has applied more entries than the log still has. */
-const stateAhead: StateEnd = {
+const stateAhead: AppliedPosition = {
   appliedIndex: 18,
   lastIncluded: { index: 18, term: 3, configuration: jointConfiguration },
 };
@@ -53,12 +53,12 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       store.close();
       disk.loseTail(count, guardToo);
     };
-    const recover = (state?: StateEnd): void => {
+    const recover = (state?: AppliedPosition): void => {
       store.close();
       store = disk.open({ onLostTail: 'recover', ...(state === undefined ? {} : { state }) });
     };
 
-    test('an intact log reports no lost tail, whether or not it is opened in recovery mode', () => {
+    test('the log store reports no lost entries for an intact log, whether or not it is opened in recovery mode', () => {
       for (const onLostTail of ['refuse', 'recover'] as const) {
         store.close();
         store = disk.open({ onLostTail, state: { appliedIndex: 20, lastIncluded: null } });
@@ -67,7 +67,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       }
     });
 
-    test('a log with a lost tail is rejected by default, and recovery keeps its intact prefix and the vote', () => {
+    test('opening a log that lost its last entries fails by default, while recovery mode keeps the intact entries and the vote', () => {
       loseEntries(5);
       assert.throws(() => disk.open(), isCorruption);
       recover({ appliedIndex: 15, lastIncluded: null });
@@ -95,7 +95,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       assert.equal(store.lostTail, false);
     });
 
-    test('a lost tail detected by the leader is persisted until it is cleared', () => {
+    test('when the leader detects that a follower lost log entries, the follower’s lostTail flag is persisted until it is cleared', () => {
       store.markTailLost();
       store.markTailLost();
       assert.equal(store.lostTail, true);
@@ -110,7 +110,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
     });
 
     for (const guardToo of [false, true])
-      test(`if the state is ahead of a truncated log, recovery keeps the state and restarts the log after it${guardToo ? '; nothing else told of the loss' : ''}`, () => {
+      test(`log recovery restarts a truncated log after the state’s applied index${guardToo ? '; nothing else told of the loss' : ''}`, () => {
         loseEntries(5, guardToo);
         recover(stateAhead);
         for (const again of [false, true]) {
@@ -165,7 +165,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       });
     }
 
-    test('a log that has lost its membership configuration is rejected as corrupt, because it may be a single node’s only copy', () => {
+    test('opening a log that lost its membership configuration fails as corrupt, unless the state file supplies the configuration', () => {
       loseEntries(20);
       assert.throws(() => disk.open({ onLostTail: 'recover' }), isCorruption);
       assert.throws(() => disk.open(), isCorruption);

@@ -1,8 +1,8 @@
 import type {
   DeadLetter,
   DuePosition,
-  MissedCursor,
   MissedDueTimes,
+  MissedRunsCursor,
   Projection,
   RunFailure,
   RunRef,
@@ -146,7 +146,7 @@ export async function queryEverything(
       (below) => reads.newestFailures(below, limit),
       (failure) => failure,
     );
-    results[`missed by ${limit}`] = await readAllPages<MissedDueTimes, MissedCursor>(
+    results[`missed by ${limit}`] = await readAllPages<MissedDueTimes, MissedRunsCursor>(
       (below) => reads.newestMissed(below, limit),
       (missed) => missed,
     );

@@ -7,10 +7,10 @@ import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
 import type { DeadLetter, DuePosition, Projection, ProjectionStart } from '../../src/store/state/projection.ts';
 import {
   applyEntry,
+  collectEntityRefs,
   type EntryContent,
-  entityRefsOf,
+  findRejectedIndexes,
   type LogDecision,
-  rejectedIndexes,
 } from '../../src/tasks/entry.ts';
 import { encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
@@ -39,11 +39,11 @@ export interface ProjectionUnderTest {
 export async function applyToProjection(projection: Projection, index: number, content: EntryContent): Promise<void> {
   // Entries are still applied when the state can no longer be written.
   await projection.waitForCapacity().catch(() => undefined);
-  for (let missing = projection.findMissing(entityRefsOf(content)); missing.length > 0; ) {
-    await projection.load(entityRefsOf(content));
-    missing = projection.findMissing(entityRefsOf(content));
+  for (let missing = projection.findMissing(collectEntityRefs(content)); missing.length > 0; ) {
+    await projection.load(collectEntityRefs(content));
+    missing = projection.findMissing(collectEntityRefs(content));
   }
-  projection.rejectedDecisions.add(index, rejectedIndexes(applyEntry(projection.entities, content)));
+  projection.rejectedDecisions.add(index, findRejectedIndexes(applyEntry(projection.entities, content)));
   projection.markApplied(index, encodeEntry(content));
 }
 
@@ -314,7 +314,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.entities.execution(given.taskId, 1)?.state, 'waiting');
     });
 
-    test('listPrunable returns finished runs beyond the retention limit, keeps dead letters, and stops its cursor at an open run', async () => {
+    test('listPrunable returns finished runs beyond the retention limit, except dead letters, and stops its cursor at an unfinished run', async () => {
       const given = new Scenario().create({
         schedule: '* * * * * *',
         retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 },
@@ -412,7 +412,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.entities.key('k'), undefined);
     });
 
-    test('loading an open-executions reference loads the task and all its unfinished runs into memory', async () => {
+    test('loading an "open-executions" reference into the projection loads the task and all of its unfinished runs', async () => {
       const given = new Scenario().create();
       for (let run = 1; run <= 3; run += 1) given.when({ type: 'RunTask', version: null });
       await applyNewEntries(given);

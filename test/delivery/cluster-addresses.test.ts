@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createCallbackGuard, createClusterAddresses } from '../../src/delivery/validate-callback.ts';
+import { createCallbackGuard, createClusterAddressProvider } from '../../src/delivery/validate-callback.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const ADDRESS_TTL_MS = 1_000;
@@ -9,7 +9,7 @@ test('the SSRF guard denies the current HTTP addresses of members, and allows ot
   const clock = createSteppedClock(0);
   let bound: { host: string; port: number } | null = null;
   let httpUrls: readonly (string | null)[] = [];
-  const ownAddresses = createClusterAddresses({ clock, bound: () => bound, httpUrls: () => httpUrls });
+  const ownAddresses = createClusterAddressProvider({ clock, bound: () => bound, httpUrls: () => httpUrls });
   const { guard, rules } = createCallbackGuard({ allowLoopback: true, allow: [], deny: [], ownAddresses });
   const isRefused = (url: string): boolean => rules.validateUrl(url) !== null;
   assert.deepEqual(guard.rules().own, []);

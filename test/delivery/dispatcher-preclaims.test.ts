@@ -69,7 +69,7 @@ test('the dispatcher acquires the send lease before a claimed run is due, and ch
   assert.equal(fixture.sends[0]?.mayStillSend(), false, 'an unreachable leader may have cancelled the run');
 });
 
-test('a task change, a scheduling pause or a snapshot releases runs that were claimed before their due time', async () => {
+test('the dispatcher returns runs claimed in advance unsent after a task change, a scheduling pause or a snapshot installation', async () => {
   const triggers: readonly ((fixture: PreclaimFixture) => void)[] = [
     ({ scenario }) => scenario.when({ type: 'PauseTask', version: null }),
     ({ scenario }) => scenario.when({ type: 'UpdateTask', version: null, changes: { name: 'x' } }),

@@ -158,7 +158,7 @@ test('the dispatcher does not send a run that was claimed by another instance or
   });
 });
 
-test('a claim from before entry version 3, which has no instance id, is sent only by the instance that had the node id then', async () => {
+test('a claim in the old format without an instance id is sent only by the data directory instance that had the node id at claim time', async () => {
   assert.deepEqual(await countSends({ nodeId: 'n1', incarnation: 1 }), { fromEntry: 1, fromSnapshot: 1 });
   const scenario = createClaimedScenario();
   const { sending, sends } = createDispatcherHarness(scenario);

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Preclaims } from '../../src/delivery/in-flight-attempts.ts';
+import { PreclaimTracker } from '../../src/delivery/in-flight-attempts.ts';
 import { PRECLAIM_POLL_INTERVAL_MS } from '../../src/delivery/limits.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const unexpectedBarrier = (): Promise<boolean> => assert.fail('unexpected read barrier');
 
-test('each run claimed in advance is released for sending once, at its due time, using a single timer', () => {
+test('each run claimed in advance is passed to the sender once, at its due time, using a single timer for all runs', () => {
   const clock = createSteppedClock(0);
-  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: string[] = [];
   preclaims.hold(300, () => due.push('third'));
   preclaims.hold(100, () => due.push('first'));
@@ -24,9 +24,9 @@ test('each run claimed in advance is released for sending once, at its due time,
   assert.equal(clock.timers, 0);
 });
 
-test('a run claimed in advance is not released by a poll before its due time', () => {
+test('a run claimed in advance is not passed to the sender by a poll before its due time', () => {
   const clock = createSteppedClock(0);
-  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
   preclaims.hold(PRECLAIM_POLL_INTERVAL_MS + 1, () => due.push(clock.nowMs()));
   clock.pass(PRECLAIM_POLL_INTERVAL_MS);
@@ -35,9 +35,9 @@ test('a run claimed in advance is not released by a poll before its due time', (
   assert.deepEqual(due, [PRECLAIM_POLL_INTERVAL_MS + 1]);
 });
 
-test('a run claimed in advance is never released after it is cancelled, and can be cancelled only once', () => {
+test('a run claimed in advance is never passed to the sender after it is cancelled, and can be cancelled only once', () => {
   const clock = createSteppedClock(0);
-  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
   const cancel = preclaims.hold(100, () => due.push(100));
   const cancelTooLate = preclaims.hold(100, () => due.push(101));
@@ -49,9 +49,9 @@ test('a run claimed in advance is never released after it is cancelled, and can 
   assert.equal(cancelTooLate(), false);
 });
 
-test('runs claimed in advance are released promptly after a forward clock step, and wait after a backward step', () => {
+test('runs claimed in advance are sent promptly after a forward clock step, and wait for their due time after a backward step', () => {
   const clock = createSteppedClock(0);
-  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
   preclaims.hold(2_000, () => due.push(2_000));
   preclaims.hold(2_500, () => due.push(2_500));
@@ -66,11 +66,11 @@ test('runs claimed in advance are released promptly after a forward clock step, 
   assert.deepEqual(due, [2_000, 2_500, 3_000]);
 });
 
-test('after a process stall, runs claimed in advance wait for one read barrier, and can be cancelled meanwhile', async () => {
+test('after a process stall, runs claimed in advance are sent only after a linearizable read, and can be cancelled until then', async () => {
   const clock = createSteppedClock(0);
   const due: string[] = [];
   const barriers: (() => void)[] = [];
-  const preclaims = new Preclaims(clock, () => new Promise((resolve) => barriers.push(() => resolve(true))));
+  const preclaims = new PreclaimTracker(clock, () => new Promise((resolve) => barriers.push(() => resolve(true))));
   const cancel = preclaims.hold(1_000, () => due.push('lost'));
   preclaims.hold(1_000, () => due.push('first'));
   preclaims.hold(1_250, () => due.push('second'));
@@ -98,15 +98,15 @@ test('holding more advance claims than a leader may assign to a node violates an
     [4, 1_024],
     [4_096, 8_192],
   ] as const) {
-    const preclaims = new Preclaims(createSteppedClock(0), unexpectedBarrier, maxInFlight);
+    const preclaims = new PreclaimTracker(createSteppedClock(0), unexpectedBarrier, maxInFlight);
     for (let count = 0; count < preclaimsMax; count += 1) preclaims.hold(1_000, () => {});
     assert.throws(() => preclaims.hold(1_000, () => {}), /I10/);
   }
 });
 
-test('no run claimed in advance is released after stop()', () => {
+test('no run claimed in advance is passed to the sender after stop()', () => {
   const clock = createSteppedClock(0);
-  const preclaims = new Preclaims(clock, unexpectedBarrier);
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   preclaims.hold(100, () => assert.fail('released after stop()'));
   preclaims.stop();
   clock.pass(1_000);

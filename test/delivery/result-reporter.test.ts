@@ -59,7 +59,7 @@ test('the leader re-evaluates an attempt’s result if a concurrent run changed 
   }
 });
 
-test('an overloaded leader does not acknowledge a target’s job report, because no node would retry it', async () => {
+test('a job’s progress report is not acknowledged while the leader is overloaded, so that the job sends it again', async () => {
   const handler = new ResultHandler({
     clock: systemClock,
     leadership: { mayDecide: false },
@@ -78,7 +78,7 @@ test('during a leadership transfer, reporting an attempt’s result does not fre
   assert.deepEqual(onRequestEnded, []);
 });
 
-test('a node reports a result until the attempt is recorded as ended, and retries at once if no leader accepted it (I7)', async () => {
+test('the result reporter resends a result until the attempt is recorded as ended, and immediately if no leader accepted it (I7)', async () => {
   const { scenario } = createResultHandler(null);
   const clock = createSteppedClock(scenario.nowMs);
   const nextTick = () => new Promise<void>((resolve) => setImmediate(resolve));

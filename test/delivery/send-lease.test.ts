@@ -24,7 +24,7 @@ function createLease(clock = createSteppedClock(START_MS)) {
 const flushResponses = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 describe('the send lease', () => {
-  test('the send lease is renewed on use, even if the node is idle whenever its timer fires', async () => {
+  test('a send lease that was used is renewed, even if the node happens to be idle each time the renewal timer fires', async () => {
     const { fixture, lease } = createLease();
     await lease.acquire();
     for (let second = 1; second < 10; second += 1) {
@@ -60,7 +60,7 @@ describe('the send lease', () => {
     assert.equal(await lease.acquire(), false);
   });
 
-  test('a slow confirmation does not extend the send lease (I6)', async () => {
+  test('the send lease expires relative to when it was requested, so a slow quorum confirmation does not extend it (I6)', async () => {
     const { fixture, lease } = createLease();
     lease.renewIfNeeded();
     fixture.clock.pass(SEND_LEASE_MS - 1);

@@ -53,7 +53,7 @@ export function eventStreamTests(getCluster: () => NatsCluster): void {
   });
   after(() => operator.connection.close());
 
-  test('xcron events fails over between followers without loss or duplicates, and no event is published twice on NATS', async (t) => {
+  test('xcron events neither loses nor repeats events when it fails over between followers, and NATS gets each event once', async (t) => {
     const published: StreamedEvent[] = [];
     const subscription = operator.connection.subscribe('xcron.demo.events.>', {
       callback: (_error, message) => void published.push(message.json<StreamedEvent>()),

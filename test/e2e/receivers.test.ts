@@ -160,7 +160,7 @@ describe('callbacks over a connection opened by a worker', () => {
     await Promise.all(receivers.map((receiver) => receiver.stop()));
   });
 
-  test('a receiver token allows only its worker names, and its revocation or expiry disconnects the worker gracefully', async () => {
+  test('a receiver token can connect only under its listed worker names, and revocation or expiry disconnects the worker gracefully', async () => {
     const client = connect({ url: node.url });
     const send = async (method: string, path: string, json: object = {}) => {
       const headers = { 'content-type': 'application/json' };
@@ -238,7 +238,7 @@ describe('callbacks over a connection opened by a worker', () => {
     }
   });
 
-  test('a worker request without an Upgrade header gets proxy advice, and an h2c upgrade offer is served normally', async () => {
+  test('a worker connection without an Upgrade header gets an error about proxy settings, while an h2c upgrade request is served', async () => {
     const plain = await fetch(`${node.url}/v1/receivers/billing`, { method: 'POST' });
     assert.equal(plain.status, 426);
     assert.match(await plain.text(), /proxy_set_header Upgrade/);

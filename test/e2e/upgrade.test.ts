@@ -12,7 +12,7 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { TargetList } from '../../src/client/types.ts';
 import type { NodeEvents } from '../../src/node/dependencies.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
-import { STORE_FORMAT, storeFormatFor } from '../../src/store/store-format.ts';
+import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { createTestServer } from '../http/test-server.ts';
@@ -66,7 +66,10 @@ describe('upgrading the data of an earlier version', () => {
       await unpack(name, dataDirectory);
       assert.equal((await runCliInProcess(['store', 'check', '--data-dir', dataDirectory])).code, 0);
       const version = Number(/\d+/.exec(name)?.[0]);
-      assert.equal(readIdentity(dataDirectory)?.format, storeFormatFor({ members: [], featureLevel: version }));
+      assert.equal(
+        readIdentity(dataDirectory)?.format,
+        selectStoreFormatVersion({ members: [], featureLevel: version }),
+      );
       const node = await startReadyNode(dataDirectory);
       const { inject } = createTestServer({ node });
       const read = async <T>(url: string): Promise<T> => (await inject('GET', url)).json as T;
@@ -109,7 +112,7 @@ describe('upgrading the data of an earlier version', () => {
           () => 'the new entry type is not written',
         );
         await until(
-          () => readIdentity(dataDirectory)?.format === STORE_FORMAT,
+          () => readIdentity(dataDirectory)?.format === STORE_FORMAT_VERSION,
           () => 'the earlier version must refuse it from now on',
         );
       } finally {
@@ -242,7 +245,7 @@ describe('rolling upgrade of a cluster', () => {
       async () => `the new feature is not enabled: ${await setLimit()}`,
     );
     await until(
-      () => formats().every((format) => format === STORE_FORMAT),
+      () => formats().every((format) => format === STORE_FORMAT_VERSION),
       () => `older versions would start on directories of the formats ${formats().join(', ')}`,
     );
     const times = [...new Set(sink.received.map(({ scheduledAtMs }) => scheduledAtMs))].toSorted((a, b) => a - b);

@@ -44,7 +44,7 @@ test('changing a calendar moves the next runs of its tasks, and re-evaluates pos
   assert.equal(await nextAt(), '2027-03-08T09:00:00.000Z');
 });
 
-test('correcting a calendar reactivates tasks that ended because of it, and a run moved into the past counts as missed', async (t) => {
+test('correcting a calendar reactivates the tasks that its excluded days had ended, and a run moved into the past counts as missed', async (t) => {
   const { clock, target, client, url, put } = await startRestartableNode(t, '2027-03-12T12:00:00Z');
   const set = (...days: readonly string[]) => setDays(url(), ...days);
   const states = async () => {
@@ -90,7 +90,7 @@ test('a run that was sent or skipped is not repeated when a calendar change move
   assert.equal(await nextOf('sent'), '2027-03-17');
 });
 
-test('a task that ended because of a calendar stays completed if its key was reused or the calendar is removed', async (t) => {
+test('a calendar change does not reactivate a completed task if another task now has its key, or if the calendar is removed', async (t) => {
   const { clock, client, url, put, target } = await startRestartableNode(t, '2027-03-12T12:00:00Z');
   await setDays(url(), '2027-12-24');
   const daily = { schedule: '0 9 * * *', timezone: 'UTC', except: ['off'] };
@@ -138,7 +138,7 @@ test('a skipped run stays skipped when the jitter of its task changes', async (t
   }
 });
 
-test('skipping a run that excluded days have postponed also skips all runs that were missed during downtime', async (t) => {
+test('after downtime on excluded days, skipping the postponed run also skips the missed runs, so none is sent later', async (t) => {
   const { clock, target, client, url, put, stopUntil } = await startRestartableNode(t, '2027-03-05T12:00:00Z');
   await put('report', { schedule: '0 0,20,22 * * *', timezone: 'UTC', except: ['2027-03-06/2027-03-07'] });
   await stopUntil('2027-03-06T10:00:00Z');

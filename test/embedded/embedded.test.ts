@@ -114,7 +114,7 @@ describe('an embedded node with a movable clock', () => {
     assert.deepEqual([dueAt('/first').length, dueAt('/second').length], [3, 1]);
   });
 
-  test('a rate limit is enforced in the time of the movable clock', async () => {
+  test('an embedded node measures rate limits on its manually advanced test clock', async () => {
     await fetch(`${node.url}/v1/cluster/set-limit`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -129,7 +129,7 @@ describe('an embedded node with a movable clock', () => {
     assert.equal(dueAt('/limited').length, 3);
   });
 
-  test('signatures use the system time instead of the movable clock, so that targets can verify them', async () => {
+  test('callback signatures use the system time instead of the manually advanced test clock, so that targets can verify them', async () => {
     await node.client.create({
       schedule: new Date(clock.now().getTime() + 1_000),
       signature: 'mine',
@@ -141,7 +141,7 @@ describe('an embedded node with a movable clock', () => {
     assert.throws(() => verifyCallback({ headers, body: '{}', secret: SECRET }), CallbackRefused);
   });
 
-  test('the movable clock rejects an invalid duration or instant, and a move backwards', async () => {
+  test('the manually advanced test clock rejects an invalid duration, an invalid instant and a move backwards', async () => {
     const now = clock.now();
     await assert.rejects(clock.advance('1 day'), /'90s', '5m' or '36h'/);
     await assert.rejects(clock.advance('2026-12-01T00:00:00Z'), /only moves forward/);

@@ -37,7 +37,7 @@ async function setUpReportingJob(t: TestContext, reports: readonly ('running' | 
   return { clock, client: node.client, job, runs };
 }
 
-test('the movable clock waits for jobs that send their reports in real time', async (t) => {
+test('clock.advance waits for asynchronous jobs that send their completion reports in real time', async (t) => {
   const { clock, client, job, runs } = await setUpReportingJob(t, ['running', 'running', 'running', 'succeeded']);
   await client.put('export', { ...job, schedule: '0 * * * *', deadline: '30s', overlap: 'skip' });
   await clock.advance('6h');

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
 
-test('an in-process worker gets callbacks without a port, at the due times of a movable clock', async () => {
+test('an in-process worker receives callbacks without listening on a port, at the due times of the manually advanced test clock', async () => {
   const clock = movableClock('2027-01-31T08:00:00Z');
   const closed: string[] = [];
   const node = await startNode({

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startRestartableNode } from './restartable-node.ts';
 
-test('repeating a put with a relative time such as "in 5 minutes" keeps the due time, until a minute after the run ends', async (t) => {
+test('repeating a put with the schedule "in 5 minutes" keeps the original due time, until a minute after the run ends', async (t) => {
   const { clock, target, client, url } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
   const calls: string[] = [];
   target.respond = ({ path }) => {

@@ -5,7 +5,7 @@ import { startRestartableNode } from './restartable-node.ts';
 const formatShortTime = (instant: string): string => instant.slice(5, 16).replace('T', ' ');
 
 describe('success deadlines (expect)', () => {
-  test('succeeded_by notifies about runs that fail, hang or are paused, also across cluster downtime', async (t) => {
+  test('expect.succeeded_by sends a notification if a task fails, hangs or is paused past its deadline, even across downtime', async (t) => {
     const fixture = await startRestartableNode(t, '2027-03-01T12:00:00Z');
     const { clock, target, client, put } = fixture;
     const notifications: string[] = [];
@@ -116,7 +116,7 @@ describe('success deadlines (expect)', () => {
     assert.deepEqual(notifications, ['03-03 10:00 once-more']);
   });
 
-  test('a missed success deadline and its recovery are notified while another target is down', async (t) => {
+  test('notifications for a missed success deadline and the later recovery are sent even while another target is down', async (t) => {
     const { clock, target, client, put } = await startRestartableNode(t, '2027-03-02T05:00:00Z');
     const notifications: string[] = [];
     target.respond = ({ path, body }) => {
@@ -152,7 +152,7 @@ describe('success deadlines (expect)', () => {
     assert.equal((await response.text()).split('SuccessMissed').length, 2);
   });
 
-  test('succeeded_by requires a schedule with a time zone, and cannot be combined with within', async (t) => {
+  test('expect.succeeded_by requires a schedule with a time zone, and cannot be combined with expect.within', async (t) => {
     const { put } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
     const expect = { succeeded_by: '07:00' };
     await assert.rejects(put('plain', { schedule: '@every 90m', expect }), /use "within"/);

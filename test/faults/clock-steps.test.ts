@@ -54,7 +54,7 @@ const VALID_CALLBACKS = [
 const violationsOf = (callbacks: readonly ReceivedCallback[], task = EVERY_SECOND) =>
   checkClockTask(task, callbacks, TIME).broken;
 
-test('the clock step checker accepts a task that resumed its schedule after a clock that was ahead was corrected', () => {
+test('the clock step checker accepts a task that resumes its schedule after a fast clock is set back to the correct time', () => {
   const { broken, ...counts } = checkClockTask(EVERY_SECOND, VALID_CALLBACKS, TIME);
   assert.deepEqual(broken, []);
   assert.deepEqual(counts, { recoveryMs: 0, sentWhileWrong: 20, sentAfter: 40, listed: 10, twice: 0 });
@@ -74,7 +74,7 @@ test('the clock checker detects duplicate, lost and wrongly skipped due times', 
   );
 });
 
-test('the clock step checker requires a one-off task to be sent if the wrong clock reached its time, and otherwise to wait', () => {
+test('the clock step checker expects a one-off task to be sent only if the incorrect clock reached its due time', () => {
   const once = (dueMs: number, nextAtMs: number | null): ObservedTask => ({
     ...EVERY_SECOND,
     ...{ dueMs, nextAtMs, intervalMs: null, missed: [] },

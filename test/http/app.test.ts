@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { test } from 'node:test';
 import type { FastifyReply } from 'fastify';
-import { createOpenStreams } from '../../src/http/app.ts';
+import { createStreamRegistry } from '../../src/http/app.ts';
 
 const RESPONSE = { status: 200, contentType: 'text/plain', headers: {}, stream: () => {} };
 
@@ -23,7 +23,7 @@ function createFakeReply(destroyed = false) {
 }
 
 test('shutdown ends open streams, and immediately ends streams opened afterwards', () => {
-  const streams = createOpenStreams();
+  const streams = createStreamRegistry();
   const [first, late] = [createFakeReply(), createFakeReply()];
   streams.open(first.reply, RESPONSE);
   assert.equal(first.raw.ends, 0);
@@ -34,7 +34,7 @@ test('shutdown ends open streams, and immediately ends streams opened afterwards
 });
 
 test('a stream whose client disconnected before it opened is not tracked', () => {
-  const streams = createOpenStreams();
+  const streams = createStreamRegistry();
   const { raw, reply: gone } = createFakeReply(true);
   streams.open(gone, RESPONSE);
   streams.endAll();

@@ -39,7 +39,7 @@ test('a node with a token requires it on every route except the health probes', 
   assert.ok(!log.join('').includes(TOKEN));
 });
 
-test('the createTask API reports a missing token in its envelope, with status 401', async () => {
+test('the legacy createTask API responds to a missing API token with status 401 in its own error format', async () => {
   const { inject } = createTestServer({ token: TOKEN });
   const response = await inject('POST', '/xcron/createTask', { json: {} });
   assert.deepEqual([response.status, jsonBodyOf(response).code], [401, 1035]);

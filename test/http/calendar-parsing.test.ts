@@ -250,7 +250,7 @@ describe('expanding recurring events', () => {
     assert.deepEqual(sunday, ['2025-08-05', '2025-08-17', '2025-08-19', '2025-08-31', '2027-01-01']);
   });
 
-  test('an occurrence of a recurring event that spans 1 January of last year is clipped to start on that day', async () => {
+  test('a recurring calendar event that overlaps the start of the expansion range (1 January of last year) is clipped to that day', async () => {
     const [first] = await fromRule('20201224', 'DTEND:20210103', 'RRULE:FREQ=YEARLY');
     assert.equal(first, '2025-01-01/2025-01-02');
   });

@@ -9,34 +9,34 @@ import type {
 } from '../../src/node/api.ts';
 import { EMPTY_FEED_COUNTERS, UNAVAILABLE_FEED } from '../../src/observability/events/event-feed.ts';
 import { selectQueueMetrics } from '../../src/observability/queue-metrics.ts';
-import { Statistics } from '../../src/observability/statistics.ts';
+import { StatisticsCollector } from '../../src/observability/statistics.ts';
 import { Tracer } from '../../src/observability/tracer.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
-import { keyTakenRefusal } from '../../src/replication/task-by-key.ts';
+import { createKeyTakenRefusal } from '../../src/replication/task-by-key.ts';
 import { refused } from '../../src/result.ts';
-import { TargetHealth } from '../../src/scheduler/breaker/target-health.ts';
+import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
 import type { QueueStats } from '../../src/scheduler/queues/queue-stats.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { toBulkItemOutcome, unchangedOutcome } from '../../src/service/command-handler.ts';
 import { dryRunWrite } from '../../src/service/dry-run.ts';
-import { createOverview } from '../../src/service/overview.ts';
+import { createOverviewService } from '../../src/service/overview.ts';
 import { buildTargetList, retryTargets } from '../../src/service/target-queries.ts';
 import { TokenAuthenticator } from '../../src/service/token-authenticator.ts';
-import { compareMissed, type Projection } from '../../src/store/state/projection.ts';
+import { compareMissedRuns, type Projection } from '../../src/store/state/projection.ts';
 import { createTaskPredicate } from '../../src/store/state/projection-reads.ts';
-import { missedDueTimesOf } from '../../src/store/state/row-columns.ts';
+import { listMissedDueTimes } from '../../src/store/state/row-columns.ts';
 import { isInScope } from '../../src/tasks/access-scope.ts';
 import { decideAttempt, decideClaim } from '../../src/tasks/claim.ts';
-import { type Command, type CommandId, type PutTask, refusal } from '../../src/tasks/command.ts';
+import { type Command, type CommandId, createRefusal, type PutTask } from '../../src/tasks/command.ts';
 import { type DecisionContext, decideChange, decideCreate } from '../../src/tasks/decide.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { namespacedKeyOf, toNamespacedKey } from '../../src/tasks/namespaced-key.ts';
+import { getNamespacedKey, toNamespacedKey } from '../../src/tasks/namespaced-key.ts';
 import { isNodeLocalOperation, redactForAudit } from '../../src/tasks/operation.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { planPut } from '../../src/tasks/put.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
-import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
+import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { createTransportCounts } from '../../src/transport/counts.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-queries.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
@@ -47,7 +47,7 @@ import { createManualClock } from './manual-clock.ts';
 export interface FakeNode extends SchedulerNode {
   readonly tasks: ReadonlyMap<TaskId, Task>;
   readonly submitted: Command[];
-  readonly targetHealth: TargetHealth;
+  readonly targetHealth: TargetHealthTracker;
   /** The queues that the node reports. Tests add to this list. */
   readonly queues: QueueStats[];
   /** Makes every later command return this outcome without being processed. Null restores normal processing. */
@@ -64,9 +64,9 @@ const SERVING: NodeHealth = { state: 'serving', ready: true, reason: null };
 export function createFakeNode(clock = createManualClock()): FakeNode {
   const state = new InMemoryEntities();
   const planner = createCalendarPlanner({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
-  const statistics = new Statistics(state);
+  const statistics = new StatisticsCollector(state);
   const submitted: Command[] = [];
-  const targetHealth = new TargetHealth();
+  const targetHealth = new TargetHealthTracker();
   const queues: QueueStats[] = [];
   const tokens = new TokenAuthenticator({
     meta: () => state.meta(),
@@ -104,15 +104,15 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       if (known !== undefined) {
         if (known.fingerprint !== idempotency?.fingerprint) {
           const message = 'the key stands for another request';
-          return { outcome: 'refused', refusal: refusal('idempotency_key_reused', message) };
+          return { outcome: 'refused', refusal: createRefusal('idempotency_key_reused', message) };
         }
         return { outcome: 'committed', task: taskOf(known.taskId), created: false };
       }
       const taskId = nextTaskId(state.meta().lastTaskId, clock.nowMs(), 0);
-      const key = namespacedKeyOf(command.draft);
-      const holder = key === null ? undefined : state.key(rowOfTaskKey(key))?.taskId;
+      const key = getNamespacedKey(command.draft);
+      const holder = key === null ? undefined : state.key(encodeTaskKeyRowKey(key))?.taskId;
       if (key !== null && holder !== undefined && state.task(holder)?.finishedAtMs === null)
-        return { outcome: 'refused', refusal: keyTakenRefusal(key, { taskId: holder }) };
+        return { outcome: 'refused', refusal: createKeyTakenRefusal(key, { taskId: holder }) };
       const decided = decideCreate(command, taskId, context, holder);
       if (!decided.ok) return { outcome: 'refused', refusal: decided.error };
       apply([decided.value]);
@@ -128,7 +128,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
 
   function put(command: PutTask, by: string, context: DecisionContext): SubmitOutcome {
     const { namespace, key } = command.draft;
-    const task = state.task(state.key(rowOfTaskKey(toNamespacedKey(namespace, key)))?.taskId ?? ('0' as TaskId));
+    const task = state.task(state.key(encodeTaskKeyRowKey(toNamespacedKey(namespace, key)))?.taskId ?? ('0' as TaskId));
     const decision = planPut(command, task, context);
     if (!decision.ok) return { outcome: 'refused', refusal: decision.error };
     if (task === undefined || decision.value.kind === 'create') {
@@ -207,8 +207,8 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     dryRun: async (commands, { by }) =>
       read(
         commands.map((command) => {
-          const key = namespacedKeyOf(command.draft);
-          const taskId = key === null ? undefined : state.key(rowOfTaskKey(key))?.taskId;
+          const key = getNamespacedKey(command.draft);
+          const taskId = key === null ? undefined : state.key(encodeTaskKeyRowKey(key))?.taskId;
           const task = taskId === undefined ? undefined : state.task(taskId);
           return dryRunWrite(command, { task, past: null }, contextOf(by));
         }),
@@ -219,7 +219,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       const taskId =
         typeof named === 'string'
           ? named
-          : state.key(rowOfTaskKey(toNamespacedKey(named.namespace, named.key)))?.taskId;
+          : state.key(encodeTaskKeyRowKey(toNamespacedKey(named.namespace, named.key)))?.taskId;
       return read(taskId === undefined ? undefined : state.task(taskId), consistency);
     },
     async listTasks(filter, after, limit, consistency) {
@@ -230,7 +230,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
           ({ taskId }) => after === null || (newestFirst ? isLaterTaskId(after, taskId) : isLaterTaskId(taskId, after)),
         )
         .filter((task) => wanted === undefined || task.state === wanted)
-        .filter((task) => key === undefined || namespacedKeyOf(task.definition) === namespacedKeyOf(key))
+        .filter((task) => key === undefined || getNamespacedKey(task.definition) === getNamespacedKey(key))
         .filter((task) => isInScope(task, filter))
         .filter((task) => tag === undefined || task.definition.tags.includes(tag))
         .filter(createTaskPredicate(search === undefined ? {} : { search }))
@@ -260,8 +260,8 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       );
     },
     async listMissed(below, limit, consistency) {
-      const missed = [...state.tasks.values()].flatMap(missedDueTimesOf).sort((a, b) => compareMissed(b, a));
-      const found = missed.filter((one) => below === null || compareMissed(one, below) < 0);
+      const missed = [...state.tasks.values()].flatMap(listMissedDueTimes).sort((a, b) => compareMissedRuns(b, a));
+      const found = missed.filter((one) => below === null || compareMissedRuns(one, below) < 0);
       const rows = found.slice(0, limit).map((one) => ({ task: taskOf(one.taskId), missed: one }));
       return read({ rows, through: found[limit - 1] ?? null }, consistency);
     },
@@ -310,7 +310,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     backUp: async () => refused('a node in memory is not backed up'),
     tracer: new Tracer('n1', clock),
     feed: UNAVAILABLE_FEED,
-    overview: createOverview(
+    overview: createOverviewService(
       async (fn, consistency) => read(await fn(projection), consistency),
       projection,
       clock,

@@ -1,7 +1,7 @@
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { classifyReport, decideJob } from '../../src/tasks/job.ts';
+import { classifyReport, decideJobOutcome } from '../../src/tasks/job.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 
 interface FakeReportDeps {
@@ -22,6 +22,6 @@ export const createFakeReportHandler =
     if (typeof verdict === 'object') return { outcome: 'late', message: verdict.late };
     const context = { nowMs: nowMs(), random: 0.5 };
     if (verdict === 'open')
-      apply([decideJob(taskOf(execution.taskId), execution, { kind: 'job', ...report }, context)]);
+      apply([decideJobOutcome(taskOf(execution.taskId), execution, { kind: 'job', ...report }, context)]);
     return { outcome: 'taken', execution: find() ?? execution };
   };

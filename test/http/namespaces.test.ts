@@ -9,7 +9,7 @@ const put = (server: TestServer, path: string, fields: object = {}): Promise<Tes
 const idsIn = (response: TestResponse): unknown[] =>
   (jsonBodyOf(response).items as { id: unknown }[]).map(({ id }) => id);
 
-test('the same task key refers to a different task in each namespace, and to another one without a namespace', async () => {
+test('the same task key identifies a separate task in each namespace, and a further task outside any namespace', async () => {
   const server = createTestServer();
   const paths = ['/tasks', '/namespaces/mail/tasks', '/namespaces/billing/tasks'];
   const ids = [];
@@ -51,7 +51,7 @@ test('idempotency keys are scoped to their namespace', async () => {
   assert.equal(jsonBodyOf(await create('/namespaces/mail/tasks', 'a')).id, jsonBodyOf(first).id);
 });
 
-test('a namespace-scoped token can access only its namespace, must include it in the path, and gets encrypted cursors', async () => {
+test('a namespace-scoped token works only on paths of its own namespace, and its pagination cursors are encrypted', async () => {
   const server = createTestServer({ token: 'admin' });
   const { inject } = server;
   const admin = { authorization: 'Bearer admin' };

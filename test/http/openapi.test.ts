@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
-import { errorCodesOf } from '../../src/http/openapi.ts';
+import { listRouteErrorCodes } from '../../src/http/openapi.ts';
 import { ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
 import { COMMAND_RESULT_RETENTION_MS, IDEMPOTENCY_KEY_RETENTION_MS } from '../../src/tasks/limits.ts';
 import { createTestServer, jsonBodyOf } from './test-server.ts';
@@ -91,9 +91,9 @@ test('/openapi.json contains every route and every error code', async () => {
   for (const operation of http.routes) {
     const described = paths[operation.path]?.[operation.method.toLowerCase()];
     assert.equal(described?.operationId, operation.id, operation.path);
-    assert.deepEqual(described?.['x-error-codes'], errorCodesOf(operation));
+    assert.deepEqual(described?.['x-error-codes'], listRouteErrorCodes(operation));
   }
-  const documentedCodes = new Set(http.routes.flatMap(errorCodesOf));
+  const documentedCodes = new Set(http.routes.flatMap(listRouteErrorCodes));
   // These error codes belong to no route.
   const routeless = ['route_not_found', 'method_not_allowed'];
   assert.deepEqual(

@@ -172,7 +172,7 @@ test('the preview of an existing task reflects open runs, pausing and cancellati
   assertProblem(await server.inject('GET', '/v1/tasks/1/preview'), 'task_not_found');
 });
 
-test('the preview of a schedule change equals the task’s preview after the change', async () => {
+test('previewing a schedule change returns the same fire times as previewing the task after the change is applied', async () => {
   const server = createTestServer();
   const timingOf = ({ schedule, ...fields }: Record<string, unknown>) =>
     new URLSearchParams({ format: String(schedule), ...(fields as Record<string, string>) });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseJsonBody } from '../../src/http/requests/json-body.ts';
-import { draftChanges } from '../../src/http/requests/task-draft.ts';
+import { draftTaskChanges } from '../../src/http/requests/task-draft.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 const TASK = { schedule: '0 9 * * *', callback: { url: 'https://example.com/hook' } };
@@ -123,7 +123,7 @@ test('a task whose stored URL is no longer valid can still be updated', async ()
   const rules = { validateUrl: () => null, validateHeaders: () => [], validateSignature: () => null };
   for (const change of [{ method: 'PUT' }, { url }, { headers: { a: 'b' } }]) {
     const json = parseJsonBody(Buffer.from(JSON.stringify({ callback: change, on_failure: { format: 'chat' } })));
-    const changes = json.ok ? draftChanges(json.value, storedTask, { timezone: 'UTC' }, rules) : json;
+    const changes = json.ok ? draftTaskChanges(json.value, storedTask, { timezone: 'UTC' }, rules) : json;
     assert.ok(changes.ok);
     assert.deepEqual([changes.value.callback?.url, changes.value.onFailure?.url], [url, url]);
   }

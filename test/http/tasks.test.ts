@@ -221,7 +221,7 @@ test('changing an interval to a cron expression applies the default time zone', 
   assert.equal(jsonBodyOf(response).timezone, 'Asia/Tokyo');
 });
 
-test('a task’s timezone can be sent back unchanged, even if it is null', async () => {
+test('an update that sends back a task’s current timezone value is accepted, even if that value is null', async () => {
   const server = createTestServer({ defaults: { timezone: 'Asia/Tokyo' } });
   for (const schedule of ['@every 1h', '2027-01-01T00:05:00Z', '0 9 * * *']) {
     const read = jsonBodyOf(await create(server, { schedule }));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { tmpdir } from 'node:os';
 import { pino } from 'pino';
-import type { HostControls, LogLevel } from '../../src/admin/operation.ts';
+import type { HostProcessControls, LogLevel } from '../../src/admin/operation.ts';
 import { checkCallbackHeaders } from '../../src/delivery/http/callback-headers.ts';
 import { checkCallbackUrl } from '../../src/delivery/http/callback-url.ts';
 import { parseCidrs } from '../../src/delivery/http/ssrf-guard.ts';
@@ -60,7 +60,7 @@ const callbackRules: CallbackRules = {
 };
 
 /** Fake host controls that support only the log level. */
-function hostControls(): HostControls {
+function hostControls(): HostProcessControls {
   let level: LogLevel = 'info';
   return {
     logLevel: () => level,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-  BACKLOG_AGE_MS,
+  BACKLOG_AGE_THRESHOLD_MS,
   BACKLOG_POLL_INTERVAL_MS,
   BACKLOG_SCAN_INTERVAL_MS,
   BACKLOG_WARNING_INTERVAL_MS,
@@ -42,30 +42,30 @@ function startMonitor(...queues: readonly QueueStats[]) {
 
 test('the backlog monitor warns when a run is ten seconds overdue, and then once a minute', () => {
   const { calls, warnings, runUntil } = startMonitor(createQueueStats({ target: 'a', oldestDueAtMs: 5_000 }));
-  runUntil(5_000 + BACKLOG_AGE_MS - 1);
+  runUntil(5_000 + BACKLOG_AGE_THRESHOLD_MS - 1);
   assert.deepEqual([warnings, calls.scans], [[], 0]);
-  runUntil(5_000 + BACKLOG_AGE_MS + BACKLOG_WARNING_INTERVAL_MS);
+  runUntil(5_000 + BACKLOG_AGE_THRESHOLD_MS + BACKLOG_WARNING_INTERVAL_MS);
   assert.deepEqual(warnings, [
-    ['a', BACKLOG_AGE_MS],
-    ['a', BACKLOG_AGE_MS + BACKLOG_WARNING_INTERVAL_MS],
+    ['a', BACKLOG_AGE_THRESHOLD_MS],
+    ['a', BACKLOG_AGE_THRESHOLD_MS + BACKLOG_WARNING_INTERVAL_MS],
   ]);
 });
 
 test('the backlog monitor polls once a second and does not scan while no run is queued', () => {
   const { calls, runUntil } = startMonitor();
-  runUntil(BACKLOG_AGE_MS + 4 * BACKLOG_POLL_INTERVAL_MS);
+  runUntil(BACKLOG_AGE_THRESHOLD_MS + 4 * BACKLOG_POLL_INTERVAL_MS);
   assert.deepEqual(calls, { polls: 5, scans: 0 });
 });
 
-test('the backlog monitor ignores queues blocked by a target outage or by having no sending node, and reports the others', () => {
+test('the backlog monitor warns about overdue queues, except those blocked by a target outage or by the lack of a sending node', () => {
   const { calls, warnings, runUntil } = startMonitor(
     createQueueStats({ blockedBy: 'target_down' }),
     createQueueStats({ kind: 'retry', blockedBy: 'retry_budget' }),
     createQueueStats({ blockedBy: 'no_sender' }),
     createQueueStats({ target: 'later', blockedBy: 'rate_limit', oldestDueAtMs: 3 * BACKLOG_SCAN_INTERVAL_MS }),
   );
-  runUntil(BACKLOG_AGE_MS + 3 * BACKLOG_SCAN_INTERVAL_MS);
-  assert.deepEqual([warnings, calls.scans], [[['later', BACKLOG_AGE_MS]], 4]);
+  runUntil(BACKLOG_AGE_THRESHOLD_MS + 3 * BACKLOG_SCAN_INTERVAL_MS);
+  assert.deepEqual([warnings, calls.scans], [[['later', BACKLOG_AGE_THRESHOLD_MS]], 4]);
 });
 
 test('the backlog monitor reports the oldest queue that is not blocked by a shared concurrency or rate limit', () => {
@@ -74,8 +74,8 @@ test('the backlog monitor reports the oldest queue that is not blocked by a shar
     createQueueStats({ target: 'recent', oldestDueAtMs: -1_000 }),
     createQueueStats({ target: 'starved', blockedBy: null, oldestDueAtMs: -2_000 }),
   );
-  runUntil(BACKLOG_AGE_MS);
-  assert.deepEqual(warnings, [['starved', BACKLOG_AGE_MS + 2_000]]);
+  runUntil(BACKLOG_AGE_THRESHOLD_MS);
+  assert.deepEqual(warnings, [['starved', BACKLOG_AGE_THRESHOLD_MS + 2_000]]);
 });
 
 test('the backlog monitor does not warn on a follower, and gives a new leader time to catch up', () => {
@@ -83,8 +83,8 @@ test('the backlog monitor does not warn on a follower, and gives a new leader ti
   monitor.endTerm();
   runUntil(100_000 - 1);
   monitor.startTerm();
-  runUntil(100_000 + BACKLOG_AGE_MS - 1);
+  runUntil(100_000 + BACKLOG_AGE_THRESHOLD_MS - 1);
   assert.equal(warnings.length, 0);
-  runUntil(100_000 + BACKLOG_AGE_MS);
+  runUntil(100_000 + BACKLOG_AGE_THRESHOLD_MS);
   assert.equal(warnings.length, 1);
 });

@@ -31,7 +31,7 @@ function createLeader(overrides: Pick<LeaderOptions, 'projection' | 'replica' | 
   });
 }
 
-test('the leader retries reclaiming a lost node’s runs if its proposal was rejected during a failed leadership transfer (I7)', async () => {
+test('after a failed leadership transfer, the leader proposes again to reclaim a lost node’s runs if that was rejected (I7)', async () => {
   const scenario = new Scenario();
   scenario.sender = { nodeId: 'n9', incarnation: 1, instance: 'i9' };
   scenario.create();
@@ -85,7 +85,7 @@ test('the leader retries reclaiming a lost node’s runs if its proposal was rej
   leader.stop();
 });
 
-test('the leader retries starting its term if its first proposal was rejected during a failed leadership transfer', async () => {
+test('after a failed leadership transfer, the leader proposes its term’s first entry again if that proposal was rejected', async () => {
   const outcomes: ProposeOutcome[] = [
     { kind: 'refused', why: 'no_leader' },
     { kind: 'applied', index: 2 },

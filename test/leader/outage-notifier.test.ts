@@ -154,7 +154,7 @@ for (const hasElections of [false, true])
     }
   });
 
-test('a route that repeatedly fails and recovers is reported down at most once in ten minutes', async () => {
+test('a route that repeatedly fails and recovers causes at most one outage notification in ten minutes', async () => {
   const world = new NotifierSimulator({ respond: ({ atMs }) => (atMs % (4 * MINUTE_MS) < 2 * MINUTE_MS ? 502 : 200) });
   world.createTasks(3, 'app.test/x', '*/10 * * * * *');
   await world.runUntil(30 * MINUTE_MS);
@@ -166,7 +166,7 @@ test('a route that repeatedly fails and recovers is reported down at most once i
 
 for (const failure of [502, 504, 'hangs'] as const)
   for (const schedule of ['*/10 * * * * *', '* * * * *', '*/15 * * * *'])
-    test(`failing tasks cause no notification on a route where others succeed (${failure}, ${schedule})`, async () => {
+    test(`tasks that keep failing cause no outage notification for a route on which other tasks succeed (${failure}, ${schedule})`, async () => {
       const world = new NotifierSimulator({
         respond: ({ url }) => (Number(url.split('/')[4]) % 2 === 0 ? failure : 200),
       });
@@ -183,7 +183,7 @@ test('no outage notification is sent for a route that fails for one namespace bu
   assert.deepEqual(world.changes, []);
 });
 
-test('a route’s recovery is reported although its origin briefly refused connections during the outage', async () => {
+test('a route’s recovery notification is still sent if its origin briefly refused connections during the route’s outage', async () => {
   const restart = downBetween(4 * MINUTE_MS, 4 * MINUTE_MS + 8 * SECOND_MS, 'refused');
   const deploy = downBetween(MINUTE_MS, 4 * MINUTE_MS);
   const world = new NotifierSimulator({
@@ -194,7 +194,7 @@ test('a route’s recovery is reported although its origin briefly refused conne
   assert.deepEqual(world.changes, ['down app.test/x', 'back app.test/x']);
 });
 
-test('a route that still fails after its origin briefly refused connections is not reported again', async () => {
+test('a brief restart of the origin during a route’s outage does not cause a second outage notification for that route', async () => {
   const restart = downBetween(15 * MINUTE_MS, 15 * MINUTE_MS + 8 * SECOND_MS, 'refused');
   const deploy = downBetween(MINUTE_MS, 30 * MINUTE_MS);
   const world = new NotifierSimulator({ respond: (request) => (restart(request) === 200 ? deploy : restart)(request) });
@@ -203,7 +203,7 @@ test('a route that still fails after its origin briefly refused connections is n
   assert.deepEqual(world.changes, ['down app.test/x', 'back app.test/x']);
 });
 
-test('an outage notification for a whole origin replaces the one for a route of that origin', async () => {
+test('when a whole origin goes down, its outage notification supersedes the notification for one of its routes', async () => {
   const [gateway, host] = [downBetween(MINUTE_MS, HOUR_MS), downBetween(0, 8 * MINUTE_MS, 'refused')];
   const world = new NotifierSimulator({
     respond: (request) => (request.atMs < 4 * MINUTE_MS ? gateway : host)(request),
@@ -213,7 +213,7 @@ test('an outage notification for a whole origin replaces the one for a route of 
   assert.deepEqual(world.changes, ['down app.test/x', 'down app.test', 'back app.test']);
 });
 
-test('a route that is down does not suppress the outage notification for a route under its path', async () => {
+test('an outage of /jobs does not suppress the outage notification for /jobs/billing', async () => {
   const nested = downBetween(15 * MINUTE_MS, 20 * MINUTE_MS);
   const world = new NotifierSimulator({
     respond: (request) => (request.url.endsWith('/jobs') ? 502 : nested(request)),
@@ -237,7 +237,7 @@ for (const [name, hasNeighbour, electionMs] of [
   ['with an election before', false, 50 * MINUTE_MS],
   ['with an election after', false, 70 * MINUTE_MS],
 ] as const)
-  test(`on_failure.waiting notifies once, after an hour, about a one-shot task that gets 502 (${name})`, async () => {
+  test(`with on_failure.waiting, a one-off task that keeps getting 502 causes one notification after waiting an hour (${name})`, async () => {
     const world = new NotifierSimulator({ nodes: 2, respond: ({ url }) => (url.endsWith('/0') ? 502 : 200) });
     const onFailure = { url: 'http://owner.test/', waiting: true };
     world.createTasks(1, 'app.test/orders/0', SECOND_MS, { onFailure });
@@ -318,7 +318,7 @@ test('a node sends one notification each for an outage (after 30 s), its waiting
   );
 });
 
-test('an outage whose target has no tasks left ends without a notification, and a new outage is reported again', async (t) => {
+test('an outage ends without a recovery notification once its target has no tasks, and a later outage is notified again', async (t) => {
   const clock = createShiftableClock();
   const sink = await openSink(({ path }) => ({ status: path === '/operator' ? 200 : 502, delayMs: 0 }));
   t.after(() => sink.close());

@@ -4,10 +4,10 @@ import { systemClock } from '../../src/clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import {
-  EXECUTIONS_KEPT,
-  EXECUTIONS_PRUNE_SLACK,
+  EXECUTIONS_PRUNE_MARGIN,
   FINISHED_TASK_RETENTION_MS,
   IDEMPOTENCY_KEY_RETENTION_MS,
+  RETAINED_EXECUTIONS_PER_TASK,
 } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
@@ -90,7 +90,7 @@ test('retention keeps the last fifty executions of a task', async () => {
     await withNode(async (node) => {
       const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
       const taskId = await createTaskOn(node, { schedule: '@yearly', callback });
-      const runs = EXECUTIONS_KEPT + EXECUTIONS_PRUNE_SLACK + 5;
+      const runs = RETAINED_EXECUTIONS_PER_TASK + EXECUTIONS_PRUNE_MARGIN + 5;
       for (let run = 0; run < runs; run += 1) await node.submit({ type: 'RunTask', taskId, version: null }, by);
       await until(
         async () => (await readTask(node, taskId))?.openRuns.length === 0,
@@ -99,13 +99,13 @@ test('retention keeps the last fifty executions of a task', async () => {
       // Housekeeping may run before all runs have ended. Runs that end later are pruned only when there are enough of
       // them again.
       await until(
-        async () => (await runsOf(node, taskId)).length < EXECUTIONS_KEPT + EXECUTIONS_PRUNE_SLACK,
+        async () => (await runsOf(node, taskId)).length < RETAINED_EXECUTIONS_PER_TASK + EXECUTIONS_PRUNE_MARGIN,
         () => 'the oldest are still there',
       );
       const kept = (await runsOf(node, taskId)).map(({ run }) => run);
       assert.deepEqual(
-        kept.slice(0, EXECUTIONS_KEPT),
-        Array.from({ length: EXECUTIONS_KEPT }, (_, at) => runs - at),
+        kept.slice(0, RETAINED_EXECUTIONS_PER_TASK),
+        Array.from({ length: RETAINED_EXECUTIONS_PER_TASK }, (_, at) => runs - at),
       );
     }, withFastHousekeeping(systemClock));
   } finally {

@@ -4,7 +4,7 @@ import { DeadLetterPruner, enforceRetention } from '../../src/leader/retention.t
 import type { Replica } from '../../src/replication/replica.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
-import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
+import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { applyToProjection } from '../contract/projection.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { Scenario } from '../tasks/scenario.ts';
@@ -33,6 +33,6 @@ test('retention frees a task key when it purges the last task with that key, and
   };
   await enforceRetention(projection, replica as unknown as Replica, new DeadLetterPruner());
   assert.equal(given.state.tasks.size, 1);
-  assert.equal(await projection.readKey(rowOfTaskKey('gone')), undefined);
-  assert.equal((await projection.readKey(rowOfTaskKey('kept')))?.taskId, kept);
+  assert.equal(await projection.readKey(encodeTaskKeyRowKey('gone')), undefined);
+  assert.equal((await projection.readKey(encodeTaskKeyRowKey('kept')))?.taskId, kept);
 });

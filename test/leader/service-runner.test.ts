@@ -36,7 +36,7 @@ test('a slow leader service never overlaps itself, and does not delay another se
   assert.deepEqual([runs, runner.isRunning('slow'), runner.isRunning('fast')], [{ slow: 1, fast: 3 }, true, false]);
 });
 
-test('the end of the term aborts a running service, starts no more runs, and silences its failure', async () => {
+test('when a leader’s term ends, its running background service is aborted, is not run again, and its error is ignored', async () => {
   const signals = [];
   const run = (signal) =>
     new Promise((_, reject) => {
@@ -50,7 +50,7 @@ test('the end of the term aborts a running service, starts no more runs, and sil
   assert.deepEqual([signals.map(({ aborted }) => aborted), world.failures], [[true], []]);
 });
 
-test('a leader service that fails during the term fails the node once', async () => {
+test('an error in a leader’s background service during its term is reported once as a fatal node failure', async () => {
   const { world, turnsUntil } = startRunner({ name: 'a', intervalMs: 0, run: () => Promise.reject(new Error('disk')) });
   await turnsUntil(100);
   assert.deepEqual(world.failures, ['disk']);

@@ -101,7 +101,7 @@ test('an overdue run is not rescheduled for new time zone rules, even after a ta
   assert.equal(replanAfterTzdataChange(scenario.task, schedulePlanner), null);
 });
 
-test('rescheduling after a tzdata update that leaves the zone unchanged adds no due time from before the task was created', () => {
+test('a tzdata update that does not affect a task’s zone does not schedule a due time from before the task was created', () => {
   for (const minute of [2, 5, 10, 20, 30]) {
     // Today's due time had already passed when the task was created. With jitter, the run would be later and would
     // still count.

@@ -96,7 +96,7 @@ describe('the original xcron’s data directory', () => {
     }
   });
 
-  test('the lock check finds the process that has the legacy log open, and ignores an inode collision', (t) => {
+  test('the legacy lock check finds the process that has the legacy log open, and ignores another file with the same inode number', (t) => {
     const directory = createTemporaryDirectory(t);
     const log = writeLegacyLog(directory, []);
     const locks = `1: FLOCK  ADVISORY  WRITE ${process.pid} 08:01:${statSync(log).ino} 0 EOF\n`;

@@ -127,7 +127,7 @@ test('tasks that the original xcron created after a migration are migrated at th
   });
 });
 
-test('the migration reports a corrupt log, and reads it again only on request', async (t) => {
+test('the legacy migration reports a corrupt legacy log, and does not read it again unless the user requests it', async (t) => {
   const directory = createTemporaryDirectory(t);
   const dueAt = Date.now() + HOUR;
   const path = createLegacyDirectory(

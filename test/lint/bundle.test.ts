@@ -38,7 +38,7 @@ test('npm start bundles the node with a message, and rebuilds only after a sourc
   assert.equal(project.read('builds'), 'xx');
 });
 
-test('other commands use an up-to-date bundle or the sources, and never build a bundle', async (t) => {
+test('commands other than npm start run an up-to-date bundle or else the sources, and never build the bundle', async (t) => {
   const project = createProjectWithBuilder(t);
   const list = () => project.run([XCRON, 'task', 'list']);
   assert.deepEqual(await list(), { code: 0, stdout: 'one\n', stderr: '' });

@@ -386,7 +386,7 @@ describe('the dashboard build', () => {
     assert.equal(countBuilds(fixture), 2);
   });
 
-  test('other commands and npx do not build the dashboard', async (t) => {
+  test('npx and commands other than npm start do not build the dashboard', async (t) => {
     const fixture = createProjectWithUi(t);
     await fixture.run([XCRON, 'task', 'list'], AS_NPM_SCRIPT);
     await fixture.run([XCRON, 'serve'], { npm_lifecycle_event: 'npx' });

@@ -15,7 +15,7 @@ const assertNoProblems = (problems: readonly string[]) => assert.equal(problems.
 
 describe('layering rules', () => {
   test('every production file belongs to a known layer', () => assertNoProblems(findFilesOutsideLayers(production)));
-  test('all imports follow the layering table, and every exception is used', () => {
+  test('every import obeys the allowed dependencies between layers, and no listed exception is unused', () => {
     const used = new Set<string>();
     assertNoProblems(findForbiddenImports(sources, used));
     assert.deepEqual([...used].sort(), Object.keys(IMPORT_EXCEPTIONS).sort());

@@ -31,7 +31,7 @@ describe('lint rules', () => {
     for (const path of DIRECTORY_REMOVERS)
       assert.match(read(path), /recursive/, `${path} no longer removes directories`);
   });
-  test('no source file exceeds the line limit, and every exception is needed', () => {
+  test('no source file exceeds the line limit, and the list of exempt files has no unnecessary entry', () => {
     assertNoProblems([...text].flatMap(([path, source]) => checkFileLength(path, source)));
     for (const path of Object.keys(LONG_FILES)) {
       assert.ok(read(path).split('\n').length > FILE_LINES_MAX, `${path} needs no exception`);

@@ -62,7 +62,7 @@ const CASES = {
 
 describe('every path of a lifecycle machine', () => {
   for (const [name, factSets] of Object.entries(CASES))
-    test(`${name}: every transition is taken, leaving a state cancels its work, and every path can end`, async () => {
+    test(`the ${name} state machine: every transition is reachable, leaving a state cancels its work, and every path can end`, async () => {
       const { root, events } = machines[name];
       const inputs = [true, false, 'error', 'timeout', ...events.filter((type) => !type.startsWith('xstate.'))];
       const invokedIn = (state) => state.invoke.map(({ src }) => src);
@@ -107,7 +107,7 @@ describe('every path of a lifecycle machine', () => {
 
 const statesOf = ({ transitions }) => transitions.map(({ state }) => state).join(' ');
 
-test('a leader starts the scheduler only after it has adopted and reclaimed claims and checked deadlines', async () => {
+test('a new leader starts the scheduler only after adopting in-flight runs, reclaiming lost nodes’ runs and checking deadlines', async () => {
   assert.deepEqual((await run('leader-term', [], [true, true, true])).log, []);
   const term = await run('leader-term', [], [true, true, true, true, 'CLAIMS_LOST', true, 'STOP']);
   assert.equal(statesOf(term), 'announcing adopting reclaiming checkingDeadlines active failingOver active ended');

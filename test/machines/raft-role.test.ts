@@ -27,7 +27,7 @@ test('thesis §9.6: a pre-vote changes neither term nor vote', () => {
   assert.deepEqual(actions, [{ type: 'askPreVotes', params: { term: 4 } }]);
 });
 
-test('paper §5.1: a higher term turns every role into a follower without a vote', () => {
+test('paper §5.1: on seeing a higher term, a node in any role becomes a follower and clears its vote', () => {
   for (const role of ['follower', 'preCandidate', 'candidate', 'leader'] as const) {
     const transitioned = transitionRole(snapshotIn(role, 3, 'a/1'), { type: 'HIGHER_TERM', term: 7, leader: 'b/1' });
     assert.equal(roleOf(transitioned.snapshot), 'follower', role);
@@ -96,7 +96,7 @@ test('thesis §3.10: CAMPAIGN_NOW makes a follower a candidate without a pre-vot
   );
 });
 
-test('known bug 30: LOG_LOST puts a member into the recovering role until CAUGHT_UP', () => {
+test('known bug 30: the LOG_LOST event puts a member into the recovering role until it gets the CAUGHT_UP event', () => {
   const stays = ['preCandidate', 'candidate', 'leader'];
   const recovers = ['recovering', 'recovering', 'recovering'];
   assert.deepEqual(rolesAfter({ type: 'LOG_LOST' }), [...recovers, ...stays, 'recovering']);

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { DEFAULT_RETRY, FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY, FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { openSink } from '../e2e/sink.ts';
@@ -38,7 +38,7 @@ test('one-shot tasks succeed after target outages of 20 seconds, 3 minutes and 1
       const taskIds: TaskId[] = [];
       for (const path of Object.keys(downtimeMs)) {
         const callback = { url: `${sink.url}${path}`, method: 'POST', headers: {}, body: null } as const;
-        taskIds.push(await createTaskOn(node, { schedule, callback, retry: DEFAULT_RETRY }));
+        taskIds.push(await createTaskOn(node, { schedule, callback, retry: DEFAULT_RETRY_POLICY }));
       }
       await until(
         async () => {

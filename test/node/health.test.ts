@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describeRecoveryWait, type RecoveringNode } from '../../src/node/health.ts';
 import type { MemberId } from '../../src/raft/types.ts';
-import { Leadership } from '../../src/replication/leadership.ts';
+import { LeadershipTracker } from '../../src/replication/leadership.ts';
 import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
@@ -13,7 +13,7 @@ const OTHER = 'n2/i' as MemberId;
 
 function notReadyReason(leader: MemberId | null, core: object = {}, overrides: Partial<RecoveringNode> = {}): string {
   const clock = createSteppedClock(0);
-  const leadership = new Leadership(clock, SELF);
+  const leadership = new LeadershipTracker(clock, SELF);
   clock.pass(LEADER_CONTACT_TIMEOUT_MS);
   leadership.setLeader(leader, 1);
   const role = { value: 'follower' };

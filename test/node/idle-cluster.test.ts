@@ -8,7 +8,7 @@ import { startSteppedCluster } from '../support/stepped-cluster.ts';
 
 const IDLE_MS = 3_000;
 
-test('an idle cluster only ticks and exchanges heartbeats, without writing to the log or selecting nodes for runs', async (t) => {
+test('an idle cluster only exchanges heartbeats: it writes no log entries and does not select nodes to send runs', async (t) => {
   const { cluster, pass, waitUntilAllReady, timersFired, stop } = startSteppedCluster();
   await waitUntilAllReady();
   // Lets the nodes finish their startup work, until the leader is idle.

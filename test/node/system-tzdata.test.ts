@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { findSystemTzdata, watchSystemTzdata } from '../../src/node/system-tzdata.ts';
-import { findZone, useZoneData } from '../../src/schedule/time-zone.ts';
+import { findZone, setZoneData } from '../../src/schedule/time-zone.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { until } from '../e2e/node-process.ts';
 import { buildTzif } from '../schedule/tzif-fixture.ts';
@@ -30,7 +30,7 @@ function createSystemTzdata(directory: string): (version: string, hours: number)
 const directory = mkdtempSync(join(tmpdir(), 'xcron-zones-'));
 afterEach(() => {
   delete process.env.TZDIR;
-  useZoneData(null);
+  setZoneData(null);
   removeOwn(directory);
 });
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { Statistics } from '../../src/observability/statistics.ts';
+import { StatisticsCollector } from '../../src/observability/statistics.ts';
 import { until } from '../e2e/node-process.ts';
 import { openSink } from '../e2e/sink.ts';
 import { by, createTaskOn, startReadyNode } from '../support/running-node.ts';
@@ -45,7 +45,7 @@ test('responses that take a second or more count as slow for their target, but j
   const definition = { callback: { url: 'https://api.example/billing?x=1' }, completion: 'answer' };
   const tasks = { 1: { definition }, 2: { definition: { ...definition, completion: 'report' } } };
   const entities = { meta: () => ({ logTimeMs: 1 }), task: (id) => tasks[id], execution: () => undefined };
-  const statistics = new Statistics(entities);
+  const statistics = new StatisticsCollector(entities);
   const ended = (taskId, tookMs, more) => ({
     ...{ type: 'AttemptFailed', taskId, run: 1, attempt: 2, startedAtMs: 1_000, endedAtMs: 1_000 + tookMs },
     ...{ status: 500, error: null, ...more },

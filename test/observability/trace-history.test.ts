@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TraceHistory } from '../../src/observability/trace-history.ts';
-import type { TransitionLine } from '../../src/trace/format.ts';
+import type { TransitionRecord } from '../../src/trace/format.ts';
 
-const transition = (atMs: number, to: string): TransitionLine => ({
+const transition = (atMs: number, to: string): TransitionRecord => ({
   ...{ what: 'move', line: 0, atMs, node: 'n1', machine: 'node', of: 'n1', event: '', from: '', to },
 });
 
-test('the trace history corrects startup timestamps once cluster time is known, and ignores later jumps', () => {
+test('the trace history corrects the timestamps of startup records once cluster time is known, but not after later clock steps', () => {
   const history = new TraceHistory();
   history.add(transition(1_000, 'booting'), true, 50);
   history.add(transition(1_200, 'recovering'), true, 250);

@@ -13,9 +13,9 @@ import type { Entry, MemberId, NodeId } from '../../src/raft/types.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
 import { encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import type { StepLine } from '../../src/trace/format.ts';
+import type { StepRecord } from '../../src/trace/format.ts';
 import { replayRoleMachine } from '../../src/trace/role-replay.ts';
-import { LINE_ENTRY_CHARS_MAX } from '../../src/trace/sanitize-line.ts';
+import { RECORD_ENTRY_DATA_CHARS_MAX } from '../../src/trace/sanitize-line.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 function createSoleVoter(): {
@@ -50,8 +50,8 @@ function createSoleVoter(): {
 }
 
 const propose = (data: string): Input => ({ type: 'propose', proposals: [{ proposalId: 1, kind: 'events', data }] });
-const readSteps = (tracer: Tracer, after = 0): StepLine[] =>
-  tracer.readAfter(after, 1_000).lines.filter((line): line is StepLine => line.what === 'step');
+const readSteps = (tracer: Tracer, after = 0): StepRecord[] =>
+  tracer.readAfter(after, 1_000).lines.filter((line): line is StepRecord => line.what === 'step');
 
 test('a disabled tracer buffers no records and attaches no observer to the Raft core', () => {
   const { core, tracer, run } = createSoleVoter();
@@ -142,7 +142,7 @@ test('the tracer redacts callback header values and omits the data of oversized 
   run({ type: 'tick', monotonicMs: 1, random: 0 });
   const event = { type: 'TaskCreated', definition: { callback: { headers: { authorization: 'Bearer s3cret' } } } };
   run(propose(JSON.stringify({ v: 1, atMs: 1, pairs: [{ requires: [], events: [event], by: 'x' }] })));
-  run(propose('x'.repeat(LINE_ENTRY_CHARS_MAX + 1)));
+  run(propose('x'.repeat(RECORD_ENTRY_DATA_CHARS_MAX + 1)));
   const [first, second] = readSteps(tracer)
     .flatMap((line) => line.wrote ?? [])
     .slice(-2) as [Entry, Entry];
@@ -164,7 +164,7 @@ test('the tracer redacts the key that signs report tokens (I11)', () => {
   assert.ok(json.includes('ReportKeyChosen') && !json.includes('s3cret'), json);
 });
 
-test('tracing stops when the last client’s watch period expires, unless an operator has enabled it', () => {
+test('tracing stops when the last client’s trace subscription expires, unless an operator has enabled tracing', () => {
   const clock = createSteppedClock(0);
   const tracer = new Tracer('n1', clock);
   tracer.watch(10_000);

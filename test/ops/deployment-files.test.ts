@@ -8,9 +8,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { parse } from 'yaml';
-import { EXIT } from '../../src/cli/action.ts';
+import { EXIT_CODES } from '../../src/cli/action.ts';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import { envVariableOf, SETTING_NAMES, SETTINGS } from '../../src/cli/serve/settings.ts';
+import { SETTING_NAMES, SETTINGS, toEnvVarName } from '../../src/cli/serve/settings.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import { ROOT, readProjectFile } from '../lint/project-files.ts';
@@ -21,7 +21,7 @@ import { validateEnvironment } from './validate-settings.ts';
  * shut down.
  */
 const FLAGS = nodeFlags(['serve']);
-const SECRETS = SETTING_NAMES.filter((name) => 'secret' in SETTINGS[name]).map(envVariableOf);
+const SECRETS = SETTING_NAMES.filter((name) => 'secret' in SETTINGS[name]).map(toEnvVarName);
 
 interface Service {
   readonly image: string;
@@ -45,7 +45,7 @@ describe('the systemd unit', () => {
   test('the systemd unit does not restart after unrecoverable exit codes', () => {
     assert.equal(directive('Restart'), 'on-failure');
     const prevented = directive('RestartPreventExitStatus').split(' ').map(Number);
-    assert.deepEqual(prevented, [EXIT.usage, EXIT.invariantBroken, EXIT.storage]);
+    assert.deepEqual(prevented, [EXIT_CODES.usage, EXIT_CODES.invariantBroken, EXIT_CODES.storage]);
   });
   test('the systemd stop timeout is long enough for in-flight callbacks', () => {
     assert.ok(Number(directive('TimeoutStopSec')) * 1_000 > STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS);

@@ -25,13 +25,13 @@ const served = parseServedMetrics((await inject('GET', '/metrics')).text);
 const assertNoProblems = (problems: readonly string[]) => assert.equal(problems.join('\n'), '');
 
 describe('monitoring queries use only metrics that /metrics serves', () => {
-  test('the Prometheus alerts use only served metrics and labels', () => {
+  test('the Prometheus alerts reference only metrics and labels that /metrics exports', () => {
     assert.ok(alerts.length > 10);
     assertNoProblems(
       alerts.flatMap(({ alert, expr }) => findUnservedMetrics(expr, served).map((problem) => `${alert}: ${problem}`)),
     );
   });
-  test('the Grafana dashboard uses only served metrics and labels', () => {
+  test('the Grafana dashboard references only metrics and labels that /metrics exports', () => {
     const expressions = dashboardExpressions(dashboard);
     assert.ok(expressions.length > 20);
     assertNoProblems(

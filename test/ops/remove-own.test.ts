@@ -11,7 +11,7 @@ import { ROOT } from '../lint/project-files.ts';
  * protects.
  */
 describe('the directory removal guard', () => {
-  test('the removal guard rejects system, home and project directories', () => {
+  test('the guard on recursive directory deletion rejects system, home and project directories', () => {
     const others = ['/', '/usr', '/etc/ssl', homedir(), tmpdir(), join(tmpdir(), 'of-others'), dirname(ROOT), ROOT];
     const sources = ['src', '.git', 'dist', 'node_modules', 'data', 'dist/../src'].map((name) => join(ROOT, name));
     for (const path of [...others, ...sources, join(ROOT, '..', 'dist', 'a'), '', '.', '..'])

@@ -49,7 +49,7 @@ test('bootstrap waits for an unresponsive peer and names it', () => {
   assert.deepEqual(decideBootstrap(nodes[0] as BootstrapState, digest), { kind: 'waiting', for: ['c'] });
 });
 
-test('a node that is wiped before bootstrap is included with its new instance id', () => {
+test('a node whose data directory is wiped before bootstrap enters the initial membership with its new instance id', () => {
   const [a, b, c] = [emptyNode('a', '1'), emptyNode('b', '1'), emptyNode('c', '1')];
   exchangeMessages([a, b, c]);
   const wiped = emptyNode('c', '2');
@@ -115,7 +115,7 @@ test('known bug 32: the leader admits a wiped voter as a learner with a new inst
   assert.equal(memberToAdmit(configuration, createDiscoveryRequest(joining))?.kind, 'worker');
 });
 
-test('bootstrap never produces two clusters with a majority, despite lost or late messages and wipes', () => {
+test('bootstrap never produces two clusters that each have a quorum, despite lost or late messages and wiped data directories', () => {
   const rarely = (chances: number) => fc.nat(chances - 1).map((chance) => chance === 0);
   const step = fc.record({
     speaker: fc.nat(2),

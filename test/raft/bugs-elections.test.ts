@@ -35,7 +35,7 @@ import { coreOf, crashNode, memberOf, startNode, TIMINGS } from './cluster/node.
 const createThreeVoters = () => createCluster(votersNamed('n1', 'n2', 'n3'));
 
 describe('known bug 2: a node grants a vote before it is durable, crashes, and votes again', () => {
-  test('a vote is not sent until it is durable, so a node that crashes earlier may vote again', () => {
+  test('a node sends its vote only once it is durable, so it can safely vote again if it crashes before the write completes', () => {
     const cluster = createThreeVoters();
     const voter = getNode(cluster, 'n1');
     voter.isDiskStalled = true;

@@ -51,7 +51,7 @@ function clusterAfterLogLoss(isDetectedByGuard: boolean) {
 }
 
 describe('known bug 30: a node with a lost or corrupt log tail votes as if its log were intact', () => {
-  test('a node whose guard file shows that log entries were lost neither votes nor campaigns', () => {
+  test('a node that detects at startup that it has lost log entries neither votes nor campaigns', () => {
     const { cluster, damaged } = clusterAfterLogLoss(true);
     assert.equal(ofType(inject(cluster, 'n3', 'n2', 1, preVote(2, 9, 1)), 'pre-vote-answer')[0]?.granted, false);
     assert.equal(ofType(inject(cluster, 'n3', 'n2', 2, requestVote(9, 1)), 'vote-answer')[0]?.granted, false);
@@ -108,7 +108,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.equal(coreOf(leader).commitIndex, 2);
   });
 
-  test('a leader of a later term resets the log index that a recovering node must reach', () => {
+  test('a node recovering from log loss replaces its catch-up target index when it hears from the leader of a later term', () => {
     const cluster = createThreeVoters();
     const node = restartWithLog(cluster, 'n3', [1, 1]);
     startNode(node, true);
@@ -135,7 +135,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.equal(coreOf(leader).commitIndex, commitIndex);
   });
 
-  test('the leader detects a follower’s log loss, notifies it, and excludes it until it recovers', () => {
+  test('the leader detects that a follower lost log entries, notifies it, and excludes it from the quorum until it has caught up', () => {
     const { cluster, leader } = clusterAfterLogLoss(false);
     assert.equal(currentRole(cluster, 'n3'), 'follower');
     partition(cluster, ['n2'], ['n1', 'n3']);
@@ -150,7 +150,7 @@ describe('known bug 30: a node with a lost or corrupt log tail votes as if its l
     assert.equal(coreOf(leader).leading?.peers.get(memberOf('n3'))?.recoveryIndex, null);
   });
 
-  test('no leader is elected while two of three voters are recovering', () => {
+  test('no leader is elected while two of three voters are recovering from log loss', () => {
     const cluster = createThreeVoters();
     for (const name of ['n1', 'n2', 'n3']) restartWithLog(cluster, name, [1, 1]);
     for (const name of ['n2', 'n3']) startNode(getNode(cluster, name), true);

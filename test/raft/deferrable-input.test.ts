@@ -34,7 +34,7 @@ const canDefer = (response: object, core: object = {}, reads: object = {}, progr
   });
 };
 
-test('processing of a heartbeat response is deferred only if it has no new information and nothing is waiting for it', () => {
+test('the Raft core defers a heartbeat response only if it carries no new information and no pending operation needs it', () => {
   assert.ok(canDefer({}));
   const changes = {
     'a later term': { term: 4 },

@@ -139,7 +139,7 @@ describe('learner promotion', () => {
     assert.equal(acknowledge(201 - 64), true);
   });
 
-  test('a learner is not promoted while it is recovering', () => {
+  test('a learner is not promoted to voter while it is recovering from log loss', () => {
     assert.equal(setUpLearner().acknowledge(1, true), false);
     assert.equal(setUpLearner().acknowledge(1, false), true);
   });
@@ -187,7 +187,7 @@ describe('limits (I10)', () => {
   });
 });
 
-test('a recovering voter does not count toward confirming a read', () => {
+test('a voter that is recovering from log loss does not count toward the quorum that confirms a read', () => {
   const cluster = createThreeVoters();
   elect(cluster, 'n1');
   const leader = getNode(cluster, 'n1');

@@ -25,7 +25,7 @@ const peerStatus = (cluster: TestCluster, name: string, of: string) => {
   return { silentMs: core.monotonicMs - progress.lastContactAtMs, hasResponded: progress.hasResponded };
 };
 
-test('a new leader measures how long the dead previous leader has been unresponsive from its last message, not the election', () => {
+test('a new leader measures a dead predecessor’s unresponsive time from that node’s last message, not from the election', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
   runFor(cluster, 1_000);
@@ -51,7 +51,7 @@ test('after a leadership transfer, the new leader sees its predecessor as recent
   assert.ok(peerStatus(cluster, 'n2', 'n1').silentMs <= 2 * TIMINGS.heartbeatMs);
 });
 
-test('a leader that steps down no longer remembers contact with its predecessor', () => {
+test('a leader that steps down clears its record of the last contact with the previous leader', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
   stepNode(cluster, getNode(cluster, 'n1'), { type: 'transfer', transferId: 1, to: 'n2' as NodeId });
@@ -64,7 +64,7 @@ test('a leader that steps down no longer remembers contact with its predecessor'
   assert.equal(coreOf(getNode(cluster, 'n2')).leaderContact, null);
 });
 
-test('a node records when a process stall ended if a tick arrives late', () => {
+test('when a Raft tick arrives late, the node records the time at which the process stall ended', () => {
   const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
   elect(cluster, 'n1');
   const core = coreOf(getNode(cluster, 'n1'));

@@ -81,7 +81,7 @@ test('a false report that the leader’s process is gone does not depose a leade
   );
 });
 
-test('the only up-to-date follower retries its pre-vote quickly if its peer learns later that the leader has exited', () => {
+test('after the leader exits, the only up-to-date follower soon repeats its pre-vote if the other follower noticed the exit late', () => {
   const cluster = clusterLedByN1();
   cluster.blockedLinks.add('n1>n3');
   stepNode(cluster, getNode(cluster, 'n1'), {

@@ -79,7 +79,7 @@ describe('a log that rolled back to entries that another leader has overwritten'
       });
     }
 
-    test(`a leader that runs the released version repairs a follower’s log that rolled back to ${end} of ${COMMITTED_THROUGH} entries`, () => {
+    test(`a leader on the previous release repairs a follower’s log that rolled back to ${end} of ${COMMITTED_THROUGH} entries`, () => {
       const { cluster, damaged } = clusterAfterRollback(end);
       startNode(damaged, true);
       runIdle(cluster, toReleasedMessage);
@@ -94,7 +94,7 @@ describe('commit index after a restart', () => {
     ['of this version', (message: Message) => message],
     ['of the released version', toReleasedMessage],
   ] as const) {
-    test(`a restarted member commits its entries without a new write, under a leader ${leader}`, () => {
+    test(`a restarted follower regains its commit index without any new write, under a leader ${leader}`, () => {
       const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));
       elect(cluster, 'n1');
       stepNode(cluster, getNode(cluster, 'n1'), proposals('a', 'b'));

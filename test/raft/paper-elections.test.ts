@@ -62,7 +62,7 @@ test('§5.2: a follower starts an election after an election timeout without mes
   assert.equal(ofType(takeSent(fixture, 'n1'), 'pre-vote').length, 2);
 });
 
-test('§5.2: a leader’s message before the first tick counts as received at that tick', () => {
+test('§5.2: a leader’s message that arrives before a follower’s first tick starts the election timeout at that tick', () => {
   const fixture = clusterOf(3);
   inject(fixture, 'n1', 'n2', 1, append(0, 0, []));
   const node = getNode(fixture, 'n1');
@@ -162,7 +162,7 @@ describe('§5.2: a server votes for at most one candidate in a term, first come,
     ['n3', 'n2', false],
   ];
   for (const [votedFor, candidate, granted] of votes) {
-    test(`a voter that voted for ${votedFor ?? 'nobody'} has ${granted ? 'granted' : 'refused'} a request from ${candidate}`, () => {
+    test(`a voter that voted for ${votedFor ?? 'nobody'} has ${granted ? 'granted' : 'refused'} its vote to ${candidate}`, () => {
       const fixture = clusterOf(3);
       restartWithLog(fixture, 'n1', [], 1, votedFor === null ? null : memberOf(votedFor));
       const [response] = ofType(inject(fixture, 'n1', candidate, 1, requestVote()), 'vote-answer');
@@ -289,7 +289,7 @@ describe('tie-break between simultaneous pre-candidates', () => {
     }
   });
 
-  test('a pre-candidate defers to a competing peer only once, even if that peer keeps sending pre-votes', () => {
+  test('a pre-candidate yields to a competing pre-candidate only once, even if that peer keeps sending pre-vote requests', () => {
     const fixture = clusterOf(3);
     const node = getNode(fixture, 'n1');
     expireElectionTimer(fixture, node);

@@ -181,7 +181,7 @@ describe('§5.3: a follower rejects an append whose previous index and term do n
     [4, 2, false],
   ];
   for (const [prevIndex, prevTerm, fits] of cases) {
-    test(`a follower with log [${log}] checks previous index ${prevIndex} and term ${prevTerm} against it`, () => {
+    test(`a follower with log [${log}] accepts an append only if it has an entry at index ${prevIndex} with term ${prevTerm}`, () => {
       const fixture = createThreeVoters();
       const node = restartWithLog(fixture, 'n1', log);
       const [response] = inject(fixture, 'n1', 'n2', 3, append(prevIndex, prevTerm, []));
@@ -250,7 +250,7 @@ describe('§5.3, Figure 7: the leader makes every follower’s log match its own
     });
   }
 
-  test('the leader skips a term per rejection, so Figure 7 (f) takes three probes instead of eight', () => {
+  test('the leader backtracks a whole term per rejected append, so repairing follower (f) of Figure 7 takes 3 probes, not 8', () => {
     const fixture = createThreeVoters();
     restartWithLog(fixture, 'n1', leaderLog, 7);
     restartWithLog(fixture, 'n2', followers.f, 7);

@@ -82,7 +82,7 @@ function campaignWithoutEntry(cluster: TestCluster): void {
 }
 
 describe('known bug 30, for a member that was removed and re-added', () => {
-  test('a recovering member ignores an old removal entry and still does not vote', () => {
+  test('a member recovering from log loss ignores an old log entry that removed it, and still does not vote', () => {
     const cluster = clusterWithLogLostToRemoval(true);
     assert.equal(currentRole(cluster, 'n5'), 'recovering');
     tickAll(cluster, 80);

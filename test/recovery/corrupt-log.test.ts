@@ -59,7 +59,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
   const copiesIn = (directory: string): readonly string[] =>
     readdirSync(groupPaths(directory).directory).filter((name) => name.startsWith('damaged-'));
 
-  test('if the state already includes the corrupt log entry, a node starts, saves the corrupt files and reports them', async () => {
+  test('a node starts despite a corrupt log entry that its state has already applied, and saves and reports the corrupt files', async () => {
     const directory = createCorruptCopy('regained');
     const reportedCopies: string[] = [];
     const failures: Error[] = [];
@@ -83,7 +83,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
     assert.deepEqual(failures, []);
   });
 
-  test('a node starts and accepts writes when the corruption is in SQLite’s freelist in the log file', async () => {
+  test('a node starts and accepts writes when only the SQLite freelist of its log database is corrupt', async () => {
     const directory = join(root, 'free-pages');
     const node = await startReadyNode(directory);
     const body = JSON.stringify(' '.repeat(9_000));
@@ -105,7 +105,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
     assert.equal(copiesIn(directory).length, 1);
   });
 
-  test('a node refuses to start and changes nothing if the corrupt entry exists nowhere else', async () => {
+  test('a node refuses to start, and changes no file, if a corrupt log entry is not yet included in its state', async () => {
     const directory = createCorruptCopy('lost');
     const { state, snapshot, wal } = groupPaths(directory);
     for (const file of [state, `${state}-wal`, `${state}-shm`, snapshot]) rmSync(file, { force: true });

@@ -155,7 +155,7 @@ describe('startup with one corrupt byte in the state', () => {
     assert.equal(checkStore(directory).kind, 'whole');
   });
 
-  test('with one task corrupt in every copy and an unopenable state, startup recovers all other tasks', async () => {
+  test('if the state file cannot be opened and one task is corrupt in every stored copy, startup recovers all other tasks', async () => {
     const directory = join(root, 'unreadable');
     cpSync(directories.compacted, directory, { recursive: true });
     const { state, snapshot, lostTasks } = groupPaths(directory);

@@ -12,7 +12,7 @@ import { parseChecksummedJson, toChecksummedJson } from '../../src/store/checksu
 import { type IdentityRecord, openDataDirectory, writeIdentity } from '../../src/store/data-directory.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
-import { NEWER_DATA_REMEDY, STORE_FORMAT } from '../../src/store/store-format.ts';
+import { NEWER_DATA_REMEDY, STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
 import { identityPaths } from '../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { startReadyNode } from '../support/running-node.ts';
@@ -30,14 +30,17 @@ async function createDataDirectory(t: TestContext, featureLevel: number): Promis
 test('startup rejects a data directory of a newer version with a remedy', async (t) => {
   const directory = await createDataDirectory(t, ENTRY_VERSION + 1);
   const refusal = { name: 'StorageRefused', code: 'format', remedy: NEWER_DATA_REMEDY };
-  const known = `this xcron supports up to ${STORE_FORMAT}`;
+  const known = `this xcron supports up to ${STORE_FORMAT_VERSION}`;
   await assert.rejects(startReadyNode(directory), {
     ...refusal,
-    message: `${directory} has format ${STORE_FORMAT + 1}; ${known}`,
+    message: `${directory} has format ${STORE_FORMAT_VERSION + 1}; ${known}`,
   });
   // Simulates an operator restoring an older copy of the `identity` file.
   const found = readFileSync(identityPaths(directory)[0], 'utf8');
-  writeIdentity(directory, { ...(parseChecksummedJson(found) as unknown as IdentityRecord), format: STORE_FORMAT });
+  writeIdentity(directory, {
+    ...(parseChecksummedJson(found) as unknown as IdentityRecord),
+    format: STORE_FORMAT_VERSION,
+  });
   await assert.rejects(startReadyNode(directory), {
     ...refusal,
     message: `the log in ${directory} has entries of version ${ENTRY_VERSION + 1}; this xcron only reads up to version ${ENTRY_VERSION}`,
@@ -50,10 +53,16 @@ test('restore and rescue reject a backup of a newer version', async (t) => {
   assert.ok((await backupStore(directory, file, 0, () => {})).ok);
   const database = new Database(file);
   const record = parseChecksummedJson(database.prepare('SELECT record FROM backup').pluck().get() as string);
-  assert.equal(record?.format, STORE_FORMAT);
-  database.prepare('UPDATE backup SET record = ?').run(toChecksummedJson({ ...record, format: STORE_FORMAT + 1 }));
+  assert.equal(record?.format, STORE_FORMAT_VERSION);
+  database
+    .prepare('UPDATE backup SET record = ?')
+    .run(toChecksummedJson({ ...record, format: STORE_FORMAT_VERSION + 1 }));
   database.close();
-  const isRefused = { code: 'format', message: new RegExp(`format ${STORE_FORMAT + 1}`), remedy: NEWER_DATA_REMEDY };
+  const isRefused = {
+    code: 'format',
+    message: new RegExp(`format ${STORE_FORMAT_VERSION + 1}`),
+    remedy: NEWER_DATA_REMEDY,
+  };
   await assert.rejects(restoreStore(file, join(directory, 'restored'), 'n1' as NodeId), isRefused);
   await assert.rejects(
     rescueStore(file, join(directory, 'rescued'), 0, () => {}),
@@ -61,7 +70,7 @@ test('restore and rescue reject a backup of a newer version', async (t) => {
   );
 });
 
-test('a backup fails and names the entry if the log has one of a newer version', async (t) => {
+test('a backup fails with an error that names the log entry if a newer xcron version wrote that entry', async (t) => {
   const directory = await createDataDirectory(t, ENTRY_VERSION);
   const opened = openDataDirectory(directory, 'n1' as NodeId);
   const log = openLogStore(opened, {});

@@ -7,7 +7,7 @@ import type { RpcMessage } from '../../src/rpc/messages.ts';
 
 const stateRequest = { kind: 'state-asked', snapshotId: null, offset: 0, fromIndex: 0 } as const;
 
-test('a member serves its state to other members, but not while its own state is corrupt', async () => {
+test('a member serves state transfer requests from other members, but not while its own state is corrupt', async () => {
   const configuration = {
     members: ['n1', 'n2'].map((nodeId) => ({ nodeId, instance: 'a', kind: 'voter' })),
   } as unknown as Configuration;

@@ -96,7 +96,7 @@ describe('state transfer to a member with no intact copy of its state', () => {
     removeOwn(root);
   });
 
-  test('a member with an unopenable state fetches it from the only remaining peer, and they elect a leader', async () => {
+  test('a member that cannot open its state file fetches the state from the only remaining peer, and the two elect a leader', async () => {
     const before = nodeOf('n2').status().members;
     await stop('n2');
     await createTaskOn(nodeOf('n1'), { name: 'second', schedule: '0 0 1 1 *', callback });
@@ -142,7 +142,7 @@ describe('state transfer to a member with no intact copy of its state', () => {
   }
   const pause = { type: 'PauseTask', version: null } as const;
 
-  test('a follower that needs a corrupt task to apply an entry fetches the state and continues', async () => {
+  test('a follower that hits a corrupt task row while applying an entry fetches the state from a peer and continues', async () => {
     const node = await restartCorrupted();
     const paused = await nodeOf('n1').submit({ ...pause, taskId: first }, by);
     assert.equal(paused.outcome, 'committed', JSON.stringify(paused));

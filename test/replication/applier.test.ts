@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { RaftCore } from '../../src/raft/core.ts';
 import type { Entry } from '../../src/raft/types.ts';
-import { Applier } from '../../src/replication/applier.ts';
+import { LogApplier } from '../../src/replication/applier.ts';
 import { APPLY_PREFETCH_REFS_MAX } from '../../src/replication/limits.ts';
 import { ProposalQueue } from '../../src/replication/proposal-queue.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
@@ -19,7 +19,7 @@ import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 interface Replay {
   readonly loads: EntityRef[][];
   readonly projection: Projection;
-  readonly applier: Applier;
+  readonly applier: LogApplier;
   /** Commits up to `index` and applies until the applier blocks on the disk. Resolves when the rows are loaded. */
   startApplying(index: number): Promise<void>;
   /** Commits and applies all entries up to `index`. */
@@ -64,7 +64,7 @@ function createReplay(
     },
   };
   let stepped = Promise.withResolvers<void>();
-  const applier = new Applier({
+  const applier = new LogApplier({
     core: core as unknown as RaftCore,
     log: log as unknown as LogStore,
     projection: countingProjection,

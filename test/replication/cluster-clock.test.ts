@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Clock, systemClock } from '../../src/clock.ts';
-import { Peers } from '../../src/cluster/peers.ts';
+import { PeerMessenger } from '../../src/cluster/peers.ts';
 import { createRaftCore, type RaftCore } from '../../src/raft/core.ts';
 import { step } from '../../src/raft/step.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
@@ -56,7 +56,7 @@ function createClockAt(startMs: number): Clock & { pass(ms: number): void; jump(
 
 const HOUR = 3_600_000;
 
-test('cluster time updates its reference point once per node loop turn, not on every call of nowMs', () => {
+test('cluster time updates its reference point once per iteration of the node’s main loop, not on every call of nowMs', () => {
   const clock = createClockAt(Date.UTC(2027, 0));
   const time = createClusterClock(clock, () => createCore(1));
   time.read();
@@ -67,7 +67,7 @@ test('cluster time updates its reference point once per node loop turn, not on e
   assert.equal(time.nowMs(), Date.UTC(2027, 0));
 });
 
-test('cluster time keeps advancing across node loop turns while the wall clock shows an impossible time', () => {
+test('cluster time keeps advancing while the wall clock shows an impossible time', () => {
   let monotonicMs = 0;
   let wallMs = Date.UTC(2027, 0);
   // Time advances on every read of the monotonic clock.
@@ -236,7 +236,7 @@ test('an invalid timestamp from a voter or the leader is ignored', () => {
   }
 });
 
-test('time samples from non-voters never count toward the median, even after those nodes become voters', () => {
+test('cluster time discards clock samples sent by non-voters, even if those nodes later become voters', () => {
   const clock = createClockAt(1_000_000);
   const core = createLeaderCore();
   const time = createClusterClock(clock, () => core);
@@ -265,7 +265,7 @@ test('a follower ignores the time of a restarted ex-leader until it acts as lead
   step(core, [{ type: 'receive', messages: [asLeader] }]);
   const time = createClusterClock(clock, () => core);
   let listener: TransportListener | undefined;
-  new Peers({
+  new PeerMessenger({
     transport: {
       ...noopTransport,
       listen: (given) => {

@@ -8,7 +8,7 @@ import { nextTickAtMs } from '../../src/raft/next-tick.ts';
 import type { Input } from '../../src/raft/ports.ts';
 import { step } from '../../src/raft/step.ts';
 import { type InstanceId, type MemberId, memberId, type NodeId } from '../../src/raft/types.ts';
-import { RAFT_HEARTBEAT_INTERVAL_MS, TICK_SLACK_MS } from '../../src/replication/limits.ts';
+import { RAFT_HEARTBEAT_INTERVAL_MS, TICK_TIMER_MARGIN_MS } from '../../src/replication/limits.ts';
 import { RAFT_TIMINGS } from '../../src/replication/raft-start.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
@@ -70,7 +70,7 @@ test('the leader keeps its heartbeat interval when timers fire slightly early or
     const sentAtMs: number[] = [];
     let monotonicMs = sinceMs;
     while (monotonicMs - sinceMs < BUSY_MS) {
-      monotonicMs = nextTickAtMs(core) + TICK_SLACK_MS + jitterMs;
+      monotonicMs = nextTickAtMs(core) + TICK_TIMER_MARGIN_MS + jitterMs;
       if (heartbeats(feed({ type: 'tick', monotonicMs, random: 0 })).length > 0) sentAtMs.push(monotonicMs);
       receive(heartbeatResponse(core.round));
     }

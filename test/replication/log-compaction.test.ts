@@ -45,7 +45,7 @@ function setUp(sizeBytes: number, copy: () => Promise<{ index: number }>) {
   return { calls, onPostponed, compact };
 }
 
-test('a log within its size limit is not compacted, but the state is copied once to verify it', async () => {
+test('log compaction leaves a log within its size limit unchanged, and only copies the state once to verify it', async () => {
   const { calls, compact } = setUp(LOG_BYTES_MAX, async () => ({ index: 7 }));
   for (let round = 0; round < 3; round += 1) await compact(bounds, () => false);
   assert.deepEqual(calls, ['copy snapshot.db']);

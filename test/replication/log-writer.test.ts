@@ -45,7 +45,7 @@ function createWriter() {
 
 const flushMicrotasks = (): Promise<void> => new Promise((done) => setImmediate(done));
 
-test('the log writer writes immediately if the current node loop turn has sent no messages', () => {
+test('the log writer writes immediately if the current iteration of the node’s main loop has sent no messages', () => {
   const { write, durable, log } = createWriter();
   write(1);
   assert.deepEqual([durable, log.lastIndex], [[1], 1]);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberId } from '../../src/raft/types.ts';
-import { Leadership, ReadinessMonitor } from '../../src/replication/leadership.ts';
+import { LeadershipTracker, ReadinessMonitor } from '../../src/replication/leadership.ts';
 import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
@@ -10,7 +10,7 @@ const OTHER = 'n2/i' as MemberId;
 
 function createNode(isLeader: boolean, isSingleNode = false) {
   const clock = createSteppedClock(0);
-  const leadership = new Leadership(clock, SELF);
+  const leadership = new LeadershipTracker(clock, SELF);
   leadership.setLeader(isLeader ? SELF : OTHER, 1);
   if (isLeader) leadership.onTermStarted();
   const probes: ((isUpToDate: boolean) => void)[] = [];
@@ -59,7 +59,7 @@ test('the readiness monitor probes the leader again after a slow catch-up', asyn
   assert.equal(state.isReady, true);
 });
 
-test('a stalled node is not ready until a new probe succeeds, despite recent leader contact', async () => {
+test('after a process stall, a node is not ready until a new readiness probe succeeds, despite recent leader contact', async () => {
   for (const isLeader of [false, true]) {
     const { state, clock, leadership, readiness, resolveProbe } = createNode(isLeader);
     if (isLeader) readiness.onSchedulingStarted();

@@ -35,13 +35,13 @@ function createTurnScheduler() {
 }
 
 describe('the turn scheduler', () => {
-  test('a single request starts a turn of the node’s loop without delay', () => {
+  test('a single request starts an iteration of the node’s main loop without delay', () => {
     const { poll, turns } = createTurnScheduler();
     poll(1);
     assert.deepEqual(turns, [1]);
   });
 
-  test('requests are batched into one turn of the node’s loop as long as each socket poll brings more', () => {
+  test('requests are batched into one iteration of the node’s main loop as long as each socket poll returns more requests', () => {
     const { poll, turns } = createTurnScheduler();
     poll(40);
     poll(15);
@@ -53,7 +53,7 @@ describe('the turn scheduler', () => {
     assert.deepEqual(turns, [60, 1]);
   });
 
-  test('a turn of the node’s loop is delayed by at most BATCH_WAIT_MS_MAX while requests keep arriving', () => {
+  test('an iteration of the node’s main loop is delayed by at most BATCH_WAIT_MS_MAX while requests keep arriving', () => {
     const { poll, turns } = createTurnScheduler();
     poll(2);
     poll(2, BATCH_WAIT_MS_MAX - 1);
@@ -62,13 +62,13 @@ describe('the turn scheduler', () => {
     assert.deepEqual(turns, [6]);
   });
 
-  test('a full batch of requests starts a turn of the node’s loop without delay', () => {
+  test('a full batch of requests starts an iteration of the node’s main loop without delay', () => {
     const { poll, turns } = createTurnScheduler();
     poll(TURN_DECISIONS_MAX);
     assert.deepEqual(turns, [TURN_DECISIONS_MAX]);
   });
 
-  test('a wake-up without proposals starts a turn of the node’s loop without delay', () => {
+  test('a wake-up without pending proposals starts an iteration of the node’s main loop without delay', () => {
     const { poll, wake, turns } = createTurnScheduler();
     wake();
     poll(0);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberId } from '../../src/raft/types.ts';
-import { Leadership } from '../../src/replication/leadership.ts';
+import { LeadershipTracker } from '../../src/replication/leadership.ts';
 import { ELECTION_TIMEOUT_MAX_MS, NO_LEADER_WAIT_MS } from '../../src/replication/limits.ts';
 import { LeaderClient, LeaderForwarder, type LeaderRequest } from '../../src/rpc/leader-rpc.ts';
 import { SUBMIT_DEADLINE_MS } from '../../src/rpc/limits.ts';
@@ -24,7 +24,7 @@ type Outcome = {
 
 function createForwarder(runLocally: () => Promise<Outcome>) {
   const clock = createSteppedClock(0);
-  const leadership = new Leadership(clock, n1);
+  const leadership = new LeadershipTracker(clock, n1);
   const leaderClient = new LeaderClient(clock, leadership, () => {});
   const forwarder = new LeaderForwarder({
     clock,

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import type { MemberId, Term } from '../../src/raft/types.ts';
-import { Leadership } from '../../src/replication/leadership.ts';
+import { LeadershipTracker } from '../../src/replication/leadership.ts';
 import { LeaderClient, LeaderRpcServer } from '../../src/rpc/leader-rpc.ts';
 import type { RpcMessage, RpcRequest, RpcResponse, SizedRpcMessage } from '../../src/rpc/messages.ts';
-import { type CommandId, refusal } from '../../src/tasks/command.ts';
+import { type CommandId, createRefusal } from '../../src/tasks/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 
 const n1 = 'n1/i1' as MemberId;
@@ -14,7 +14,7 @@ const n3 = 'n3/i1' as MemberId;
 const request: RpcRequest = { type: 'start', nodeId: 'n1', instance: 'i1', incarnation: 1 };
 const refused = {
   type: 'submitted',
-  outcome: { outcome: 'refused', refusal: refusal('task_paused', 'it is paused already') },
+  outcome: { outcome: 'refused', refusal: createRefusal('task_paused', 'it is paused already') },
 } as const satisfies RpcResponse;
 const askId = 'n1/i1/1/1' as CommandId;
 const requestMessage = (term: Term): Extract<RpcMessage, { kind: 'ask' }> => ({
@@ -27,7 +27,7 @@ const requestMessage = (term: Term): Extract<RpcMessage, { kind: 'ask' }> => ({
 /** Creates the RPC server of a leader in term 2, and records the messages that it sends. */
 function leaderOfTermTwo(handle: () => Promise<RpcResponse>) {
   const responses: RpcMessage[] = [];
-  const leadership = new Leadership(systemClock, n2);
+  const leadership = new LeadershipTracker(systemClock, n2);
   leadership.setLeader(n2, 2);
   const server = new LeaderRpcServer({
     leadership,
@@ -83,7 +83,7 @@ test('the leader does not execute a request that was addressed to another term',
 });
 
 test('the RPC client ignores the old leader’s rejection after resending to the new leader', async () => {
-  const leadership = new Leadership(systemClock, n1);
+  const leadership = new LeadershipTracker(systemClock, n1);
   const sent: SizedRpcMessage[] = [];
   const client = new LeaderClient(systemClock, leadership, (_, note) => sent.push(note));
   leadership.setLeader(n2, 1);
@@ -105,7 +105,7 @@ test('the RPC client ignores the old leader’s rejection after resending to the
 });
 
 test('concurrent RPCs with the same id share one request and get the same response', async () => {
-  const leadership = new Leadership(systemClock, n1);
+  const leadership = new LeadershipTracker(systemClock, n1);
   const sent: SizedRpcMessage[] = [];
   const client = new LeaderClient(systemClock, leadership, (_, note) => sent.push(note));
   leadership.setLeader(n2, 1);
@@ -119,7 +119,7 @@ test('concurrent RPCs with the same id share one request and get the same respon
 });
 
 test('the RPC client sends bulk requests only to a leader that advertises support for them', () => {
-  const leadership = new Leadership(systemClock, n1);
+  const leadership = new LeadershipTracker(systemClock, n1);
   const client = new LeaderClient(systemClock, leadership, () => {});
   leadership.setLeader(n2, 1);
   client.handleResponse({ kind: 'answer', askId, answer: refused, term: 1 });

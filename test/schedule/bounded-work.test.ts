@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { useZoneData } from '../../src/schedule/time-zone.ts';
-import type { RequestedRestrictions } from '../../src/schedule/types.ts';
+import { setZoneData } from '../../src/schedule/time-zone.ts';
+import type { ScheduleRestrictionsInput } from '../../src/schedule/types.ts';
 import { createScheduleContext, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
 /**
@@ -16,7 +16,7 @@ const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse(NEW_YEAR_2027);
 
 /** Returns the CPU time of the slowest operation on a schedule, in microseconds. */
-function costOf(format: string, dst = 'once', within?: RequestedRestrictions): number {
+function costOf(format: string, dst = 'once', within?: ScheduleRestrictionsInput): number {
   const context = { ...createScheduleContext('America/New_York'), dst, ...(within === undefined ? {} : { within }) };
   const parsed = parseSchedule(format, context);
   const knownMs = parsed.ok ? nextFireMs(parsed.value, NOW_MS) : null;
@@ -30,7 +30,7 @@ function costOf(format: string, dst = 'once', within?: RequestedRestrictions): n
 
 function minCpuTimeOf(work: () => unknown): number {
   const times = Array.from({ length: 5 }, () => {
-    useZoneData(null);
+    setZoneData(null);
     const before = process.cpuUsage();
     work();
     const { user, system } = process.cpuUsage(before);
@@ -51,7 +51,7 @@ const daysOff = (length: number, gap: number) =>
 
 const list = (item: string, end: string): string => `${`${item},`.repeat(Math.floor(450 / (item.length + 1)))}${end}`;
 
-const EXPENSIVE_SCHEDULES: readonly (readonly [format: string, dst?: string, within?: RequestedRestrictions])[] = [
+const EXPENSIVE_SCHEDULES: readonly (readonly [format: string, dst?: string, within?: ScheduleRestrictionsInput])[] = [
   // DST skips every fire of this expression for decades.
   ['*/5 2 8-14 3 */7'],
   ['0 2 8-14 3 */7', 'skip'],

@@ -1,13 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CRON_FIELD_RULES, type CronFieldRule, DAY_OF_WEEK, expandCronField } from '../../src/schedule/cron-fields.ts';
+import {
+  CRON_FIELD_RULES,
+  type CronFieldRule,
+  DAY_OF_WEEK_RULE,
+  expandCronField,
+} from '../../src/schedule/cron-fields.ts';
 import { nextFireMs } from '../../src/schedule/next-fire.ts';
 import { isThorough } from '../thorough.ts';
 
 /** Enumerates the values from `first` to `last`. Sunday is always 0. */
 function enumerateValues(rule: CronFieldRule, first: number, last: number, step: number): readonly number[] {
   const values: number[] = [];
-  for (let value = first; value <= last; value += step) values.push(rule === DAY_OF_WEEK ? value % 7 : value);
+  for (let value = first; value <= last; value += step) values.push(rule === DAY_OF_WEEK_RULE ? value % 7 : value);
   return [...new Set(values)];
 }
 
@@ -22,7 +27,7 @@ test('every cron field item expands to the same values as a simple enumeration',
     for (let first = rule.min; first <= rule.max; first += 1) {
       check(`${first}`, first, first, 1);
       // A weekday with an open step is never stored.
-      if (rule !== DAY_OF_WEEK) for (const step of steps) check(`${first}/${step}`, first, rule.max, step);
+      if (rule !== DAY_OF_WEEK_RULE) for (const step of steps) check(`${first}/${step}`, first, rule.max, step);
       for (let last = first; last <= rule.max; last += 1)
         for (const step of isThorough ? steps : [1, 1 + ((first * last) % stepMax)])
           check(`${first}-${last}/${step}`, first, last, step);
@@ -31,7 +36,7 @@ test('every cron field item expands to the same values as a simple enumeration',
 });
 
 test('cron field expansion keeps the order of a list, and leaves month-dependent items such as 5L as text', () => {
-  assert.deepEqual(expandCronField(DAY_OF_WEEK, '6-7,2,5L,1#3'), [6, 0, 2, '5L', '1#3']);
+  assert.deepEqual(expandCronField(DAY_OF_WEEK_RULE, '6-7,2,5L,1#3'), [6, 0, 2, '5L', '1#3']);
 });
 
 test('a stored schedule with malformed fields never fires', () => {

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inlineCalendars, parseCalendarDays } from '../../src/schedule/calendars.ts';
 import { describeSchedule } from '../../src/schedule/describe.ts';
-import { daysOffEndMs, nextFireMs } from '../../src/schedule/next-fire.ts';
+import { findScheduleDaysOffEndMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { describeRestrictions, previewFires } from '../../src/schedule/preview.ts';
-import type { RequestedRestrictions, Schedule, WorkdayMove } from '../../src/schedule/types.ts';
+import type { Schedule, ScheduleRestrictionsInput, WorkdayMove } from '../../src/schedule/types.ts';
 import { parseNaiveCron } from './naive-cron.ts';
 import { createScheduleContext } from './schedule-fixtures.ts';
 
@@ -84,7 +84,7 @@ const CALENDARS: Calendars = Object.fromEntries(
 
 function parseWithCalendars(
   format: string,
-  within: RequestedRestrictions,
+  within: ScheduleRestrictionsInput,
   timezone: string,
   calendars = CALENDARS,
 ): Schedule {
@@ -170,7 +170,7 @@ describe('runs that move to a workday', () => {
   const ONE = { off: '2027-03-28/2027-03-29' };
   const first = (
     format: string,
-    within: RequestedRestrictions,
+    within: ScheduleRestrictionsInput,
     timezone: string,
     calendars: Calendars,
     afterMs: number,
@@ -196,7 +196,7 @@ describe('runs that move to a workday', () => {
     ]);
   });
 
-  test('a run that is moved to a workday is skipped if that day has its own runs or has already passed', () => {
+  test('a run moved from an excluded day to a workday is skipped if that workday has its own runs or has already passed', () => {
     const within = { otherwise: 'previous_workday' } as const;
     // The 31st of January is a Sunday, so its run would have been on Friday the 29th.
     const friday = Date.parse('2027-01-29T18:00:00Z');
@@ -213,7 +213,7 @@ describe('runs that move to a workday', () => {
     ]);
   });
 
-  test('starts_at, ends_at and jitter apply to the time of a run after its move', () => {
+  test('starts_at, ends_at and jitter apply to a run’s new time after it is moved from an excluded day to a workday', () => {
     const sunday = { otherwise: 'next_workday' } as const;
     const monday = parseWithCalendars(
       '0 9 31 1 *',
@@ -276,16 +276,22 @@ describe('day intervals in a time zone', () => {
 });
 
 describe('days off', () => {
-  test('a period of excluded days extends over the weekend only if the schedule moves runs to workdays', () => {
+  test('findScheduleDaysOffEndMs extends a range of excluded days over the weekend only if the schedule moves runs to workdays', () => {
     const within = { except: parseCalendarDays('2027-12-24/2027-12-26') };
     const at = Date.parse('2027-12-25T12:00:00Z');
-    assert.equal(daysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), at), Date.parse('2027-12-27T00:00:00Z'));
     assert.equal(
-      daysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), Date.parse('2027-12-27T00:00:00Z')),
+      findScheduleDaysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), at),
+      Date.parse('2027-12-27T00:00:00Z'),
+    );
+    assert.equal(
+      findScheduleDaysOffEndMs(parseWithCalendars('0 9 * * *', within, 'UTC'), Date.parse('2027-12-27T00:00:00Z')),
       null,
     );
     const moving = parseWithCalendars('0 9 * * *', { otherwise: 'next_workday' }, 'UTC');
-    assert.equal(daysOffEndMs(moving, Date.parse('2027-01-02T12:00:00Z')), Date.parse('2027-01-04T00:00:00Z'));
+    assert.equal(
+      findScheduleDaysOffEndMs(moving, Date.parse('2027-01-02T12:00:00Z')),
+      Date.parse('2027-01-04T00:00:00Z'),
+    );
   });
 
   test('the description of a schedule’s restrictions lists its days off and workdays', () => {
@@ -301,7 +307,7 @@ describe('days off', () => {
     );
   });
 
-  const refused = (format: string, within: RequestedRestrictions, timezone = 'UTC') => {
+  const refused = (format: string, within: ScheduleRestrictionsInput, timezone = 'UTC') => {
     const parsed = parseSchedule(format, { ...createScheduleContext(timezone), within, calendars: CALENDARS });
     return parsed.ok ? null : [parsed.error.part, parsed.error.message];
   };

@@ -17,7 +17,7 @@ function describeDifference(system: SchedulerDialect, line: string, timezone = '
   return createDstComparer(system, NOW_MS)(parsed.value);
 }
 
-test('the DST comparison describes the first night on which xcron and another scheduler differ', () => {
+test('the DST comparison with another scheduler describes the first clock change at which its fire times differ from xcron’s', () => {
   const autumn = 'on 2027-10-31, when 02:00 to 03:00 occurs twice, it ran';
   const cases = [
     ['kubernetes', '30 2 * * *', `${autumn} both times in the source scheduler, and runs the first time in xcron`],
@@ -41,7 +41,7 @@ test('the DST comparison reports nothing for expressions that fire at the same t
   assert.equal(describeDifference('kubernetes', '@every 1h'), null);
 });
 
-test('day fields are translated so that xcron matches the other scheduler’s days', () => {
+test('another scheduler’s day-of-month and weekday fields are translated so that xcron fires on the same days', () => {
   const lines = ['0 0 */2 * 1', '0 0 */2 * *', '0 0 1,*/5 * 3', '0 0 */1 * 1', '@daily'];
   assert.deepEqual(
     lines.map((line) => translateDayFields('kubernetes', line)),

@@ -21,12 +21,12 @@ function minutesOf(format: string, seed: string): readonly number[] {
 }
 
 describe('H in cron expressions', () => {
-  test('H is stable for one task and differs between tasks', () => {
+  test('the cron hash symbol H resolves to a stable value for one task, and to different values for different tasks', () => {
     assert.deepEqual(fieldsOf('H H * * *', 'a'), fieldsOf('H H * * *', 'a'));
     assert.notDeepEqual(fieldsOf('H H * * *', 'a'), fieldsOf('H H * * *', 'b'));
   });
 
-  test('H spreads tasks with consecutive ids evenly over the hour', () => {
+  test('the cron hash symbol H spreads tasks with consecutive ids evenly over the hour', () => {
     const perMinute = new Array<number>(60).fill(0);
     for (const seed of TASKS) {
       const minute = Number(fieldsOf('H * * * *', seed)[1]);
@@ -36,7 +36,7 @@ describe('H in cron expressions', () => {
     assert.ok(Math.min(...perMinute) > 8 && Math.max(...perMinute) < 68, perMinute.join(' '));
   });
 
-  test('H stays within each field’s range, and within the first 28 days of a month', () => {
+  test('the cron hash symbol H stays within each field’s range, and within the first 28 days of a month', () => {
     const ranges = [
       [0, 59],
       [0, 59],

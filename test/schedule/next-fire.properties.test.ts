@@ -175,7 +175,7 @@ describe('next fire properties', () => {
     );
   });
 
-  test('a search that starts weeks before a rare fire does not miss it', () => {
+  test('the next-fire search finds a rare fire time when it starts weeks earlier', () => {
     fc.assert(
       fc.property(
         fc.record({ ...sparse, minute: field(0, 59), hour: field(0, 23) }),
@@ -195,7 +195,7 @@ describe('next fire properties', () => {
     );
   });
 
-  test('the next fire is monotonic in the start time', () => {
+  test('a later start time never makes nextFireMs return an earlier fire time', () => {
     fc.assert(
       fc.property(
         lines,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { CACHED_FIRES_PER_CRON_MAX, COMPILED_CRONS_MAX } from '../../src/schedule/limits.ts';
+import { CACHED_CRONS_MAX, CACHED_FIRES_PER_CRON_MAX } from '../../src/schedule/limits.ts';
 import { createLruMap } from '../../src/schedule/lru-map.ts';
 import {
   compileZonedCron,
@@ -113,7 +113,7 @@ describe('schedule caches', () => {
   });
 
   test('the cache limits allow at most 65,536 cached fires', () => {
-    assert.ok(COMPILED_CRONS_MAX * CACHED_FIRES_PER_CRON_MAX <= 1 << 16);
+    assert.ok(CACHED_CRONS_MAX * CACHED_FIRES_PER_CRON_MAX <= 1 << 16);
   });
 });
 
@@ -157,7 +157,7 @@ describe('latestFireMs after a downtime', () => {
     assert.equal(latestOf('* * * * *', 'UTC', '2027-01-01T10:00:00Z', '2027-01-01T12:00:30Z'), '2027-01-01T12:00:00Z');
   });
 
-  test('latestFireMs includes both ends of the range, and returns the known fire if no other is due', () => {
+  test('latestFireMs includes both ends of the search range, and returns the range’s start if no later fire time is due', () => {
     const known = '2027-01-01T00:00:00Z';
     assert.equal(latestOf('@daily', 'UTC', known, known), known);
     assert.equal(latestOf('@daily', 'UTC', known, '2027-01-01T23:59:59.999Z'), known);

@@ -133,7 +133,7 @@ describe('an invalid or never-firing schedule is rejected with a position and a 
     for (const [format, message] of MESSAGES) assert.equal(mustRejectSchedule(format).message, message);
   });
 
-  test('a wildcard expression whose hour DST always skips is rejected in that zone only', () => {
+  test('a wildcard expression whose only hour always falls into a DST gap is rejected, but only in zones with that gap', () => {
     const line = '*/5 2 8-14 3 */7';
     const refusal = mustRejectSchedule(line, createScheduleContext('America/New_York'));
     assert.equal(refusal.code, 'schedule_never_fires');

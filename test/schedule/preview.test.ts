@@ -44,7 +44,7 @@ describe('previewFires', () => {
     ]);
   });
 
-  test('a preview notes on the next fire that DST skipped times of a wildcard expression', () => {
+  test('when DST skips fire times of a wildcard expression, the preview adds a note to the next fire time', () => {
     const [, skipped] = preview('*/30 2 * * 0', NEW_YORK, '2027-03-07T02:15:00-05:00', 2);
     assert.deepEqual(skipped, [
       '2027-03-21T06:00:00Z',

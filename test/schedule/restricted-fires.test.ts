@@ -4,19 +4,19 @@ import fc from 'fast-check';
 import { mergeDaySpans } from '../../src/schedule/days-off.ts';
 import { latestFireMs, nextFireMs, nominalFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import type { RequestedRestrictions, Schedule } from '../../src/schedule/types.ts';
+import type { Schedule, ScheduleRestrictionsInput } from '../../src/schedule/types.ts';
 import { createScheduleContext, listFires } from './schedule-fixtures.ts';
 
 const DAY_MS = 86_400_000;
 const dayOf = (date: string): number => Date.parse(`${date}T00:00:00Z`) / DAY_MS;
 
-function parseRestricted(format: string, within: RequestedRestrictions, timezone = 'UTC'): Schedule {
+function parseRestricted(format: string, within: ScheduleRestrictionsInput, timezone = 'UTC'): Schedule {
   const parsed = parseSchedule(format, { ...createScheduleContext(timezone), within });
   assert.ok(parsed.ok, JSON.stringify(parsed));
   return parsed.value;
 }
 
-function refusalOf(format: string, within: RequestedRestrictions) {
+function refusalOf(format: string, within: ScheduleRestrictionsInput) {
   const parsed = parseSchedule(format, { ...createScheduleContext('UTC'), within });
   assert.ok(!parsed.ok);
   return parsed.error;
@@ -155,7 +155,12 @@ describe('jitter', () => {
 
 describe('invalid restrictions are rejected with the responsible field', () => {
   const past = Date.parse('2026-01-01T00:00:00Z');
-  const cases: readonly (readonly [format: string, within: RequestedRestrictions, part: string, message: RegExp])[] = [
+  const cases: readonly (readonly [
+    format: string,
+    within: ScheduleRestrictionsInput,
+    part: string,
+    message: RegExp,
+  ])[] = [
     ['0 9 * * *', { endsAtMs: past, jitterMs: 5_000 }, 'ends_at', /never fires with this ends_at\.$/],
     ['0 9 * * *', { startsAtMs: past + 5, endsAtMs: past }, 'ends_at', /before starts_at/],
     ['1805007600', { jitterMs: 5_000 }, 'jitter', /cannot be combined with a timestamp/],

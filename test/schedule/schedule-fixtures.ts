@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import type { Schedule, ScheduleContext, ScheduleRefusal } from '../../src/schedule/types.ts';
+import type { Schedule, ScheduleParseContext, ScheduleRefusal } from '../../src/schedule/types.ts';
 
 export const NEW_YEAR_2027 = '2027-01-01T00:00:00Z';
 
@@ -9,7 +9,7 @@ export function createScheduleContext(
   timezone: string,
   from: string = NEW_YEAR_2027,
   seed = 'task-1',
-): ScheduleContext {
+): ScheduleParseContext {
   return { timezone, dst: 'once', nowMs: Date.parse(from), seed };
 }
 
@@ -21,7 +21,7 @@ export function mustParseSchedule(format: string, timezone = 'UTC', from: string
 
 export function mustRejectSchedule(
   format: string,
-  context: ScheduleContext = createScheduleContext('UTC'),
+  context: ScheduleParseContext = createScheduleContext('UTC'),
 ): ScheduleRefusal {
   const parsed = parseSchedule(format, context);
   assert.ok(!parsed.ok, `${JSON.stringify(format)} should be rejected`);

@@ -117,7 +117,7 @@ describe('time zone names', () => {
     }
   });
 
-  test('a zone name whose plus sign may have become a space is rejected', () => {
+  test('a time zone name is rejected if its plus sign may have been URL-decoded into a space', () => {
     for (const written of ['Etc/GMT 5', 'UTC 2', 'GMT 1'])
       mustRejectSchedule('0 9 * * *', createScheduleContext(written));
   });

@@ -102,7 +102,7 @@ for (const [paths, pathOf] of [
   ['one slow path', () => 'api/slow'],
   ['slow paths with ids', (index: number) => `api/slow/${index}`],
 ] as const)
-  test(`a newly used fast path is called on time once ${paths} of the same origin are known to be slow`, () => {
+  test(`a new task on a fast path is sent on time once the scheduler has classified ${paths} of the same origin as slow`, () => {
     const tookMs = (request: SimulatedRequest) => (isHealthy(request) ? 10 : 6 * SECOND_MS);
     const { world } = createBacklog(5_000, (index) => callbackTo(`app.test/${pathOf(index)}`), { tookMs });
     world.advance(BACKLOG_AT_MS + SECOND_MS);
@@ -113,7 +113,7 @@ for (const [paths, pathOf] of [
     assert.ok(healthy.slice(6).every((request) => lateMs(request) < 100));
   });
 
-test('a healthy path is served while 11,000 retries wait for its origin, and every retry is counted', () => {
+test('a healthy path is still served while 11,000 retries wait for the same origin, and the backlog count includes them all', () => {
   const count = 11_000;
   let isDown = true;
   const { world } = createBacklog(count, (index) => callbackTo(`app.test/mail/${'ab'[index % 2]}`), {
@@ -215,7 +215,7 @@ for (const isRestart of [false, true])
     );
   });
 
-test('a backlog with staggered due times does not use up the queues that other targets need', () => {
+test('a backlog with staggered due times on 400 slow origins does not delay a run for a healthy target', () => {
   const { world } = createBacklog(4_000, (index) => ({
     ...callbackTo(`slow-${index % 400}.test/`),
     ...dueAt(BACKLOG_AT_MS + index),
@@ -226,7 +226,7 @@ test('a backlog with staggered due times does not use up the queues that other t
   assert.equal(world.state.execution(taskId, 1)?.state, 'succeeded');
 });
 
-test('runs with overlap replace are not starved by a backlog on their rate limit', () => {
+test('runs with the overlap policy replace are not starved by a backlog under the same rate limit', () => {
   const { world } = createBacklog(2_000, () => ({ ...callbackTo('other.test/'), limit: 'mail' }), {
     tookMs: () => 10,
     job: () => ({ tookMs: 3_600_000, status: 'succeeded' }),

@@ -1,5 +1,5 @@
 import type { DuePosition } from '../../src/store/state/projection.ts';
-import { executionDueAtOf } from '../../src/store/state/row-columns.ts';
+import { getExecutionDueAtMs } from '../../src/store/state/row-columns.ts';
 import { nextPollAtMs } from '../../src/tasks/due-times.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
@@ -20,7 +20,7 @@ export class IndexedEntities extends InMemoryEntities {
   }
   override putExecution(execution: Execution): void {
     super.putExecution(execution);
-    this.#index(execution.taskId, execution.run, executionDueAtOf(execution));
+    this.#index(execution.taskId, execution.run, getExecutionDueAtMs(execution));
   }
   override removeExecution(taskId: TaskId, run: number): void {
     super.removeExecution(taskId, run);

@@ -1,6 +1,6 @@
 import { createFairQueue } from '../../src/delivery/http/fair-queue.ts';
 import { SENDER_LIMITS } from '../../src/delivery/http/limits.ts';
-import { PathSpeeds } from '../../src/delivery/http/slots.ts';
+import { PathLatencyTracker } from '../../src/delivery/http/slots.ts';
 import type { EventQueue } from '../../src/sim/event-queue.ts';
 import type { TaskDefinition } from '../../src/tasks/task.ts';
 
@@ -24,7 +24,7 @@ interface Entry extends QueuedAttempt {
 export class LocalQueues {
   readonly #time: EventQueue;
   readonly #queues;
-  readonly #speeds = new PathSpeeds();
+  readonly #speeds = new PathLatencyTracker();
 
   constructor(time: EventQueue, inFlightMax: number, concurrencyOf: (origin: string) => number | undefined) {
     this.#time = time;

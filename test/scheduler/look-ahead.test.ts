@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { BASE_IN_FLIGHT, SEND_LEASE_MS } from '../../src/delivery/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT, SEND_LEASE_MS } from '../../src/delivery/limits.ts';
 import type { RaftCore } from '../../src/raft/core.ts';
 import { memberId } from '../../src/raft/types.ts';
 import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
@@ -12,7 +12,7 @@ import {
   PRECLAIM_BATCH_WINDOW_MS,
   SCAN_HORIZON_MS,
   TARGET_QUEUE_LOW_WATERMARK,
-  TARGET_QUEUE_MAX,
+  TARGET_QUEUED_CLAIMS_MAX,
 } from '../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { Scheduler } from '../../src/scheduler/scheduler.ts';
@@ -129,7 +129,7 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
 
 const oneShotAt = (atMs: number): string => new Date(atMs).toISOString();
 
-test('the look-ahead window is no longer than the send lease or the range that the due time scanner loads', () => {
+test('the look-ahead window is no longer than the send lease or the time range that the due time scanner loads', () => {
   assert.ok(LOOK_AHEAD_MAX_MS <= SEND_LEASE_MS);
   assert.ok(LOOK_AHEAD_MAX_MS <= SCAN_HORIZON_MS / 2);
 });
@@ -200,7 +200,7 @@ test('due runs take priority: a scheduler pass that is filled by due runs claims
 test('runs claimed in advance leave half of all concurrency slots for due runs', async (t) => {
   const { create, turn, clock, scheduler } = createLeader(t);
   await new Promise(setImmediate);
-  const half = (3 * BASE_IN_FLIGHT) / 2;
+  const half = (3 * FALLBACK_MAX_IN_FLIGHT) / 2;
   const tasks = half + 100;
   for (let count = 0; count < tasks; count += 1) {
     create({ schedule: oneShotAt(START_MS + 1_000), callback: callbackAt(count) });
@@ -266,7 +266,7 @@ test('runs that enter the look-ahead window one at a time are assigned to nodes 
 test('runs claimed in advance count against their target’s limit, and more are claimed as its requests finish', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUE_MAX;
+  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUED_CLAIMS_MAX;
   for (let count = 0; count < full; count += 1) create({ schedule: oneShotAt(START_MS + 1_000) });
   for (let count = 0; count < 10; count += 1) create({ schedule: oneShotAt(START_MS + 2_000) });
   const first = [turn(), turn(), turn()].flat();
@@ -287,7 +287,7 @@ test('runs claimed in advance count against their target’s limit, and more are
 test('a run reclaimed from a lost node is sent before unclaimed runs for the same target', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUE_MAX;
+  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUED_CLAIMS_MAX;
   for (let count = 0; count < full + 10; count += 1) create({ schedule: oneShotAt(START_MS + 100) });
   clock.pass(100);
   assert.equal(turn().length + turn().length, full, 'a share for each node, plus the local queue');
@@ -330,7 +330,7 @@ test('during a burst of runs for one target, a task for another target is claime
   assert.equal(scheduler.parked, 1_001 - claims.length);
 });
 
-test('a finished request wakes the scheduler only once the target’s queue on the sending nodes is at its low watermark', async (t) => {
+test('a finished request wakes the scheduler only once few enough runs for that target remain queued on the sending nodes', async (t) => {
   const { turn, scheduler, wakes, last } = await createBurst(t);
   const claims = [turn(), turn(), turn()].flat().filter(({ taskId }) => taskId !== last);
   const before = wakes();
@@ -338,6 +338,6 @@ test('a finished request wakes the scheduler only once the target’s queue on t
     scheduler.onRequestEnded(taskId, run, true, nodeId);
     return wakes() > before;
   });
-  assert.equal(ended + 1, TARGET_QUEUE_MAX - TARGET_QUEUE_LOW_WATERMARK);
+  assert.equal(ended + 1, TARGET_QUEUED_CLAIMS_MAX - TARGET_QUEUE_LOW_WATERMARK);
   assert.equal(turn().length, ended + 1);
 });

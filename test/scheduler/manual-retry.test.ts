@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { RetryPolicy, TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { openSink } from '../e2e/sink.ts';
@@ -22,7 +22,7 @@ function createOutage(
   failure: SimulatedResponse,
   recoveredAtMs: number,
   count: number,
-  retry: RetryPolicy = DEFAULT_RETRY,
+  retry: RetryPolicy = DEFAULT_RETRY_POLICY,
 ) {
   const respond = ({ atMs }: { readonly atMs: number }) => (atMs < recoveredAtMs ? failure : 200);
   const world = new SchedulerSimulator({ respond, tickMs: LONG_TICK_MS, jitterMin: 0.5 });
@@ -50,7 +50,7 @@ for (const failure of [502, 504, 'hangs', 'refused'] as const)
   });
 
 for (const failure of [502, 504, 500] as const)
-  for (const attempts of [5, DEFAULT_RETRY.attempts])
+  for (const attempts of [5, DEFAULT_RETRY_POLICY.attempts])
     test(`the target retry command never shortens an explicit backoff (${failure}, ${attempts} attempts)`, () => {
       const backoffMs = 10 * MINUTE_MS;
       const retry = { attempts, backoffMs, backoffMaxMs: backoffMs };
@@ -69,7 +69,7 @@ for (const failure of [502, 504, 500] as const)
     });
 
 test('the target retry command sends a delayed retry as soon as its explicit backoff has passed', () => {
-  const retry = { ...DEFAULT_RETRY, backoffMs: MINUTE_MS, backoffMaxMs: MINUTE_MS };
+  const retry = { ...DEFAULT_RETRY_POLICY, backoffMs: MINUTE_MS, backoffMaxMs: MINUTE_MS };
   const { world, succeeded, retryTargets } = createOutage(504, 3 * HOUR_MS, 1, retry);
   while (world.sent.length < 10) world.advance(SECOND_MS);
   world.advance(SECOND_MS);

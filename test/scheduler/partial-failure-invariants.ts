@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import type { SentRequest, SimulatedResponse } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
@@ -42,7 +42,7 @@ export function findViolations(scenario: FailureScenario): string[] {
 }
 
 const formatTime = (ms: number): string => `${(ms / SECOND_MS).toFixed(3)} s`;
-const isDefault = ({ retry }: TaskPlan): boolean => isDeepStrictEqual(retry, DEFAULT_RETRY);
+const isDefault = ({ retry }: TaskPlan): boolean => isDeepStrictEqual(retry, DEFAULT_RETRY_POLICY);
 const isDeadLetter = ({ state }: Execution): boolean => state === 'failed' || state === 'unknown';
 const runKeyOf = ({ taskId, run }: SentRequest): string => `${taskId}/${run}`;
 const planOf = ({ plans }: Simulation, taskId: TaskId) => plans.get(taskId) as TaskPlan;

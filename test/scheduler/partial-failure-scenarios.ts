@@ -1,6 +1,6 @@
 import { createRandom, type Random } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
 import type { SimulatedResponse } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
@@ -101,16 +101,16 @@ const POISONS: readonly Behavior[] = [
 
 /** Retry policies that use up their attempts well within an hour. */
 const SHORT_POLICIES: readonly RetryPolicy[] = [
-  { ...DEFAULT_RETRY, attempts: 1 },
-  { ...DEFAULT_RETRY, attempts: 3 },
+  { ...DEFAULT_RETRY_POLICY, attempts: 1 },
+  { ...DEFAULT_RETRY_POLICY, attempts: 3 },
   { attempts: 4, backoffMs: 30 * SECOND_MS, backoffMaxMs: 2 * MINUTE_MS },
   { attempts: 20, backoffMs: 2 * SECOND_MS, backoffMaxMs: 10 * SECOND_MS },
 ];
 /** The last two have the default number of attempts, but are still explicit. */
 const POLICIES: readonly RetryPolicy[] = [
   ...SHORT_POLICIES,
-  { ...DEFAULT_RETRY, backoffMs: 10 * MINUTE_MS, backoffMaxMs: HOUR_MS },
-  { ...DEFAULT_RETRY, backoffMaxMs: MINUTE_MS },
+  { ...DEFAULT_RETRY_POLICY, backoffMs: 10 * MINUTE_MS, backoffMaxMs: HOUR_MS },
+  { ...DEFAULT_RETRY_POLICY, backoffMaxMs: MINUTE_MS },
 ];
 
 /** Limits on the size of a scenario, which bound the CPU time per seed. */
@@ -164,7 +164,7 @@ function drawHealthy(random: Random, activeMs: number, limit: LimitName | undefi
     ...locate(random.pick(ORIGINS), random.pick(SEGMENTS), id),
     namespace: random.pick(NAMESPACES),
     limit: isLimited ? limit : undefined,
-    retry: random.chance(0.8) ? DEFAULT_RETRY : random.pick(SHORT_POLICIES),
+    retry: random.chance(0.8) ? DEFAULT_RETRY_POLICY : random.pick(SHORT_POLICIES),
     isAtMostOnce: random.chance(0.2),
     timeoutMs: undefined,
   });
@@ -207,7 +207,7 @@ function drawPoison(
     ...random.pick(POISONS),
     namespace: random.chance(0.6) ? neighbor.namespace : random.pick([...NAMESPACES, 'gamma']),
     limit,
-    retry: random.chance(0.65) ? { ...DEFAULT_RETRY } : random.pick(isRecurring ? SHORT_POLICIES : POLICIES),
+    retry: random.chance(0.65) ? { ...DEFAULT_RETRY_POLICY } : random.pick(isRecurring ? SHORT_POLICIES : POLICIES),
     isAtMostOnce: random.chance(0.12),
     timeoutMs: random.chance(0.15) ? random.pick([500, 8 * SECOND_MS]) : undefined,
     recurs: isRecurring ? { periodMs, untilMs } : null,

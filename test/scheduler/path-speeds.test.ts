@@ -2,19 +2,19 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { PathSpeeds, SLOW_REQUEST_MS, TRACKED_PATHS_MAX } from '../../src/delivery/http/slots.ts';
-import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
+import { PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS, TRACKED_PATHS_MAX } from '../../src/delivery/http/slots.ts';
+import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUED_CLAIMS_MAX } from '../../src/scheduler/limits.ts';
 import { until } from '../e2e/node-process.ts';
 import { createTaskOn, withNode } from '../support/running-node.ts';
 
-test('a URL path is queued as slow until it responds quickly, and then counts as fast for a while', () => {
-  const speeds = new PathSpeeds();
+test('runs for a URL path use the slow queue until the path responds quickly, and then the fast queue for a limited time', () => {
+  const speeds = new PathLatencyTracker();
   const lanesAt = (nowMs: number) =>
     ['/report', '/report?of=2', '/'].map((path) => speeds.laneOf('http://a', `http://a${path}`, nowMs));
   assert.deepEqual(lanesAt(0), [undefined, undefined, undefined]);
-  speeds.record('http://a', 'http://a/report?of=1', SLOW_REQUEST_MS, 0);
+  speeds.record('http://a', 'http://a/report?of=1', SLOW_REQUEST_THRESHOLD_MS, 0);
   assert.deepEqual(lanesAt(0), ['slow paths', 'slow paths', undefined]);
-  speeds.record('http://a', 'http://a/report?of=3', SLOW_REQUEST_MS - 1, 1_000);
+  speeds.record('http://a', 'http://a/report?of=3', SLOW_REQUEST_THRESHOLD_MS - 1, 1_000);
   assert.deepEqual(lanesAt(1_000), [undefined, undefined, 'other paths']);
   assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its slots');
   speeds.record('http://a', 'http://a/', 0, 11_000);
@@ -30,9 +30,9 @@ test('a URL path is queued as slow until it responds quickly, and then counts as
 test('path speed tracking keeps the most recently used paths and evicts the oldest', () => {
   for (const [tookMs, expectedLane] of [
     [0, undefined],
-    [SLOW_REQUEST_MS, 'slow paths'],
+    [SLOW_REQUEST_THRESHOLD_MS, 'slow paths'],
   ] as const) {
-    const speeds = new PathSpeeds();
+    const speeds = new PathLatencyTracker();
     const note = (path: string, nowMs: number): void => speeds.record('http://a', `http://a${path}`, tookMs, nowMs);
     for (const path of ['/again', '/first']) note(path, 0);
     for (let at = 2; at < TRACKED_PATHS_MAX; at += 1) note(`/once/${at}`, 0);
@@ -74,7 +74,7 @@ for (const [paths, pathOf] of [
         await createTaskOn(node, { schedule: '* * * * * *', callback: callback('/calm') });
         await waitForFastCalls(1);
         const hangs = { schedule: String(Date.now()), timeoutMs: 600_000 };
-        const tasks = Array.from({ length: 2 * (DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX) }, (_, at) =>
+        const tasks = Array.from({ length: 2 * (DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX) }, (_, at) =>
           createTaskOn(node, { ...hangs, callback: callback(pathOf(at)) }),
         );
         await Promise.all(tasks);

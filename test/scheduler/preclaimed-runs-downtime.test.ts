@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
@@ -22,7 +22,7 @@ async function startClusterWithTask(names: readonly string[], changes: Partial<T
   const cluster = startMemoryCluster(
     names,
     clock,
-    LOOK_AHEAD_MS,
+    DEFAULT_LOOK_AHEAD_MS,
     level,
     level,
     undefined,

@@ -2,7 +2,7 @@ import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { createRandom, type Random } from '../../src/sim/random.ts';
 import type { ChangeCommand, TaskDraft } from '../../src/tasks/command.ts';
 import type { TargetState } from '../../src/tasks/lifecycle.ts';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import {
   SchedulerSimulator,
@@ -180,7 +180,9 @@ function drawTask(random: Random, paths: readonly string[], recoveredAtMs: numbe
   return {
     schedule: isOneShot ? new Date(at(random.between(SECOND_MS, recoveredAtMs))).toISOString() : random.pick(schedules),
     callback: { url: random.pick(paths), method: 'POST', headers: {}, body: null },
-    retry: random.chance(0.7) ? DEFAULT_RETRY : { ...DEFAULT_RETRY, attempts: random.pick([1, 2, 4, 30]) },
+    retry: random.chance(0.7)
+      ? DEFAULT_RETRY_POLICY
+      : { ...DEFAULT_RETRY_POLICY, attempts: random.pick([1, 2, 4, 30]) },
     misfire: random.pick(['latest', 'latest', 'skip', 'all']),
     misfireMax: maybe(0.3, 3),
     overlap: random.chance(0.4) ? random.pick(['skip', 'queue', 'replace']) : 'allow',

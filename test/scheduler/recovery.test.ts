@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { LONG_TICK_MS, SchedulerSimulator } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 import { isThorough } from '../thorough.ts';
@@ -25,7 +25,7 @@ test('a run that always gets 504 keeps its 10-minute backoff, and fails within a
     respond: () => 504,
     tookMs: () => tookMs,
   });
-  const retry = { ...DEFAULT_RETRY, backoffMs: 10 * MINUTE_MS };
+  const retry = { ...DEFAULT_RETRY_POLICY, backoffMs: 10 * MINUTE_MS };
   const taskId = world.create({ ...createOneShotDraft('/report', SECOND_MS), retry });
   runUntilFinished(world, DAY_MS + HOUR_MS);
   assert.ok(world.sent.length <= 16, `the report gets ${world.sent.length} requests`);

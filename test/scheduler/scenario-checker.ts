@@ -1,6 +1,6 @@
 import type { TaskEvent } from '../../src/tasks/event.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { DEFAULT_RETRY, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import type { SchedulerSimulator, SentRequest } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
@@ -150,7 +150,7 @@ const wasWithdrawn = ({ run }: SentRequest, byMs: number, events: TaskHistory['e
  */
 function* checkFreeRetries({ scenario: { drafts, world }, taskId, events }: TaskHistory) {
   const { retry, delivery, giveUpAfterMs } = drafts.get(taskId) ?? {};
-  if (retry !== DEFAULT_RETRY) return;
+  if (retry !== DEFAULT_RETRY_POLICY) return;
   const isOneShot = world.state.task(taskId)?.definition.schedule.kind === 'once';
   const mustSurvive = isOneShot && delivery === 'at_least_once' && giveUpAfterMs == null;
   for (const { event, wallMs } of events) {
@@ -163,11 +163,11 @@ function* checkFreeRetries({ scenario: { drafts, world }, taskId, events }: Task
 
 /** A run gets no more requests than its policy allows, unless its owner retries it. */
 function* checkRetryLimit({ scenario: { drafts }, taskId, sent, events }: TaskHistory) {
-  const { retry = DEFAULT_RETRY } = drafts.get(taskId) ?? {};
+  const { retry = DEFAULT_RETRY_POLICY } = drafts.get(taskId) ?? {};
   for (const [run, requests] of Map.groupBy(sent, (one) => one.run)) {
     if (events.some(({ event }) => event.type === 'ExecutionRevived' && event.run === run)) continue;
     const written = requests.filter(({ response }) => response !== 'refused');
-    const counted = retry === DEFAULT_RETRY ? written.filter(({ response }) => response !== 502) : written;
+    const counted = retry === DEFAULT_RETRY_POLICY ? written.filter(({ response }) => response !== 502) : written;
     if (counted.length > retry.attempts || written.length > DEFAULT_REQUESTS_MAX)
       yield `run ${run} got ${written.length} requests, of which ${counted.length} count`;
   }
@@ -187,7 +187,7 @@ function* checkNoStaleSends({ scenario, taskId, sent, events }: TaskHistory) {
   if (misfire === 'all' || overlap !== 'allow' || limit != null || completion === 'report' || hasClockStep) return;
   // The last runs under `max_runs` are always sent, or the task would get fewer than its maximum.
   if (maxRuns != null) return;
-  if (retry !== DEFAULT_RETRY || events.some(({ event }) => event.type === 'TaskUpdated')) return;
+  if (retry !== DEFAULT_RETRY_POLICY || events.some(({ event }) => event.type === 'TaskUpdated')) return;
   for (const request of sent) {
     const { run, attempt, scheduledAtMs, wallMs } = request;
     const execution = world.state.execution(taskId, run);

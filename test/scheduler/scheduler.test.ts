@@ -85,7 +85,7 @@ test('the scheduler ignores an in-flight run that it is given after its leadersh
   assert.equal(scheduler.openClaims, 0);
 });
 
-test('a new leader treats the set of nodes that may still send as unknown until one send lease has passed (I6)', (t) => {
+test('for one send lease period, a new leader treats it as unknown which nodes may still be sending callbacks (I6)', (t) => {
   const scenario = createClaimedScenario();
   let nowMs = 0;
   const scheduler = createScheduler(t, scenario, () => nowMs);
@@ -98,7 +98,7 @@ test('a new leader treats the set of nodes that may still send as unknown until 
   assert.deepEqual(scheduler.holdersOf(scenario.taskId), []);
 });
 
-test('a late result from this node does not free the slot of the next attempt on another node (I6)', (t) => {
+test('a late result of an attempt on the leader does not free the slot of the run’s next attempt on another node (I6)', (t) => {
   const scenario = createClaimedScenario();
   let nowMs = 0;
   const scheduler = createScheduler(t, scenario, () => nowMs);

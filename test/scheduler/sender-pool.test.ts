@@ -135,7 +135,7 @@ test('a node that was unresponsive before the election is declared lost, but is 
   assert.equal(eligibleAfter(), 'n1');
 });
 
-test('after its own stall, a leader declares no node lost until it has had time to read pending messages', () => {
+test('after its own process stalls, a leader declares no node lost until it has had time to read pending messages', () => {
   const { core, progress, senders } = createPool();
   const holder = { nodeId: 'n2', incarnation: 1, instance: 'i' };
   const stall = (ms: number): void => {
@@ -180,7 +180,7 @@ test('a claim on a run records the data directory instance id of the claiming no
   assert.deepEqual(senders.next(), { nodeId: 'n2', incarnation: 1, instance: 'i' });
 });
 
-test('a claim without an instance id counts as made before a restart if it predates the node’s latest start', () => {
+test('a claim without an instance id is attributed to an earlier process if it predates the node’s latest start', () => {
   const meta = { nodes: { n2: { instance: 'i', incarnation: 1, startedAtMs: 500 } } } as unknown as StateMeta;
   const attemptAt = (claimedAtMs: number, instance?: string): Attempt =>
     ({ nodeId: 'n2', incarnation: 1, claimedAtMs, ...(instance === undefined ? {} : { instance }) }) as Attempt;

@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUE_MAX } from '../../src/scheduler/limits.ts';
+import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUED_CLAIMS_MAX } from '../../src/scheduler/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { by, createTaskOn, withNode } from '../support/running-node.ts';
@@ -59,18 +59,18 @@ const createMany = (node: SchedulerNode, url: string, count: number): Promise<Ta
   return Promise.all(Array.from({ length: count }, () => createTaskOn(node, { schedule, callback: callback(url) })));
 };
 
-test('queued tasks that are moved to another target free their slots for the tasks behind them', async () => {
+test('queued tasks whose callback URL is changed to another target free their slots for the tasks queued behind them', async () => {
   const slow = await startSlowTarget();
   const other = await startSlowTarget();
   other.release();
   try {
     await withNode(async (node) => {
-      await createMany(node, slow.url, DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX);
+      await createMany(node, slow.url, DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX);
       await until(
         () => slow.taskIds.length === DEFAULT_TARGET_CONCURRENCY,
         () => `${slow.taskIds.length} are held`,
       );
-      const moved = await createMany(node, slow.url, DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX + 6);
+      const moved = await createMany(node, slow.url, DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX + 6);
       const behind = await createMany(node, slow.url, 20);
       await until(
         () => node.metrics().parked === moved.length + behind.length,
@@ -125,7 +125,7 @@ test('an operator can raise the concurrency of a slow target and reset it', asyn
     await withNode(async (node) => {
       const { origin: target } = new URL(slow.url);
       const concurrency = 2 * DEFAULT_TARGET_CONCURRENCY;
-      await createMany(node, slow.url, 2 * concurrency + TARGET_QUEUE_MAX);
+      await createMany(node, slow.url, 2 * concurrency + TARGET_QUEUED_CLAIMS_MAX);
       await until(
         () => slow.taskIds.length === DEFAULT_TARGET_CONCURRENCY,
         () => `${slow.taskIds.length} are held`,
@@ -140,7 +140,7 @@ test('an operator can raise the concurrency of a slow target and reset it', asyn
       assert.deepEqual(await set(null), { outcome: 'done', changed: true });
       slow.release();
       await until(
-        () => slow.taskIds.length === 2 * concurrency + TARGET_QUEUE_MAX,
+        () => slow.taskIds.length === 2 * concurrency + TARGET_QUEUED_CLAIMS_MAX,
         () => `${slow.taskIds.length} were sent`,
       );
     });
@@ -149,7 +149,7 @@ test('an operator can raise the concurrency of a slow target and reset it', asyn
   }
 });
 
-test('runs with completion: report queue at the leader, not at a sender, where a lost one would wait for its deadline', async () => {
+test('runs with completion: report that exceed their target’s concurrency wait at the leader, not on a sending node', async () => {
   const slow = await startSlowTarget();
   try {
     await withNode(async (node) => {
@@ -194,7 +194,7 @@ test('a node survives thousands of tasks created and cancelled behind slow targe
   }
 });
 
-test('replacing a run aborts its request, so that hanging requests do not accumulate', async () => {
+test('the overlap policy replace aborts the earlier run’s request, so that hanging requests do not accumulate', async () => {
   const slow = await startSlowTarget();
   try {
     await withNode(async (node) => {

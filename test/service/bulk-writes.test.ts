@@ -59,7 +59,7 @@ async function namesOf({ node }: ClusterNode, outcomes: readonly BulkItemOutcome
 const countStoredResults = (cluster: MemoryCluster): number =>
   leaderOf(cluster).entries().join().split('"CommandDone"').length - 1;
 
-test('a follower forwards a bulk write as one batch, in order, with one stored result in the log', () =>
+test('a follower forwards a bulk write to the leader as one ordered batch, and the log stores one result for it', () =>
   withCluster(async (cluster) => {
     const follower = await getBulkReadyFollower(cluster);
     const names = namesFrom(RPC_BATCH_TASKS_MAX);

@@ -88,7 +88,7 @@ test('the change barrier resolves to false when the leader steps down (I6)', asy
   assert.equal(await peek(waiting), false);
 });
 
-test('a stopped change barrier resolves to false, unless no node has a claimed run to wait for', async () => {
+test('after stop(), the change barrier resolves to false, unless there is no node with a claimed run to wait for', async () => {
   const { barrier, peer } = createLeader();
   peer('n2').readConfirmedAtMs = 10_000;
   const waiting = barrier.waitForSenders(7, ['n2']);
@@ -124,7 +124,7 @@ test('if the claiming nodes are unknown, the change barrier waits for a recently
   assert.equal(await peek(barrier.waitForSenders(7, null)), true);
 });
 
-test('the change barrier waits for the lease of a replaced instance, whatever its successor has applied', async () => {
+test('the change barrier waits for a replaced node instance’s lease to expire, even if the new instance has applied the change', async () => {
   const { core, barrier, peer, advanceMs } = createLeader();
   peer('n2').readConfirmedAtMs = 10_000;
   const replacement = { ...member('n2'), instance: 'again' as InstanceId };
@@ -138,7 +138,7 @@ test('the change barrier waits for the lease of a replaced instance, whatever it
   assert.equal(await peek(waiting), true);
 });
 
-test('the change barrier waits for both instances of a node while both are members', async () => {
+test('the change barrier waits for both the old and the new instance of a node while both are cluster members', async () => {
   const { core, barrier, peer, advanceMs } = createLeader();
   peer('n2').readConfirmedAtMs = 10_000;
   const replacement = { ...member('n2'), instance: 'again' as InstanceId, kind: 'learner' as const };

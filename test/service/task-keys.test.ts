@@ -76,7 +76,7 @@ test('concurrent puts of one key during a failover create a single task', () =>
     assert.equal((await tasksOf(followers[0] as ClusterNode)).length, 1);
   }));
 
-test('creating or renaming a task with a key in use is rejected with the id of the task that has it, until that is cancelled', () =>
+test('creating or renaming a task with a key in use is rejected with the holder’s task id, until that task is cancelled', () =>
   withCluster(async (cluster) => {
     const { node } = followerOf(cluster);
     const create = (changes: Partial<TaskDraft>) =>

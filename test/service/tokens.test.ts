@@ -82,7 +82,7 @@ test('a tag-scoped client cannot take the key of an out-of-scope task or change 
     }
   }));
 
-test('a scoped dead letter list scans a bounded number of out-of-scope rows per page and returns a cursor', async () => {
+test('a dead letter list for a scoped token scans a bounded number of inaccessible rows per page, and returns a cursor', async () => {
   const { task } = new Scenario().create({ tags: ['billing'] });
   const own = new Scenario().create({ tags: ['mail'] }).task;
   const FAILED = 10_000;

@@ -24,7 +24,7 @@ import {
 import { startMemoryCluster } from '../support/memory-cluster.ts';
 import { draft, START_MS } from '../tasks/scenario.ts';
 
-test('a delayed response to an update contains that update’s version, not a later one', () =>
+test('a delayed response to a task update contains the version that this update produced, not a later version', () =>
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const follower = followerOf(cluster);
@@ -59,7 +59,7 @@ test('a delayed response to an update contains that update’s version, not a la
     assert.ok(next.outcome === 'refused' && next.refusal.code === 'version_mismatch', JSON.stringify(next));
   }));
 
-test('an unknown outcome includes the task id even when no other node is reachable', async () => {
+test('a task creation with an unknown outcome still returns the task id, even when no other node is reachable', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
   try {
     await waitUntilClusterReady(cluster);
@@ -82,7 +82,7 @@ test('an unknown outcome includes the task id even when no other node is reachab
   }
 });
 
-test('the outcome of a creation without a response is recovered from the local log or state', async () => {
+test('if the leader’s response to a task creation is lost, the node determines the outcome from its local log or state', async () => {
   const commandId = 'n2/1/7' as CommandId;
   const taskId = '127434563994517504' as TaskId;
   const context = { nowMs: START_MS, logTimeMs: 0, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };

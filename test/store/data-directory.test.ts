@@ -8,7 +8,7 @@ import { parseChecksummedJson, toChecksummedJson } from '../../src/store/checksu
 import { openDataDirectory } from '../../src/store/data-directory.ts';
 import { StorageFailed, StorageRefused } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
-import { STORE_FORMAT } from '../../src/store/store-format.ts';
+import { STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { logEntries, logEntry } from '../contract/log-store.ts';
@@ -49,7 +49,7 @@ describe('the data directory', () => {
     assert.deepEqual([first.incarnation, wiped.incarnation], [1, 1], 'claims name the instance as well');
   });
 
-  test('raiseIncarnation makes the next incarnation exceed the highest value it was given', () => {
+  test('after raiseIncarnation, the next start’s incarnation exceeds the highest value that was passed to it', () => {
     const opened = openDataDirectory(directory, testNode);
     opened.raiseIncarnation(7);
     opened.raiseIncarnation(3);
@@ -71,12 +71,12 @@ describe('the data directory', () => {
   });
 
   test('a data directory with a newer format is rejected and left unchanged', () => {
-    const record = { ...identityOf(), logCreated: false, format: STORE_FORMAT + 1 };
+    const record = { ...identityOf(), logCreated: false, format: STORE_FORMAT_VERSION + 1 };
     for (const file of identityPaths(directory)) writeFileSync(file, toChecksummedJson(record));
     const before = readFileSync(identityPaths(directory)[0], 'utf8');
     assert.throws(
       () => identityOf(),
-      isStorageError('format', `format ${STORE_FORMAT + 1}`, 'newer xcron', 'only way to downgrade'),
+      isStorageError('format', `format ${STORE_FORMAT_VERSION + 1}`, 'newer xcron', 'only way to downgrade'),
     );
     assert.equal(readFileSync(identityPaths(directory)[0], 'utf8'), before);
   });
@@ -89,7 +89,7 @@ describe('the data directory', () => {
     const opened = openLog(directory);
     const { store } = opened;
     store.persist({ hardState: { term: 1, votedFor: null }, entries: [configurationEntry(1, ENTRY_VERSION - 1)] });
-    const before = STORE_FORMAT - 1;
+    const before = STORE_FORMAT_VERSION - 1;
     assert.deepEqual(formats(), [before, before], 'members of the version before can still start here');
     const blockingPath = `${identityPaths(directory)[1]}.new`;
     mkdirSync(blockingPath);
@@ -99,7 +99,7 @@ describe('the data directory', () => {
     const { store: next, close } = openLog(directory);
     assert.equal(next.lastIndex, 1, 'it was not written while the format could not be raised');
     next.persist({ entries: [configurationEntry(2, ENTRY_VERSION)] });
-    assert.deepEqual(formats(), [STORE_FORMAT, STORE_FORMAT]);
+    assert.deepEqual(formats(), [STORE_FORMAT_VERSION, STORE_FORMAT_VERSION]);
     // A new leader may replace the entry.
     next.persist({ entries: [configurationEntry(2, ENTRY_VERSION - 1)] });
     close();
@@ -107,7 +107,7 @@ describe('the data directory', () => {
     again.joinCluster(again.identity.clusterId);
     again.markLogCreated();
     again.close();
-    assert.deepEqual(formats(), [STORE_FORMAT, STORE_FORMAT]);
+    assert.deepEqual(formats(), [STORE_FORMAT_VERSION, STORE_FORMAT_VERSION]);
   });
 
   test('a data directory opens if one of the two identity files is corrupt or missing, but not if both are', () => {

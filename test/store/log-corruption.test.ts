@@ -125,7 +125,7 @@ describe('a corrupt log is rejected and never silently truncated', () => {
       else assert.equal(counts.refused, 0, 'the other slot is intact');
     });
 
-  test('with a stale guard file, the WAL scan still detects corruption before the last two commits', () => {
+  test('if the guard file is out of date, the WAL scan still detects corruption that precedes the last two commits', () => {
     const { wal } = groupPaths(images.killed);
     const frames = Math.floor((statSync(wal).size - WAL_HEADER_BYTES) / FRAME_BYTES);
     const content = readFileSync(wal);

@@ -10,12 +10,12 @@ import {
   readSnapshotMetadata,
   type SnapshotMetadata,
 } from '../../src/store/snapshots/snapshot-reader.ts';
-import { PROJECTION_FORMAT } from '../../src/store/state/projection-file.ts';
+import { PROJECTION_FORMAT_VERSION } from '../../src/store/state/projection-file.ts';
 import { rebuildProjection, restoreProjection, snapshotPath } from '../../src/store/state/projection-repair.ts';
 import { recomputeStateHash } from '../../src/store/state/projection-verify.ts';
 import type { SqliteProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import type { Entities } from '../../src/tasks/entities.ts';
+import type { EntityStore } from '../../src/tasks/entities.ts';
 import { applyToProjection, referenceHash, replayEntries } from '../contract/projection.ts';
 import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { Scenario } from '../tasks/scenario.ts';
@@ -33,7 +33,7 @@ const isStorageError =
   };
 
 /** Loads a snapshot into an empty in-memory state. The caller must call `markApplied(appliedIndex)` afterwards. */
-function loadSnapshot(file: string, entities: Entities): SnapshotMetadata {
+function loadSnapshot(file: string, entities: EntityStore): SnapshotMetadata {
   const metadata = readSnapshotMetadata(file);
   for (const { tasks, executions, keys } of readSnapshotEntities(file)) {
     for (const task of tasks) entities.putTask(task);
@@ -92,12 +92,12 @@ describe('projection corruption, rebuild and copies', () => {
 
   test('a state file with a newer format is rejected, and a mismatched header counts as corruption', async () => {
     await write(1);
-    execSql(`PRAGMA user_version = ${PROJECTION_FORMAT + 1}`);
+    execSql(`PRAGMA user_version = ${PROJECTION_FORMAT_VERSION + 1}`);
     await assert.rejects(openManualFlushProjection(directory), isStorageError('damaged', 'header'));
-    execSql(`UPDATE meta SET value = '${PROJECTION_FORMAT + 1}' WHERE name = 'format'`);
+    execSql(`UPDATE meta SET value = '${PROJECTION_FORMAT_VERSION + 1}' WHERE name = 'format'`);
     await assert.rejects(
       openManualFlushProjection(directory),
-      isStorageError('format', `${PROJECTION_FORMAT + 1}`, 'newer xcron'),
+      isStorageError('format', `${PROJECTION_FORMAT_VERSION + 1}`, 'newer xcron'),
     );
     assert.throws(() => readSnapshotMetadata(state), isStorageError('format'));
   });
@@ -135,7 +135,7 @@ describe('projection corruption, rebuild and copies', () => {
     assert.equal((await recomputeStateHash(state)).hash, hashes[LAST]);
   });
 
-  test('with a compacted log, a missing or stale state file is rejected and is rebuilt from the snapshot', async () => {
+  test('if the log is compacted, startup rejects a missing or stale state file, and a rebuild restores it from the snapshot', async () => {
     await write(3, 2);
     for (const suffix of ['', '-wal', '-shm']) rmSync(`${state}${suffix}`, { force: true });
     const opening = openManualFlushProjection(directory, { logBaseIndex: 2 });
@@ -160,7 +160,7 @@ describe('projection corruption, rebuild and copies', () => {
     assert.equal((await recomputeStateHash(state)).hash, hashes[LAST]);
   });
 
-  test('a copy made during flushes holds the state at one index and restores another directory', async () => {
+  test('a state copy made during flushes is consistent at one log index, and can be restored into another directory', async () => {
     await write(2);
     const projection = await open(directory);
     const copy = join(directory, 'copy.db');
@@ -192,7 +192,7 @@ describe('projection corruption, rebuild and copies', () => {
     removeDirectory(other);
   });
 
-  test('a multi-chunk copy excludes flushes that complete while it is being made', async () => {
+  test('a state copy that is written in several chunks excludes flushes that complete during the copy', async () => {
     const projection = await open(directory);
     const given = new Scenario();
     for (let task = 0; task < 12; task += 1) {
@@ -222,7 +222,7 @@ describe('projection corruption, rebuild and copies', () => {
     await projection.close();
   });
 
-  test('a copy requested during a flush waits for the commit, and close aborts a running copy', async () => {
+  test('a state copy requested during a flush waits for the flush to commit, and close() aborts a running copy', async () => {
     const projection = await open(directory);
     await applyToProjection(projection, 1, bulkEntry(1));
     await projection.flush();
@@ -238,7 +238,7 @@ describe('projection corruption, rebuild and copies', () => {
     );
   });
 
-  test('a failed copy does not affect the projection', async () => {
+  test('a failed copy of the state file leaves the projection usable', async () => {
     const projection = await open(directory);
     await applyToProjection(projection, 1, bulkEntry(1));
     await assert.rejects(projection.copyTo(join(directory, 'no', 'such', 'place.db')), /ENOENT/);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import type { EntryContent } from '../../src/tasks/entry.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
+import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 /** Generators of random log histories for projection tests. The production code decides and applies the entries. */
@@ -157,7 +157,7 @@ class History extends Scenario {
         });
         break;
       case 'expire': {
-        const keys = [...this.state.keys.keys()].filter((key) => !key.startsWith(rowOfTaskKey(''))).slice(0, 2);
+        const keys = [...this.state.keys.keys()].filter((key) => !key.startsWith(encodeTaskKeyRowKey(''))).slice(0, 2);
         this.apply({ requires: [], events: [{ type: 'IdempotencyKeysExpired', keys }], by: 'retention' });
         break;
       }

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { formatHash, rowHash, sumHashes } from '../../src/store/state/entity-hash.ts';
+import { formatHash, hashRow, sumHashes } from '../../src/store/state/entity-hash.ts';
 import { compareByCodePoint, compareTaskIds } from '../../src/store/state/projection.ts';
 import {
   decodeExecution,
-  decodeKey,
+  decodeIdempotencyRecord,
   decodeMeta,
   decodeTask,
   encodeExecution,
-  encodeKey,
+  encodeIdempotencyRecord,
   encodeMeta,
   encodeTaskDefinition,
   encodeTaskStatus,
+  formatRunKey,
   parseRunKey,
-  runKey,
 } from '../../src/store/state/rows.ts';
 import type { StateMeta } from '../../src/tasks/entities.ts';
 import { applyEntry } from '../../src/tasks/entry.ts';
@@ -107,14 +107,14 @@ test('entity encoding is independent of key order and round-trips (I4)', () => {
         const document = encodeExecution(execution);
         assert.equal(encodeExecution(reverseKeys(execution)), document);
         assert.deepEqual(decodeExecution(execution.taskId, execution.run, document), execution);
-        assert.deepEqual(parseRunKey(runKey(execution.taskId, execution.run)), {
+        assert.deepEqual(parseRunKey(formatRunKey(execution.taskId, execution.run)), {
           taskId: execution.taskId,
           run: execution.run,
         });
       }
       for (const record of state.keys.values()) {
-        assert.equal(encodeKey(reverseKeys(record)), encodeKey(record));
-        assert.deepEqual(decodeKey(record.key, encodeKey(record)), record);
+        assert.equal(encodeIdempotencyRecord(reverseKeys(record)), encodeIdempotencyRecord(record));
+        assert.deepEqual(decodeIdempotencyRecord(record.key, encodeIdempotencyRecord(record)), record);
       }
       assert.equal(encodeMeta(reverseKeys(state.meta())), encodeMeta(state.meta()));
       assert.deepEqual(decodeMeta(encodeMeta(state.meta())), state.meta());
@@ -123,23 +123,23 @@ test('entity encoding is independent of key order and round-trips (I4)', () => {
   );
 });
 
-test('the state hash is independent of row order, and removing a row restores it', () => {
+test('the state hash is independent of row order, and returns to its previous value when an added row is removed', () => {
   fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { maxLength: 20 }), fc.string(), (keys, extra) => {
-      const rowHashes = keys.map((key) => rowHash('key', key, '{}'));
+      const rowHashes = keys.map((key) => hashRow('key', key, '{}'));
       const sum = rowHashes.reduce(sumHashes, 0n);
       assert.equal(rowHashes.toReversed().reduce(sumHashes, 0n), sum);
-      const extraHash = rowHash('task', extra, '{}');
+      const extraHash = hashRow('task', extra, '{}');
       assert.equal(sumHashes(sumHashes(sum, extraHash), -extraHash), sum);
       assert.match(formatHash(sum), /^[0-9a-f]{16}$/);
     }),
   );
   const kinds = ['task', 'definition', 'execution', 'key', 'meta'] as const;
-  assert.equal(new Set(kinds.map((kind) => rowHash(kind, 'a', 'b'))).size, kinds.length);
+  assert.equal(new Set(kinds.map((kind) => hashRow(kind, 'a', 'b'))).size, kinds.length);
 });
 
-test('the hash of a known row is stable, because it is stored in every file', () => {
-  assert.equal(formatHash(rowHash('key', 'k', '{}')), 'bfaf1671b03689a4');
+test('the hash of a fixed sample row never changes, because existing state files store these hashes', () => {
+  assert.equal(formatHash(hashRow('key', 'k', '{}')), 'bfaf1671b03689a4');
 });
 
 test('task ids compare numerically, and strings compare by code point as in SQLite', () => {

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { ProjectionThread } from '../../src/store/state/projection-client.ts';
-import type { RequestMessage } from '../../src/store/state/projection-protocol.ts';
+import type { WorkerRequestMessage } from '../../src/store/state/projection-protocol.ts';
 
 /**
  * One worker thread that serves all projections of a test. A node starts its own thread, which costs 0.1 s of CPU time.
@@ -21,6 +21,6 @@ export const sharedThread: ProjectionThread = {
     port1.once('close', () => channel.emit('exit', 0));
     host.postMessage(port2, [port2]);
     port1.postMessage({ path });
-    return Object.assign(channel, { postMessage: (message: RequestMessage) => port1.postMessage(message) });
+    return Object.assign(channel, { postMessage: (message: WorkerRequestMessage) => port1.postMessage(message) });
   },
 };

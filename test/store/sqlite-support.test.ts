@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { detectSqliteVersion, incompatibleBinaryError, requiredGlibcVersion } from '../../src/store/sqlite-support.ts';
+import {
+  detectSqliteVersion,
+  diagnoseIncompatibleBinary,
+  readRequiredGlibcVersion,
+} from '../../src/store/sqlite-support.ts';
 import { readProjectFile } from '../lint/project-files.ts';
 
 const BINARIES = fileURLToPath(new URL('../../node_modules/better-sqlite3/prebuilds', import.meta.url));
@@ -17,13 +21,13 @@ describe('better-sqlite3 binary compatibility', () => {
     const binary = `${BINARIES}/linux-x64.node`;
     const loaderMessage = `/lib/x86_64-linux-gnu/libc.so.6: version \`GLIBC_2.33' not found (required by ${binary})`;
     const { message = '', remedy = '' } =
-      incompatibleBinaryError(errorWithCode('ERR_DLOPEN_FAILED', loaderMessage)) ?? {};
+      diagnoseIncompatibleBinary(errorWithCode('ERR_DLOPEN_FAILED', loaderMessage)) ?? {};
     assert.match(message, /^better-sqlite3 needs glibc 2\.34, and this machine has \S+$/);
     assert.match(remedy, /npm run build-release --prefix \/\S+\/node_modules\/better-sqlite3$/);
   });
 
   test('a missing better-sqlite3 binary or shared library is reported as an incompatible binary', () => {
-    const missing = incompatibleBinaryError(
+    const missing = diagnoseIncompatibleBinary(
       errorWithCode('MODULE_NOT_FOUND', "Cannot find module '/x/better_sqlite3.node'\nRequire stack"),
     );
     assert.match(
@@ -31,19 +35,19 @@ describe('better-sqlite3 binary compatibility', () => {
       /^better-sqlite3 does not run on this machine \(.*\): Cannot find module \S+$/,
     );
     assert.match(
-      incompatibleBinaryError(errorWithCode('ERR_DLOPEN_FAILED', 'no libstdc++'))?.message ?? '',
+      diagnoseIncompatibleBinary(errorWithCode('ERR_DLOPEN_FAILED', 'no libstdc++'))?.message ?? '',
       /: no libstdc\+\+$/,
     );
   });
 
   test('unrelated errors are not attributed to the better-sqlite3 binary', () => {
-    assert.equal(incompatibleBinaryError(errorWithCode('MODULE_NOT_FOUND', "Cannot find module 'x'")), null);
-    assert.equal(incompatibleBinaryError(errorWithCode('SQLITE_CANTOPEN', 'unable to open database file')), null);
+    assert.equal(diagnoseIncompatibleBinary(errorWithCode('MODULE_NOT_FOUND', "Cannot find module 'x'")), null);
+    assert.equal(diagnoseIncompatibleBinary(errorWithCode('SQLITE_CANTOPEN', 'unable to open database file')), null);
   });
 
   test('the better-sqlite3 binaries require the glibc version that the docs state', () => {
     const [, documented] = /glibc (2\.\d+) or newer/.exec(readProjectFile('docs/platforms.md')) ?? [];
     for (const machine of ['linux-x64', 'linux-arm64'])
-      assert.equal(requiredGlibcVersion(`${BINARIES}/${machine}.node`), documented, machine);
+      assert.equal(readRequiredGlibcVersion(`${BINARIES}/${machine}.node`), documented, machine);
   });
 });

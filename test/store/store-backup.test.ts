@@ -6,11 +6,11 @@ import { fileURLToPath } from 'node:url';
 import type { Configuration, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { backupStore } from '../../src/recovery/offline-backup.ts';
 import { openDataDirectory, readIdentity } from '../../src/store/data-directory.ts';
-import { lastIncludedAt, StorageRefused } from '../../src/store/log/log-store.ts';
+import { readLastIncludedAt, StorageRefused } from '../../src/store/log/log-store.ts';
 import { forceNewCluster } from '../../src/store/repair/force-new-cluster.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
-import { STORE_FORMAT } from '../../src/store/store-format.ts';
+import { STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { logEntry } from '../contract/log-store.ts';
@@ -126,7 +126,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     assert.ok(done.ok, JSON.stringify(done));
     const identity = readIdentity(target);
     assert.equal(identity?.nodeId, 'n7');
-    assert.equal(identity.format, STORE_FORMAT);
+    assert.equal(identity.format, STORE_FORMAT_VERSION);
     assert.notEqual(identity?.clusterId, record.clusterId);
     assert.equal(checkStore(target).kind, 'whole');
     rmSync(join(target, 'lock.db'), { force: true });
@@ -250,11 +250,11 @@ describe('xcron store backup, restore and force-new-cluster', () => {
     const after = readIdentity(directory);
     assert.notEqual(after?.clusterId, before?.clusterId);
     assert.equal(after?.instance, before?.instance);
-    assert.equal(after?.format, STORE_FORMAT);
+    assert.equal(after?.format, STORE_FORMAT_VERSION);
     const { store, close } = openLog(directory);
     assert.equal(store.lastIndex, entries.length + 2);
     assert.equal(store.lostTail, false, 'there is no peer to catch up from');
-    assert.deepEqual(lastIncludedAt(store, store.lastIndex)?.configuration, {
+    assert.deepEqual(readLastIncludedAt(store, store.lastIndex)?.configuration, {
       members: [{ nodeId: testNode, instance: before?.instance, kind: 'voter' }],
       featureLevel: ENTRY_VERSION,
     });
@@ -272,7 +272,7 @@ describe('xcron store backup, restore and force-new-cluster', () => {
       check(path, ended) {
         const voters = (): number => {
           const { store, close } = openLog(path);
-          const { configuration } = lastIncludedAt(store, store.lastIndex) ?? {};
+          const { configuration } = readLastIncludedAt(store, store.lastIndex) ?? {};
           close();
           return configuration?.members.length ?? 0;
         };

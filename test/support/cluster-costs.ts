@@ -1,5 +1,5 @@
 import type { NodeMetrics } from '../../src/node/api.ts';
-import { LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { draft } from '../tasks/scenario.ts';
@@ -49,7 +49,7 @@ export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> 
   const random = createRandom(1, 'counts');
   const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
   const reproducible = { random: () => random.next(), writesAfterSends: true };
-  const cluster = startMemoryCluster(names, clock, LOOK_AHEAD_MS, ENTRY_VERSION, ENTRY_VERSION, reproducible);
+  const cluster = startMemoryCluster(names, clock, DEFAULT_LOOK_AHEAD_MS, ENTRY_VERSION, ENTRY_VERSION, reproducible);
 
   async function passUntil(isDone: () => boolean, turnMs = LOOP_TURN_MS): Promise<void> {
     while (!isDone()) {
@@ -94,9 +94,9 @@ export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> 
     await idleUntil(clock.nowMs() + 1_000);
     await measure(() => create(1, () => YEARLY));
     await measure(() => create(CLIENTS, () => YEARLY));
-    const firstMs = clock.nowMs() + 3 * LOOK_AHEAD_MS;
+    const firstMs = clock.nowMs() + 3 * DEFAULT_LOOK_AHEAD_MS;
     await create(CLIENTS, (nth) => new Date(firstMs + nth * RUN_INTERVAL_MS).toISOString());
-    await idleUntil(firstMs - LOOK_AHEAD_MS - RUN_INTERVAL_MS);
+    await idleUntil(firstMs - DEFAULT_LOOK_AHEAD_MS - RUN_INTERVAL_MS);
     const endMs = firstMs + (OPERATIONS + 10) * RUN_INTERVAL_MS;
     await measure(() => passUntil(() => clock.nowMs() >= endMs));
     if (cluster.sent.length !== OPERATIONS)

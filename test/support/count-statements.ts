@@ -9,7 +9,7 @@ import { FLUSH_AFTER_MS } from '../../src/store/state/projection-limits.ts';
 import { serveProjection } from '../../src/store/state/projection-server.ts';
 import { openProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyEntry, entityRefsOf } from '../../src/tasks/entry.ts';
+import { applyEntry, collectEntityRefs } from '../../src/tasks/entry.ts';
 import { decodeEntry } from '../../src/tasks/entry-codec.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
@@ -43,7 +43,7 @@ export async function countStatements(
         flushedAtMs = content.atMs;
         counts.set(at, counter.runs);
       }
-      const needs = entityRefsOf(content);
+      const needs = collectEntityRefs(content);
       while (projection.findMissing(needs).length > 0) await projection.load(needs);
       applyEntry(projection.entities, content);
       projection.markApplied(at + 1, data);

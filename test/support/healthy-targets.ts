@@ -1,9 +1,9 @@
-import { TargetHealth } from '../../src/scheduler/breaker/target-health.ts';
+import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
 
 /** Returns the dependencies of a node whose targets never fail. */
 export const createHealthyTargetDeps = () => ({
-  health: new TargetHealth(),
+  health: new TargetHealthTracker(),
   appendNotifications: (pair: LogDecision) => pair,
   sender: { send() {}, connect() {} },
 });

@@ -2,7 +2,7 @@ import { type Clock, systemClock } from '../../src/clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';
 import { Node } from '../../src/node/node.ts';
-import { configurationsOf } from '../../src/node/startup/open-stores.ts';
+import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
 import {
   type ClusterId,
   type Configuration,
@@ -14,7 +14,7 @@ import {
 } from '../../src/raft/types.ts';
 import { createDeferredLogWriter, type LogWriter } from '../../src/replication/write-queue.ts';
 import { refused } from '../../src/result.ts';
-import { LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
@@ -96,7 +96,7 @@ export interface DeterminismOptions {
 export function startMemoryCluster(
   names: readonly string[],
   clock: Clock = systemClock,
-  lookAheadMs = LOOK_AHEAD_MS,
+  lookAheadMs = DEFAULT_LOOK_AHEAD_MS,
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
   { random, writesAfterSends, deliver, maxInFlight }: DeterminismOptions & { readonly maxInFlight?: number } = {
@@ -177,7 +177,7 @@ export function startMemoryCluster(
     const writer = writesAfterSends ? createDeferredLogWriter(log, transport) : writeSynchronously;
     const node = new Node({
       identity: { clusterId, nodeId, instance, incarnation: disk.starts as Incarnation },
-      configurations: configurationsOf(log),
+      configurations: readRaftConfigurations(log),
       wants: 'learner',
       lookAheadMs,
       ...(maxInFlight === undefined ? {} : { maxInFlight }),

@@ -11,7 +11,7 @@ import { outcomeFreesSlot } from '../../src/delivery/result-reporter.ts';
 import type { RaftCore } from '../../src/raft/core.ts';
 import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
 import type { Replica } from '../../src/replication/replica.ts';
-import { TargetHealth } from '../../src/scheduler/breaker/target-health.ts';
+import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
 import { QUEUE_LIMITS, type QueueLimits } from '../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { Scheduler } from '../../src/scheduler/scheduler.ts';
@@ -39,7 +39,7 @@ import { draft, START_MS } from '../tasks/scenario.ts';
  * delays. All decisions about runs are made by the production code.
  */
 
-/** Returns a task that calls this URL, in the form that `TargetHealth` takes. */
+/** Returns a task that calls this URL, in the form that `TargetHealthTracker` takes. */
 export const taskCalling = (url: string) =>
   ({ callback: { url, method: 'POST', headers: {}, body: null }, tags: [], delivery: 'at_least_once' }) as const;
 
@@ -98,7 +98,7 @@ export interface SchedulerSimulatorOptions {
 
 interface SimulatedNode {
   readonly scheduler: Scheduler;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly decideResult: ReturnType<typeof createOutcomeDecider>;
 }
 
@@ -190,7 +190,7 @@ export class SchedulerSimulator {
     };
     const configuration = { members: [], featureLevel: this.#options.featureLevel ?? ENTRY_VERSION };
     const core = { transfer: null, configuration } as unknown as RaftCore;
-    const health = new TargetHealth(() => this.nodes.length === 1);
+    const health = new TargetHealthTracker(() => this.nodes.length === 1);
     const deciding = {
       core,
       clock,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { type BackfillRequest, replannedAtMs, scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
+import { type BackfillRequest, findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
 import { decideChange } from '../../src/tasks/decide.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { decideExpiry } from '../../src/tasks/expiry.ts';
@@ -25,7 +25,14 @@ function find(given: Scenario, request: BackfillRequest, limit = 1_000) {
 }
 
 const commandOf = ({ task }: Scenario, { fromMs, again }: BackfillRequest, spans: readonly DueSpan[]) =>
-  ({ type: 'BackfillTask', version: null, sinceMs: fromMs, spans, replannedAtMs: replannedAtMs(task), again }) as const;
+  ({
+    type: 'BackfillTask',
+    version: null,
+    sinceMs: fromMs,
+    spans,
+    replannedAtMs: findLastReplanMs(task),
+    again,
+  }) as const;
 
 function backfill(given: Scenario, request: BackfillRequest) {
   const { spans, count } = find(given, request);
@@ -109,7 +116,7 @@ test('a concurrent backfill of the same range is rejected with version_mismatch'
   assert.equal(given.when(command)?.code, 'version_mismatch');
 });
 
-test('a backfill does not repeat due times that the schedule sends again after a backward clock step', () => {
+test('a backfill does not repeat due times that the regular schedule will send after a backward clock step', () => {
   const given = hourly();
   const { taskId, task, nowMs } = given;
   const request = range(-3, 0);
@@ -266,7 +273,7 @@ describe('backfill runs', () => {
   });
 });
 
-test('a backfill scan counts a run that was replaced as already run, but not one whose advance claim was withdrawn', () => {
+test('a backfill scan treats a run cancelled by overlap replace as already run, but not a run skipped after an advance claim', () => {
   const given = hourly({ overlap: 'replace' });
   given.at(START_MS + HOUR_MS).claim();
   given.after(HOUR_MS).claim();

@@ -73,7 +73,7 @@ test('replacing a plaintext secret with a reference removes it from all earlier 
   assert.doesNotMatch(JSON.stringify(plaintext.scenario.task), /sesame/);
 });
 
-test('the callback sent for a run is reported as unknown once the task history has evicted the change that replaced it', () => {
+test('a run’s callback is reported as unknown once the task history has evicted the update that later replaced that callback', () => {
   const { scenario, fire, change, callbackOfRun } = createFixture();
   const pause = (times: number) => {
     for (let time = 0; time < times; time += 1)
@@ -92,7 +92,7 @@ test('the callback sent for a run is reported as unknown once the task history h
   assert.equal(callbackOfRun(3)?.body, '3');
 });
 
-test('the callback of a run is unknown if an older version recorded the change that followed it', () => {
+test('a run’s callback is reported as unknown if an older xcron version recorded the next update of the task', () => {
   const { scenario, fire, change, callbackOfRun } = createFixture(callback(), FEATURE_LEVELS.runs);
   fire();
   change(callback({ body: '2' }));

@@ -15,7 +15,7 @@ function changedWithQueuedRun(): Scenario {
   return given;
 }
 
-test('skipping a queued run of the previous schedule moves to the first due time after the change', () => {
+test('after a schedule change, skipping a run queued under the old schedule advances the task to the first due time after the change', () => {
   const given = changedWithQueuedRun();
   assert.equal(given.when({ type: 'SkipRun', version: null, dueAtMs: minute(60) }), null);
   assert.equal(given.task.nextAtMs, minute(72));

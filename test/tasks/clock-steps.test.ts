@@ -129,7 +129,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     { type: 'ResumeTask', version: null },
     { type: 'UpdateTask', version: null, changes: { name: 'x' } },
   ] as const)
-    test(`a ${command.type} decided before the clock correction of a paused task does not undo it`, () => {
+    test(`a ${command.type} that was evaluated before a paused task’s clock correction does not undo the correction`, () => {
       const scenario = new Scenario().create({ schedule: '* * * * *' });
       stepClock(scenario, scenario.nowMs, scenario.nowMs + YEARS);
       scenario.fireUntil(scenario.nowMs + MINUTE);
@@ -163,7 +163,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     assert.ok(after.every((ms) => !early.includes(ms)));
   });
 
-  test('a clock correction leaves the due times of a pending backfill to that backfill', () => {
+  test('a clock correction does not reschedule due times that a pending backfill will send', () => {
     const scenario = new Scenario().create({ schedule: '* * * * *' });
     stepClock(scenario, START_MS, START_MS + HOUR);
     const spans = [{ fromMs: START_MS + MINUTE, throughMs: START_MS + 20 * MINUTE }];
@@ -237,7 +237,7 @@ describe('a clock that runs ahead and is then corrected', () => {
   });
 
   for (const outcome of [{ kind: 'lost' }, { kind: 'withheld', changed: true }] as const)
-    test(`a run claimed in advance that became due by the wrong clock and is then ${outcome.kind} is resent immediately`, () => {
+    test(`a run claimed in advance that became due under a fast clock and is then ${outcome.kind} is resent immediately`, () => {
       const scenario = new Scenario().create({ schedule: '0 * * * *' });
       stepClock(scenario, START_MS, START_MS + HOUR - 2 * SECOND);
       assert.ok(scenario.claim(2 * SECOND));
@@ -310,7 +310,7 @@ describe('a clock that runs behind and is then corrected', () => {
     assert.deepEqual(fires(stepForward(paused)), [12 * 60 + 30, 13 * 60 + 30]);
   });
 
-  test('a task created just before the clock fell behind loses no due time if it is corrected late', () => {
+  test('a task created just before the clock steps back has every due time sent or recorded as skipped after a late correction', () => {
     const scenario = new Scenario().at(START_MS + 12 * HOUR).create({ schedule: '* * * * *' });
     scenario.fireUntil(START_MS + 12 * HOUR + 5 * MINUTE);
     const dueMs = START_MS + 12 * HOUR + 6 * MINUTE;
@@ -333,7 +333,7 @@ describe('a clock that runs behind and is then corrected', () => {
     assert.deepEqual(fires(once), [11 * 60 + 30]);
   });
 
-  test('a clock that showed a time before the task id epoch is always treated as wrong', () => {
+  test('a task created while the clock showed a year before the task id epoch has no missed runs after the clock is corrected', () => {
     const scenario = new Scenario().at(Date.UTC(2006, 0, 1)).create({ schedule: '0 * * * *' });
     stepClock(scenario, scenario.nowMs + 5 * MINUTE, START_MS + 12 * HOUR + 10 * MINUTE);
     assert.deepEqual(fires(scenario), [13 * 60]);
@@ -343,7 +343,7 @@ describe('a clock that runs behind and is then corrected', () => {
     );
   });
 
-  test('a forward step much longer than the backward step counts as downtime, so misfires are sent', () => {
+  test('a forward clock step much longer than the preceding backward step counts as downtime, so the misfire policy applies', () => {
     const scenario = createWhileBehind({ schedule: '30 * * * *' });
     stepClock(scenario, START_MS + 11 * HOUR + 10 * MINUTE, START_MS + 13 * HOUR + 40 * MINUTE);
     assert.deepEqual(fires(scenario), [13 * 60 + 30]);
@@ -408,7 +408,7 @@ test('a clock correction clears a postponed run’s delay and corrects the time 
   assert.ok((scenario.task.lastSuccessMs ?? 0) <= scenario.nowMs);
 });
 
-test('time that the clock jumped over does not count towards retention ages', () => {
+test('the time skipped by a forward clock step does not count toward the retention period', () => {
   const leap = { fromMs: 10 * DAY, toMs: 10 * DAY + YEARS };
   const nowMs = leap.toMs + 2 * DAY;
   assert.equal(ageCutoffMs(nowMs, 7 * DAY, [leap]), 5 * DAY);

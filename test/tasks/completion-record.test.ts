@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { applyEntry } from '../../src/tasks/entry.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import { taskHistoryOf } from '../../src/tasks/evolve.ts';
+import { buildTaskHistory } from '../../src/tasks/evolve.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
@@ -22,7 +22,7 @@ test('the TaskCompleted history record is not stored after a task’s last run, 
     task.records.map(({ type }) => type),
     ['TaskCreated'],
   );
-  assert.deepEqual(taskHistoryOf(task), [...task.records, completionRecord(START_MS + 1_000)]);
+  assert.deepEqual(buildTaskHistory(task), [...task.records, completionRecord(START_MS + 1_000)]);
 });
 
 test('a completed task that runs again keeps each completion in its history', () => {
@@ -31,7 +31,7 @@ test('a completed task that runs again keeps each completion in its history', ()
   assert.equal(given.task.state, 'scheduled');
   assert.ok(given.claimAttempt(2) !== null);
   given.after(500).outcome(2, responseOutcome(200));
-  assert.deepEqual(taskHistoryOf(given.task).slice(1), [
+  assert.deepEqual(buildTaskHistory(given.task).slice(1), [
     completionRecord(START_MS + 1_000),
     completionRecord(START_MS + 2_000),
   ]);
@@ -43,6 +43,6 @@ test('the TaskCompleted history record is stored immediately when log entries us
   for (const entry of given.entries) applyEntry(state, { ...entry, v: FEATURE_LEVELS.runs - 1 });
   const task = state.task(given.taskId);
   assert.ok(task !== undefined);
-  assert.deepEqual(task.records, taskHistoryOf(given.task));
-  assert.equal(taskHistoryOf(task), task.records);
+  assert.deepEqual(task.records, buildTaskHistory(given.task));
+  assert.equal(buildTaskHistory(task), task.records);
 });

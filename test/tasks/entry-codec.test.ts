@@ -9,7 +9,7 @@ import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import type { ClaimHolder } from '../../src/tasks/event.ts';
 import type { ExecutionId } from '../../src/tasks/execution.ts';
-import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft, Scenario, START_MS } from './scenario.ts';
 
@@ -31,7 +31,7 @@ const DEFAULT_DRAFT: Partial<TaskDraft> = {
   schedule: '0 0 1 1 *',
   timezone: 'UTC',
   callback: { url: 'https://example.com/run', method: 'POST', headers: {}, body: '{"n":1.0}' },
-  retry: DEFAULT_RETRY,
+  retry: DEFAULT_RETRY_POLICY,
 };
 
 test('the compact encoding of a task creation omits default values', () => {
@@ -78,12 +78,12 @@ const drafts: fc.Arbitrary<Partial<TaskDraft>> = fc.record(
       },
       PLAIN,
     ),
-    timeoutMs: fc.constantFrom(DEFAULT_TIMEOUT_MS, 120_000),
+    timeoutMs: fc.constantFrom(DEFAULT_ATTEMPT_TIMEOUT_MS, 120_000),
     retry: fc.constantFrom(
-      DEFAULT_RETRY,
+      DEFAULT_RETRY_POLICY,
       FIRST_RETRY,
-      { ...DEFAULT_RETRY, attempts: 1 },
-      { ...DEFAULT_RETRY, backoffMaxMs: 1_000 },
+      { ...DEFAULT_RETRY_POLICY, attempts: 1 },
+      { ...DEFAULT_RETRY_POLICY, backoffMaxMs: 1_000 },
     ),
     delivery: fc.constantFrom('at_least_once', 'at_most_once'),
   },
@@ -113,7 +113,7 @@ function decideFire(holder: ClaimHolder, status: number, excerpt: string | null)
   return scenario.entries.slice(before).flatMap(({ pairs }) => pairs);
 }
 
-test('the compact encoding of a successful fire omits derivable fields', () => {
+test('the compact log encoding of a successful run omits fields that can be derived', () => {
   const pairs = decideFire({ nodeId: 'n1', incarnation: 2, instance: 'i1' }, 200, null);
   const [{ events: [claim] = [] } = {}] = pairs;
   assert.ok(claim?.type === 'ExecutionClaimed');
@@ -127,7 +127,7 @@ test('the compact encoding of a successful fire omits derivable fields', () => {
   );
 });
 
-test('any fire round-trips through the codec, in the current version and in version 7', () => {
+test('any run’s log events round-trip through the codec, in the current entry version and in version 7', () => {
   const holders = fc.constantFrom<ClaimHolder>(
     { nodeId: 'n1', incarnation: 1 },
     { nodeId: 'n1', incarnation: 2, instance: 'i1' },

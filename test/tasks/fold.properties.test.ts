@@ -153,7 +153,7 @@ test('I7: after every log prefix, open runs match their task and ended runs have
 const isProgressReport = ({ requires, events }: LogDecision): boolean =>
   requires.some(({ type }) => type === 'job-open') && events.every(({ type }) => type === 'JobAwaited');
 
-test('I5: a conditional write is rejected by its preconditions when it is applied a second time', () => {
+test('I5: applying the same conditional write a second time fails its preconditions', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (history) => {
       const scenario = play(history);

@@ -1,9 +1,9 @@
-import { EMPTY_META, type Entities, type IdempotencyRecord, type StateMeta } from '../../src/tasks/entities.ts';
+import { EMPTY_META, type EntityStore, type IdempotencyRecord, type StateMeta } from '../../src/tasks/entities.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 
 /** An in-memory state backed by maps, with only what the code in `src/tasks` needs. */
-export class InMemoryEntities implements Entities {
+export class InMemoryEntities implements EntityStore {
   readonly tasks = new Map<TaskId, Task>();
   readonly executions = new Map<string, Execution>();
   readonly keys = new Map<string, IdempotencyRecord>();

@@ -18,7 +18,7 @@ function createAcceptedJob(changes: Parameters<Scenario['create']>[0] = {}): Sce
 }
 
 describe('asynchronous jobs', () => {
-  test('a job is running after the 202 response and succeeds with its report', () => {
+  test('a run with completion: report is in the state running after a 202 response, and succeeds when the job reports success', () => {
     const at = createAcceptedJob();
     assert.deepEqual([at.run(1).state, at.run(1).nextAttemptAtMs], ['running', at.nowMs + 2 * HOUR_MS]);
     at.after(HOUR_MS).job(1, { ...jobReport('running', 'copying'), progress: 40 });
@@ -84,7 +84,7 @@ describe('asynchronous jobs', () => {
     }
   });
 
-  test('a running job blocks later runs with overlap queue, and is cancelled with its task', () => {
+  test('with overlap queue, a running job blocks later runs, and cancelling the task cancels the job', () => {
     const at = createAcceptedJob({ overlap: 'queue' });
     at.after(60_000);
     assert.equal(at.claim(), null);
@@ -105,7 +105,7 @@ describe('asynchronous jobs', () => {
   });
 });
 
-test('completion: report is rejected while an older member would treat the response as the result', () => {
+test('completion: report is rejected during an upgrade, because an older member would treat the HTTP response as the result', () => {
   const create = { type: 'CreateTask', draft: draft({ completion: 'report' }), idempotency: null } as const;
   assert.equal(applyFeatureGates(ENTRY_VERSION, create).ok, true);
   const refused = applyFeatureGates(FEATURE_LEVELS.runs - 1, create);
@@ -140,7 +140,7 @@ test('an overdue job gets a grace period to report after a period without a lead
   assert.equal(decideDeadlineExtension(at.task, at.run(1), backAtMs, at.nowMs), null);
 });
 
-test('progress reports are throttled by at most a quarter of the job deadline', () => {
+test('the minimum interval between a job’s progress reports is at most a quarter of its deadline, even after a clock step', () => {
   const at = createAcceptedJob({ deadlineMs: 8_000 });
   assert.equal(progressThrottleMs(at.task, at.run(1), at.nowMs), 0);
   at.job(1, jobReport('running'));

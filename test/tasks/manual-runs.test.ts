@@ -40,7 +40,7 @@ test('a skipped run does not count towards max_runs and stays skipped when the s
   assert.deepEqual(given.fireUntil(START_MS + 10 * MINUTE_MS), [START_MS + 2 * MINUTE_MS, START_MS + 3 * MINUTE_MS]);
 });
 
-test('a new schedule fires before and after a skipped due time, but not at it', () => {
+test('after a schedule change, a manually skipped due time stays skipped, while the due times before and after it fire', () => {
   const given = new Scenario().create({ schedule: '@hourly' });
   assert.equal(given.when(skip(START_MS + 60 * MINUTE_MS)), null);
   assert.equal(given.task.lastScheduledAtMs, null);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { TaskEvent } from '../../src/tasks/event.ts';
 import { Scenario } from './scenario.ts';
 
-test('I4: limits and targets are stored sorted, and their state fields are absent after the last one is removed', () => {
+test('I4: named limits and target settings are stored sorted, and their state fields are omitted once the last one is removed', () => {
   const scenario = new Scenario();
   const { state } = scenario;
   const apply = (...events: readonly TaskEvent[]): void => scenario.apply({ requires: [], events, by: 'test' });

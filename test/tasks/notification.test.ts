@@ -97,7 +97,7 @@ test('two runs that fail concurrently create one notification', () => {
   assert.equal(given.run(2).state, 'failed');
 });
 
-test('no notification is created for a failed notification, or for a task that has opted out', () => {
+test('no failure notification is created when a notification’s own delivery fails, or for a task that has opted out', () => {
   const given = createMinutelyTask({});
   given.common = { url: NOTIFY_URL, format: 'chat' };
   const notification = given.fire(responseOutcome(500));
@@ -112,7 +112,7 @@ test('no notification is created for a failed notification, or for a task that h
   assert.equal(silent.fire(responseOutcome(500)), null);
 });
 
-test('a retried attempt creates no notification, but a run with an unknown outcome does', () => {
+test('a failed attempt that will be retried creates no notification, but a run that ends with an unknown outcome does', () => {
   const retrying = createMinutelyTask({
     onFailure: { url: NOTIFY_URL },
     retry: { attempts: 2, backoffMs: 1, backoffMaxMs: 1 },
@@ -135,7 +135,7 @@ test('on_success creates a notification for every successful run', () => {
   }
 });
 
-test('with recovered set, the first success after a notified failure creates one recovery notification', () => {
+test('with on_failure.recovered, the first success after a failure notification creates one recovery notification', () => {
   const given = createMinutelyTask({
     onFailure: { url: NOTIFY_URL, recovered: true },
     onSuccess: { url: SUCCESS_URL },

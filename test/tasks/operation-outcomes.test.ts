@@ -32,7 +32,7 @@ test('the audit log records only the first outcome of an admin operation', () =>
   assert.equal(record?.ended?.atMs, scenario.state.meta().logTimeMs);
 });
 
-test('an outcome applies to the later of two admin operations with the same request id', () => {
+test('if two admin operations share a request id, the audit log attaches an outcome to the later operation', () => {
   const scenario = new Scenario();
   scenario.apply(requested, ended(REFUSED), requested);
   scenario.apply(ended(DONE));

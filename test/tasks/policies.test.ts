@@ -49,7 +49,7 @@ describe('misfire policies for a minutely task after a two-hour downtime', () =>
     assert.equal(fireAll(afterDowntime({ misfire: 'all' })).length, 100);
   });
 
-  test('misfire skip still sends a one-time task whose time had just passed when it was created', () => {
+  test('with misfire skip, a one-time task is still sent if its time had only just passed when it was created', () => {
     const schedule = new Date(START_MS - 30_000).toISOString();
     assert.deepEqual(fireAll(new Scenario().create({ schedule, misfire: 'skip' })), [-0.5]);
   });
@@ -86,7 +86,7 @@ describe('overlap policies', () => {
     assert.deepEqual(fireAll(given), [4]);
   });
 
-  test('overlap queue sends a long-queued due time even with misfire skip', () => {
+  test('with overlap queue, a due time that waited long for the previous run is still sent, even with misfire skip', () => {
     const given = new Scenario().create({ overlap: 'queue', misfire: 'skip' }).after(MINUTE_MS);
     assert.ok(given.claim());
     given.schedulingSinceMs = START_MS;
@@ -98,7 +98,7 @@ describe('overlap policies', () => {
     assert.deepEqual(fireAll(given.after(10 * MINUTE_MS)), [], 'these were missed');
   });
 
-  test('a due time that waits for a slot at its target is not a misfire', () => {
+  test('a due time that is late because its target had no free concurrency slot is not treated as a misfire', () => {
     const given = new Scenario().create({ misfire: 'skip' });
     given.schedulingSinceMs = START_MS;
     assert.deepEqual(fireAll(given.after(MINUTE_MS + 30_000)), [1]);
@@ -148,7 +148,7 @@ describe('max_runs', () => {
     assert.equal(given.task.nextAtMs, START_MS + 2 * MINUTE_MS);
   });
 
-  test('max_runs can be removed, but not lowered to the number of runs so far', () => {
+  test('an update can remove max_runs, but cannot lower it to the number of runs that the task has already made', () => {
     const given = new Scenario().create({ maxRuns: 3 });
     fireAll(given.at(START_MS + MINUTE_MS));
     fireAll(given.after(MINUTE_MS));
@@ -204,7 +204,7 @@ test('a day interval first fires exactly at starts_at, even in a repeated DST ho
   }
 });
 
-test('an interval stored by an older version gets a time zone when its runs move to workdays', () => {
+test('an interval schedule stored by an older version gets a time zone when an update makes its runs move to workdays', () => {
   const scenario = new Scenario();
   scenario.version = FEATURE_LEVELS.runs;
   scenario.create({ schedule: '@every 1d', timezone: 'Europe/Berlin' }).after(3_600_000);

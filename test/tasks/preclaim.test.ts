@@ -59,7 +59,7 @@ describe('claiming runs in advance', () => {
     assert.equal(given.run(1).late, true);
   });
 
-  test('a run claimed in advance and sent on time is not marked late by a late retry', () => {
+  test('a run claimed in advance whose first attempt was on time is not marked late when a retry is delayed', () => {
     const given = createWithTwoPreclaims().at(at(SECOND));
     given.outcome(1, responseOutcome(500));
     given.after(60_000).claimAttempt(1);
@@ -68,7 +68,7 @@ describe('claiming runs in advance', () => {
 });
 
 describe('runs claimed in advance', () => {
-  test('a run claimed in advance has the state held, or attempting in version 8 log entries', () => {
+  test('a run claimed in advance is stored with the state "held", or "attempting" when log entries use version 8', () => {
     assert.equal(createWithTwoPreclaims().run(1).state, 'held');
     const before = createWithTwoPreclaims(FEATURE_LEVELS.preclaimState - 1);
     assert.equal(before.run(1).state, 'attempting');
@@ -104,7 +104,7 @@ describe('runs claimed in advance', () => {
     );
   });
 
-  test('a run whose advance claim was lost in a downtime is sent if it is not a misfire, or among the newest 100 with misfire all', () => {
+  test('a run claimed in advance before a downtime is sent if it is not a misfire, or if misfire all keeps it among the newest 100', () => {
     const withLater = (missed: number): Scenario => afterDowntime('all', (missed + 1) * SECOND + MISFIRE_AFTER_MS);
     for (const given of [afterDowntime('skip', MISFIRE_AFTER_MS), withLater(99)]) {
       assert.equal(given.skipMissedRun(1), null);
@@ -113,7 +113,7 @@ describe('runs claimed in advance', () => {
     assert.ok(withLater(100).skipMissedRun(1));
   });
 
-  test('a run whose advance claim was lost is due before the later due times that were missed in the same downtime', () => {
+  test('after a downtime, a run that was claimed in advance is sent before the later due times that were missed', () => {
     const given = afterDowntime('all', 60_000);
     assert.equal(given.run(1).nextAttemptAtMs, at(SECOND));
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
@@ -147,7 +147,7 @@ describe('runs claimed in advance', () => {
     return given;
   }
 
-  test('a run claimed in advance is marked as due only between its due time and the misfire threshold', () => {
+  test('decidePreclaimDue marks a run claimed in advance as due only between its due time and the misfire threshold', () => {
     const isMarkedDue = (ms: number): boolean =>
       decidePreclaimDue(createWithTwoPreclaims().run(1), at(SECOND + ms)) !== null;
     assert.deepEqual([-1, 0, MISFIRE_AFTER_MS, MISFIRE_AFTER_MS + 1].map(isMarkedDue), [false, true, true, false]);
@@ -177,7 +177,7 @@ describe('runs claimed in advance', () => {
     assert.equal(given.skipMissedRun(1), null);
   });
 
-  test('a run claimed in advance is resent if only its own node was lost, however long its request had taken', () => {
+  test('a run claimed in advance is resent if its node is lost while the cluster stays up, however long the request was in flight', () => {
     const given = createWithTwoPreclaims(ENTRY_VERSION, { misfire: 'skip' });
     given.schedulingSinceMs = START_MS;
     given.at(at(60 * SECOND)).outcome(1, { kind: 'lost' });
@@ -231,7 +231,7 @@ describe('task updates and runs claimed in advance', () => {
     assert.equal(given.task.nextAtMs, at(5 * SECOND));
   });
 
-  test('a claim of a due run is rejected if an update that was evaluated with a lagging clock is applied first', () => {
+  test('a claim of a due run is rejected if a task update, evaluated on a node with a slow clock, is applied before it', () => {
     const given = new Scenario().create({ schedule: '*/3 * * * * *' });
     given.at(at(3 * SECOND));
     const decision = given.decideClaim(0);
@@ -271,7 +271,7 @@ describe('task updates and runs claimed in advance', () => {
     }
   });
 
-  test('rescheduling a task to the time of a run that is or was claimed in advance fires that time only once', () => {
+  test('rescheduling a task to the due time of a current or withdrawn advance claim fires that due time only once', () => {
     const schedule = once(at(1_500));
     for (const changes of [{ schedule }, { schedule, timezone: 'Europe/Berlin' }, { timezone: 'UTC' }])
       for (const isReleased of [false, true]) {
@@ -311,7 +311,7 @@ describe('task updates and runs claimed in advance', () => {
     assert.equal(given.task.nextAtMs, at(3 * SECOND));
   });
 
-  test('an update is rejected if a run that it would withdraw has ended in the meantime (I5)', () => {
+  test('a schedule update is rejected if a run claimed in advance, which the update would withdraw, has already ended (I5)', () => {
     const given = createWithTwoPreclaims();
     const before = given.entries.length;
     given.when({ type: 'UpdateTask', version: null, changes: { schedule: '0 0 1 1 *' } });
@@ -352,7 +352,7 @@ describe('pauses and runs claimed in advance', () => {
   });
 
   for (const version of [FEATURE_LEVELS.preclaimState - 1, ENTRY_VERSION])
-    test(`a pause just before the due time cancels a run claimed in advance, however late it is released, in version ${version}`, () => {
+    test(`a pause just before the due time cancels a run claimed in advance, even if its node returns it late (version ${version})`, () => {
       for (const releasedMs of [-5, 5, 400]) {
         const given = createWithTwoPreclaims(version).at(at(SECOND) - 20);
         given.when({ type: 'PauseTask', version: null });
@@ -375,7 +375,7 @@ describe('pauses and runs claimed in advance', () => {
     }
   });
 
-  test('a request that was sent just before its node saw the pause can succeed after the resume', () => {
+  test('a run whose request was sent just before its node applied a pause can still succeed after the task is resumed', () => {
     const given = createWithTwoPreclaims().at(at(SECOND) - 1);
     given.when({ type: 'PauseTask', version: null });
     given.at(at(11 * SECOND)).when({ type: 'ResumeTask', version: null });
@@ -384,7 +384,7 @@ describe('pauses and runs claimed in advance', () => {
     assert.equal(given.run(1).state, 'succeeded');
   });
 
-  test('a resume cancels a run claimed in advance that became due during the pause and is not released yet', () => {
+  test('resuming a task cancels a run claimed in advance that became due during the pause and that its node has not yet returned', () => {
     const given = createWithTwoPreclaims().at(at(SECOND) - 1);
     given.when({ type: 'PauseTask', version: null });
     given.at(at(SECOND) + 1).when({ type: 'ResumeTask', version: null });

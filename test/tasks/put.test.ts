@@ -52,7 +52,7 @@ test('an upsert of the same interval leaves a paused task unchanged', () => {
   assert.deepEqual(diffOf(given, { schedule: '@every 8s' }), ['schedule']);
 });
 
-test('an upsert does not repeat a past instant, but applies changes to other fields', () => {
+test('an upsert of a one-time task with the same past instant does not fire it again, but applies changes to other fields', () => {
   const schedule = new Date(START_MS + 1_000).toISOString();
   const given = new Scenario().create({ key: 'k', schedule });
   given.after(1_000).claim();
@@ -100,7 +100,7 @@ test('raising max_runs reopens a completed task and keeps its run count', () => 
   assert.equal(more?.code, 'schedule_refused', 'an update does not restart the run count');
 });
 
-test('an upsert of a schedule with no runs left before ends_at reports the task as purged only if it existed before', () => {
+test('an upsert whose schedule has no runs left before ends_at creates nothing if the same task existed and was purged', () => {
   const monthly = { schedule: '0 9 1 * *', endsAtMs: START_MS + 20 * DAY_MS };
   const given = new Scenario().create({ schedule: '0 9 1 * *', key: 'k' });
   const { schedule } = given.task.definition;
@@ -120,7 +120,7 @@ test('an upsert of a schedule with no runs left before ends_at reports the task 
   assert.equal(planAfterDays(10, { ...monthly, schedule: '0 9 2 * *' }, purged), 'create');
 });
 
-test('an upsert recreates a cancelled task while it has due times, and is a no-op after that', () => {
+test('an upsert recreates a cancelled task if its schedule has future due times, and otherwise changes nothing', () => {
   const schedule = new Date(START_MS + 3_600_000).toISOString();
   for (const changes of [{ schedule }, { endsAtMs: START_MS + 3_600_000 }]) {
     const given = new Scenario().create({ ...changes, key: 'k' });
@@ -163,7 +163,7 @@ test('repeating an applied upsert changes nothing', () => {
   }
 });
 
-test('only one unfinished task can hold a key: a second creation or a rerun is rejected', () => {
+test('while an unfinished task holds a key, creating another task or rerunning a finished task with that key is rejected', () => {
   const schedule = new Date(START_MS + 1_000).toISOString();
   const given = new Scenario().create({ key: 'k', schedule });
   const first = given.taskId;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { draftOf } from '../../src/tasks/decide.ts';
+import { definitionToDraft } from '../../src/tasks/decide.ts';
 import { errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const HOUR_MS = 3_600_000;
@@ -62,7 +62,7 @@ test('rescheduling a one-time task lets its in-flight attempt finish without a r
   assertFiresAt(given, 12);
 });
 
-test('rescheduling a one-time task accepts the success of its running job, but does not retry a failure', () => {
+test('after a one-time task is rescheduled, its running job can still report success, but a failure report causes no retry', () => {
   for (const [status, state] of [
     ['succeeded', 'succeeded'],
     ['failed', 'cancelled'],
@@ -105,7 +105,7 @@ test('changing a cron expression does not affect runs that started under the old
   assert.deepEqual(runs(given), [[1, 'waiting']]);
 });
 
-test('an at(...) instant in a time zone is unaffected by other updates, also when stored by an old version', () => {
+test('an at(...) schedule with a time zone keeps its instant when other fields are updated, even if an old version stored it', () => {
   const written = 'at(2027-03-14T07:00:00)';
   const given = new Scenario().create({ schedule: written, timezone: 'Asia/Tokyo' });
   const atMs = Date.parse('2027-03-14T07:00:00+09:00');
@@ -114,7 +114,7 @@ test('an at(...) instant in a time zone is unaffected by other updates, also whe
     assert.equal(given.task.nextAtMs, atMs, JSON.stringify(changes));
   }
   const { definition } = given.task;
-  const older = draftOf({ ...definition, schedule: { kind: 'once', format: written, atMs } });
+  const older = definitionToDraft({ ...definition, schedule: { kind: 'once', format: written, atMs } });
   assert.equal(older.schedule, '2027-03-13T22:00:00.000Z');
 });
 

@@ -21,7 +21,7 @@ const clientViewOf = ({ version, state, finishedAtMs, definition: { name, schedu
   schedule: schedule.format,
 });
 
-test('a retried change returns its own version and values, regardless of later changes', () => {
+test('a retried task update returns the version and values that it originally produced, regardless of later updates', () => {
   const steps: readonly Step[] = [
     update({ name: 'mine' }),
     { type: 'PauseTask', version: null },
@@ -57,7 +57,7 @@ test('a retried change returns its own version and values, regardless of later c
   }
 });
 
-test('a retried update whose instant has since passed still returns its other changes', () => {
+test('a retried update returns its original version and name, even if the one-time schedule that it set is now in the past', () => {
   const given = new Scenario().create();
   const schedule = new Date(given.nowMs + 1_000).toISOString();
   given.when(update({ schedule, name: 'mine' }));

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { DEFAULT_RETRY, FIRST_DEFAULT_RETRY } from '../../src/tasks/limits.ts';
-import { failureKindOf } from '../../src/tasks/outage.ts';
+import { DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY } from '../../src/tasks/limits.ts';
+import { classifyTargetFailure } from '../../src/tasks/outage.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retry-policy.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
@@ -85,16 +85,20 @@ const isUnavailable = ({ failure }: Step): boolean => UNAVAILABLE.some((status) 
 describe('the default retry policy', () => {
   test('the default retry policy makes at most 48 requests, of which at most 16 fail for reasons other than unavailability', () =>
     fc.assert(
-      fc.property(fc.constantFrom(DEFAULT_RETRY, FIRST_DEFAULT_RETRY), createSteps(ALL_FAILURES), (retry, steps) => {
-        const given = createRun({ retry });
-        const requests = failToTheEnd(given, steps);
-        assert.ok(requests.length <= 48, `${requests.length} requests`);
-        assert.ok(requests.filter((request) => !isUnavailable(request)).length <= 16);
-        assert.equal(given.run(1).state, 'failed');
-      }),
+      fc.property(
+        fc.constantFrom(DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY),
+        createSteps(ALL_FAILURES),
+        (retry, steps) => {
+          const given = createRun({ retry });
+          const requests = failToTheEnd(given, steps);
+          assert.ok(requests.length <= 48, `${requests.length} requests`);
+          assert.ok(requests.filter((request) => !isUnavailable(request)).length <= 16);
+          assert.equal(given.run(1).state, 'failed');
+        },
+      ),
     ));
 
-  test('the default retry policy grants extra attempts only for gateway errors while the application itself does not respond', () => {
+  test('the default retry policy allows 48 attempts for 502s while the application is unreachable, and about 16 for other failures', () => {
     const count = (step: Step): number => failToTheEnd(createRun(), [step]).length;
     assert.equal(count({ failure: 502 }), 48);
     // The first failure has no earlier request to compare the response with.
@@ -102,7 +106,7 @@ describe('the default retry policy', () => {
     for (const failure of [...NO_RESPONSE, 500]) assert.equal(count({ failure }), 16, String(failure));
   });
 
-  test('the default policy survives a day of target failures, however often retries are expedited', () =>
+  test('a run with the default retry policy survives a day of target failures, however often its retries are sent early', () =>
     fc.assert(
       fc.property(createSteps(TARGET_FAILURES), (steps) => {
         const given = createRun();
@@ -120,12 +124,12 @@ describe('the default retry policy', () => {
 
 describe('an explicit retry policy', () => {
   const policies: fc.Arbitrary<RetryPolicy> = fc.record({
-    attempts: fc.oneof(fc.integer({ min: 1, max: 30 }), fc.constant(DEFAULT_RETRY.attempts)),
+    attempts: fc.oneof(fc.integer({ min: 1, max: 30 }), fc.constant(DEFAULT_RETRY_POLICY.attempts)),
     backoffMs: fc.constantFrom(100, 2_000, 10 * MINUTE_MS),
     backoffMaxMs: fc.constantFrom(10 * MINUTE_MS, 60 * MINUTE_MS),
   });
 
-  test('an explicit policy never makes more requests than its attempt limit', () =>
+  test('a run with an explicit retry policy never makes more requests than its attempt limit', () =>
     fc.assert(
       fc.property(policies, createSteps(ALL_FAILURES), (retry, steps) => {
         const { length } = failToTheEnd(createRun({ retry }), steps);
@@ -145,15 +149,15 @@ describe('an explicit retry policy', () => {
       }),
     ));
 
-  test('an explicit policy counts every request that may have reached the application', () => {
-    const retry = { ...DEFAULT_RETRY, attempts: 3 };
+  test('an explicit retry policy counts an attempt for every request that may have reached the application', () => {
+    const retry = { ...DEFAULT_RETRY_POLICY, attempts: 3 };
     for (const failure of [...UNAVAILABLE, ...NO_RESPONSE])
       assert.equal(failToTheEnd(createRun({ retry }), [{ failure }]).length, 3, String(failure));
   });
 
-  test('an explicit policy does not count a failed connection, unless it has a single attempt', () => {
+  test('an explicit retry policy does not count a failed connection as an attempt, unless the policy allows only one attempt', () => {
     const afterRefusal = (attempts: number) => {
-      const given = createRun({ retry: { ...DEFAULT_RETRY, attempts } });
+      const given = createRun({ retry: { ...DEFAULT_RETRY_POLICY, attempts } });
       fail(given, { failure: 'connect_refused' });
       return given.run(1);
     };
@@ -162,11 +166,11 @@ describe('an explicit retry policy', () => {
   });
 });
 
-test('gateway statuses, including those of Cloudflare, are classified as target failures', () => {
+test('gateway error statuses, including Cloudflare’s, count as target failures for the circuit breaker', () => {
   const kindOf = (failure: Failure) => {
     const given = createRun();
     fail(given, { failure });
-    return failureKindOf(given.run(1).attempts[0] ?? assert.fail('no attempt'));
+    return classifyTargetFailure(given.run(1).attempts[0] ?? assert.fail('no attempt'));
   };
   for (const status of UNAVAILABLE) assert.equal(kindOf(status), 'unavailable', String(status));
   for (const failure of NO_RESPONSE) assert.equal(kindOf(failure), 'no_response', String(failure));

@@ -57,7 +57,7 @@ test('RetryWaiting makes a pending retry due immediately and resets its attempts
   assert.equal(given.run(1).state, 'waiting');
 });
 
-test('RetryWaiting expedites a due time that is overdue, and is rejected if the next due time is in the future', () => {
+test('RetryWaiting prioritizes a task’s overdue run, and is rejected if the task’s next due time is still in the future', () => {
   const given = new Scenario().create();
   assert.equal(given.when({ type: 'RetryWaiting', version: null })?.code, 'run_not_failed');
   given.after(MINUTE_MS);

@@ -19,7 +19,7 @@ function createCompletedTask(status = 400): Scenario {
   return given;
 }
 
-test('RunTask reopens a completed task until that run ends, across retries and pauses', () => {
+test('RunTask reactivates a completed task until the manual run ends, even if the run is retried or the task is paused', () => {
   const given = createCompletedTask();
   const finishedAtMs = given.task.finishedAtMs;
   given.after(SECOND_MS);

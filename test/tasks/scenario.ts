@@ -8,13 +8,13 @@ import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskEvent } from '../../src/tasks/event.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { decideJob, type JobOutcome, type JobReport } from '../../src/tasks/job.ts';
-import { DEFAULT_RETRY } from '../../src/tasks/limits.ts';
+import { decideJobOutcome, type JobOutcome, type JobReport } from '../../src/tasks/job.ts';
+import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { toNamespacedKey } from '../../src/tasks/namespaced-key.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { replanAfterForwardStep } from '../../src/tasks/replan.ts';
 import { nextTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
-import { rowOfTaskKey } from '../../src/tasks/task-key.ts';
+import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 
 /** The start time of every scenario: 2027-01-01T00:00:00Z. */
@@ -27,7 +27,7 @@ export const draft = (changes: Partial<TaskDraft> = {}): TaskDraft => ({
   timezone: 'UTC',
   dst: 'once',
   callback: { url: 'http://127.0.0.1:9000/', method: 'POST', headers: {}, body: '{}' },
-  retry: DEFAULT_RETRY,
+  retry: DEFAULT_RETRY_POLICY,
   misfire: 'latest',
   overlap: 'allow',
   delivery: 'at_least_once',
@@ -99,7 +99,7 @@ export class Scenario {
   }
 
   keyHolderOf(key: string | null | undefined): TaskId | null {
-    return this.state.key(rowOfTaskKey(toNamespacedKey(null, key ?? '')))?.taskId ?? null;
+    return this.state.key(encodeTaskKeyRowKey(toNamespacedKey(null, key ?? '')))?.taskId ?? null;
   }
 
   create(changes: Partial<TaskDraft> = {}): this {
@@ -169,7 +169,7 @@ export class Scenario {
 
   /** Applies a job report from the target, or the expiry of the job's deadline. */
   job(run: number, outcome: JobOutcome, random = 0.5): readonly ApplyResult[] {
-    return this.apply(decideJob(this.task, this.run(run), outcome, { nowMs: this.nowMs, random }));
+    return this.apply(decideJobOutcome(this.task, this.run(run), outcome, { nowMs: this.nowMs, random }));
   }
 
   /** Applies the decisions after encoding and decoding them, as the log does. */

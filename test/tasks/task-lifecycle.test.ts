@@ -106,7 +106,7 @@ describe('firing', () => {
     assert.deepEqual(fired, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  test('a run that waited for a slot while a leader was up is sent up to a minute late if overlap is allowed', () => {
+  test('with overlap allowed, a run that waited for a free slot is sent up to a minute late instead of counting as missed', () => {
     const waitsMs = 3_600_000;
     const firstSent = (changes: Partial<TaskDraft>, presentForMs: number): number => {
       const { task } = new Scenario().create({ schedule: '* * * * * *', ...changes });
@@ -131,7 +131,7 @@ describe('firing', () => {
     assert.equal(given.task.nextAtMs, START_MS + 121 * MINUTE_MS);
   });
 
-  test('after a one-hour forward clock step, a task sends one misfire and the last 10 s of due times', () => {
+  test('after a one-hour forward clock step, a task sends one run for the skipped hour, plus the due times of the last 10 s', () => {
     const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 3_600_000);
     let claims = 0;
     while (given.claim() !== null) claims += 1;
@@ -146,7 +146,7 @@ describe('firing', () => {
     assert.equal(given.task.nextAtMs, START_MS + 2 * MINUTE_MS);
   });
 
-  test('a task at OPEN_RUNS_MAX is not claimed until one of its executions ends', () => {
+  test('a task with OPEN_RUNS_MAX unfinished runs gets no new run until one of them ends', () => {
     const given = new Scenario().create({ schedule: '* * * * * *' });
     for (let run = 1; run <= OPEN_RUNS_MAX; run += 1) {
       given.after(1_000);
@@ -319,7 +319,7 @@ describe('client commands', () => {
     assert.equal(given.when({ type: 'ResumeTask', version: null })?.code, 'schedule_exhausted');
   });
 
-  test('a resume is rejected if the task’s only open run ends before it is applied (I7)', () => {
+  test('resuming a task is rejected if its only unfinished run ends between the proposal and its application (I7)', () => {
     const given = new Scenario().create({ schedule: once(START_MS + MINUTE_MS) });
     given.when({ type: 'RunTask', version: null });
     given.claimAttempt(1);
@@ -342,7 +342,7 @@ describe('client commands', () => {
     assert.equal(given.when({ type: 'ResumeTask', version: null })?.code, 'schedule_exhausted');
   });
 
-  test('an update with a wrong version is rejected, and a new schedule never fires past due times', () => {
+  test('an update with a wrong version is rejected, and an accepted schedule update does not fire due times in the past', () => {
     const given = new Scenario().create().after(MINUTE_MS);
     given.claim();
     assert.equal(given.when({ type: 'UpdateTask', version: 7, changes: {} })?.code, 'version_mismatch');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StepLine, TraceHeader } from '../../src/trace/format.ts';
+import type { StepRecord, TraceHeader } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { replayMatchesTrace, replayRoleMachine } from '../../src/trace/role-replay.ts';
 import { simulate } from '../sim/simulate.ts';
@@ -28,7 +28,7 @@ test('a trace round-trips through writeTrace and readTrace', () =>
   assert.deepEqual(readTrace(writeTrace(header, lines)), parsed));
 
 test('replaying a trace through the Raft role machine ends in the state that the node recorded', () => {
-  const steps = lines.filter((line): line is StepLine => line.what === 'step');
+  const steps = lines.filter((line): line is StepRecord => line.what === 'step');
   const moved = steps.filter(({ moves }) => moves !== undefined);
   assert.ok(moved.length > 50);
   for (const line of moved) assert.ok(replayMatchesTrace(line), JSON.stringify(line));
@@ -109,7 +109,7 @@ for (const [name, file, problem, shown] of cases) {
 }
 
 test('readTrace validates every field that the debugger reads, and allows extra fields', () => {
-  const line = lines.find(({ what }) => what === 'step') as StepLine;
+  const line = lines.find(({ what }) => what === 'step') as StepRecord;
   const problemWith = (changed: object): string | null =>
     readTrace(
       `${JSON.stringify(header satisfies TraceHeader)}\n${JSON.stringify({ ...line, ...changed })}\n{"what":"end","lines":1}\n`,

@@ -10,7 +10,7 @@ test('every guard of the role machine has an explanation', () => {
   assert.deepEqual(Object.keys(raftRoleMachine.implementations.guards).sort(), Object.keys(GUARD_EXPLANATIONS).sort());
 });
 
-test('the role replay explains a vote already cast, a stale term and an unhandled event', () => {
+test('the role replay explains why an event was ignored: a vote was already cast, the term is stale, or no transition exists', () => {
   assert.equal(
     explainIgnoredEvent(follower, { type: 'VOTE_GRANTED', candidate: 'n3/b' }),
     'isVoteFree is false: the vote of term 7 went to n2/a, and there is only one per term',

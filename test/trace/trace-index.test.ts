@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describeTraceLine, EMPTY_TRACE_FILTER, matchesTraceFilter } from '../../src/trace/describe.ts';
-import { FoldHistory } from '../../src/trace/fold-history.ts';
-import type { StepLine } from '../../src/trace/format.ts';
+import { describeTraceRecord, EMPTY_TRACE_FILTER, matchesTraceFilter } from '../../src/trace/describe.ts';
+import { TaskStateReplayer } from '../../src/trace/fold-history.ts';
+import type { StepRecord } from '../../src/trace/format.ts';
 import { readTrace } from '../../src/trace/read-trace.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
 import { simulateNodes } from '../sim/nodes/simulate-nodes.ts';
@@ -33,10 +33,10 @@ test('the trace index lists every committed entry in order, with its data', () =
 
 test('the state computed from a trace at a log entry is the same whether the user steps forward or backward to it', () => {
   const trace = buildIndex();
-  const forward = new FoldHistory(trace);
-  const back = new FoldHistory(trace);
+  const forward = new TaskStateReplayer(trace);
+  const back = new TaskStateReplayer(trace);
   const last = trace.committed.length - 1;
-  const serializeAt = (history: FoldHistory, at: number) => {
+  const serializeAt = (history: TaskStateReplayer, at: number) => {
     const { state, folded } = history.at(at) ?? assert.fail();
     assert.equal(folded.problem === null || trace.committed[at]?.kind !== 'events', true, folded.problem ?? '');
     return JSON.stringify([[...state.tasks], [...state.runs], folded]);
@@ -57,7 +57,7 @@ test('a node’s state at a trace line is that of its last step up to that line'
     }
   }
   const roles = trace.spansOf('n1').map(({ role }) => role);
-  const steps = lines.filter((line): line is StepLine => line.what === 'step' && line.node === 'n1');
+  const steps = lines.filter((line): line is StepRecord => line.what === 'step' && line.node === 'n1');
   assert.equal(
     roles.filter((role) => role === 'leader').length > 0,
     steps.some(({ role }) => role === 'leader'),
@@ -75,15 +75,15 @@ test('a full trace index drops and counts old lines, and keeps line indexes stab
 });
 
 test('every trace line has a description and can be filtered by node, kind or task', () => {
-  for (const line of lines) assert.ok(describeTraceLine(line).length > 0);
+  for (const line of lines) assert.ok(describeTraceRecord(line).length > 0);
   const filterBy = (change: Partial<typeof EMPTY_TRACE_FILTER>) =>
     lines.filter((line) => matchesTraceFilter(line, { ...EMPTY_TRACE_FILTER, ...change }));
   assert.equal(filterBy({}).length, lines.length);
   assert.ok(filterBy({ node: 'n2' }).every((line) => line.node === 'n2'));
   const votes = filterBy({ kind: 'vote' });
-  assert.ok(votes.length > 0 && votes.every((line) => /[←→] vote /.test(describeTraceLine(line))));
+  assert.ok(votes.length > 0 && votes.every((line) => /[←→] vote /.test(describeTraceRecord(line))));
   const full = buildIndex();
-  const atEnd = new FoldHistory(full).at(full.committed.length - 1) ?? assert.fail();
+  const atEnd = new TaskStateReplayer(full).at(full.committed.length - 1) ?? assert.fail();
   const taskId = atEnd.state.tasks.keys().next().value ?? assert.fail();
   const about = filterBy({ task: taskId });
   assert.ok(about.length > 0 && about.length < lines.length / 2);
@@ -91,7 +91,7 @@ test('every trace line has a description and can be filtered by node, kind or ta
 
 test('the trace index handles corrupt entries and huge commit indexes without throwing or hanging', () => {
   const opened = new TraceIndex(header, { linesMax: 1_000_000, entriesMax: 1_000_000 });
-  const step = { ...lines.find((line): line is StepLine => line.what === 'step'), got: [], sent: [], wrote: [] };
+  const step = { ...lines.find((line): line is StepRecord => line.what === 'step'), got: [], sent: [], wrote: [] };
   const events = [null, [], [{}], [null], 'x', [{ type: 'TaskCreated', taskId: '1', definition: {}, nextAtMs: 0 }]];
   const wrote = [...events, [{ type: 'ExecutionsWithdrawn', taskId: '1', runs: null }]].map((entryEvents, at) => ({
     index: 1_000 + at,
@@ -103,13 +103,16 @@ test('the trace index handles corrupt entries and huge commit indexes without th
       pairs: at === 0 ? [null] : [{ requires: [], events: entryEvents, by: 'x' }],
     }),
   }));
-  opened.append([{ ...step, wrote, commit: 0 } as StepLine, { ...step, commit: 2_000 } as StepLine]);
-  const far = Array.from({ length: 2_000 }, (_, at): StepLine => ({ ...step, commit: at * 1e12 }) as StepLine);
+  opened.append([{ ...step, wrote, commit: 0 } as StepRecord, { ...step, commit: 2_000 } as StepRecord]);
+  const far = Array.from({ length: 2_000 }, (_, at): StepRecord => ({ ...step, commit: at * 1e12 }) as StepRecord);
   opened.append(far);
   assert.equal(opened.committed.length, wrote.length);
-  const history = new FoldHistory(opened);
+  const history = new TaskStateReplayer(opened);
   const problems = opened.committed.map((_, at) => history.at(at)?.folded.problem);
   assert.equal(problems.filter((problem) => problem?.includes('damaged')).length, 5, problems.join('; '));
   for (const type of ['__proto__', 'constructor', 'toString'])
-    assert.equal(describeTraceLine({ ...step, also: [{ type }] } as StepLine), describeTraceLine(step as StepLine));
+    assert.equal(
+      describeTraceRecord({ ...step, also: [{ type }] } as StepRecord),
+      describeTraceRecord(step as StepRecord),
+    );
 });

@@ -6,7 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
-import type { NatsAccess, NatsCredential } from '../../src/transport/nats-access.ts';
+import type { NatsConnectionConfig, NatsCredential } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import { until } from '../e2e/node-process.ts';
@@ -34,8 +34,8 @@ describe('NATS authentication', () => {
    */
   async function assertAuthentication(
     flags: readonly string[],
-    right: Partial<NatsAccess>,
-    wrong: Partial<NatsAccess>,
+    right: Partial<NatsConnectionConfig>,
+    wrong: Partial<NatsConnectionConfig>,
     secrets: readonly string[] = [],
   ): Promise<void> {
     const server = await startNatsServer({ flags });
@@ -44,7 +44,7 @@ describe('NATS authentication', () => {
       'nats://127.0.0.1',
       right.tls === undefined ? 'nats://127.0.0.1' : 'tls://localhost',
     );
-    const access: NatsAccess = { servers: [url], credential: { kind: 'none' }, tls: null, ...right };
+    const access: NatsConnectionConfig = { servers: [url], credential: { kind: 'none' }, tls: null, ...right };
     try {
       const first = await network.join('n1', { access });
       const second = await network.join('n2', { access });
@@ -69,7 +69,7 @@ describe('NATS authentication', () => {
       await server.kill('SIGKILL');
     }
   }
-  const withCredential = (credential: NatsCredential): Partial<NatsAccess> => ({ credential });
+  const withCredential = (credential: NatsCredential): Partial<NatsConnectionConfig> => ({ credential });
 
   test('nodes authenticate to NATS with a user and a password that has special characters', () => {
     const password = 'r!ght:p@ss/w%41rd"\\{$}é';

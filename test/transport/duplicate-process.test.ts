@@ -22,7 +22,7 @@ before(async () => {
 after(() => server.kill('SIGTERM'));
 
 describe('duplicate process detection', () => {
-  test('detection reports no duplicate without waiting for a timeout, even before the node has connected', async () => {
+  test('duplicate process detection returns without waiting for a timeout if there is no duplicate, even before NATS connects', async () => {
     const network = await openNatsNetwork(server);
     try {
       await network.join('n1');
@@ -32,7 +32,7 @@ describe('duplicate process detection', () => {
     }
   });
 
-  test('detection finds a running duplicate and notifies it, but ignores another instance of the node', async () => {
+  test('duplicate process detection finds and notifies a process with the same instance id, but ignores other instance ids', async () => {
     const network = await openNatsNetwork(server);
     try {
       const first = await network.join('n2');
@@ -80,7 +80,7 @@ describe('fencing of a process whose messages are stale because of a duplicate p
     ['with a later incarnation', 6],
     ['with the same incarnation, as from a copy of a stopped node', 7],
   ] as const) {
-    test(`a process is fenced by a duplicate ${label}`, async () => {
+    test(`a node process is fenced because of a second process with the same identity ${label}`, async () => {
       const network = await openNatsNetwork(server);
       try {
         const n1 = recordTransport(await network.join('n1'), N1);
@@ -106,7 +106,7 @@ describe('fencing of a process whose messages are stale because of a duplicate p
     });
   }
 
-  test('a message that is merely delivered twice does not fence its sender', async () => {
+  test('a message that NATS delivers twice is not mistaken for a duplicate process, so its sender is not fenced', async () => {
     const network = await openNatsNetwork(server);
     const wire = await connect({ servers: server.url });
     try {

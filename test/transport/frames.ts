@@ -1,7 +1,7 @@
 import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { EntryEncodingCache, packBatch } from '../../src/transport/batch-codec.ts';
 import { createFrameSigner, packFrame } from '../../src/transport/frame.ts';
-import { IncomingValidator } from '../../src/transport/incoming-messages.ts';
+import { IncomingMessageValidator } from '../../src/transport/incoming-messages.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
 
 /** Builds frames from n1 to n2, and the validator that checks them at n2. */
@@ -33,8 +33,8 @@ export function buildFrame(batch: PeerBatch, changes: Partial<FrameFields> = {})
 export const buildFrameWithHeader = (headerJson: string, blob = Buffer.alloc(0)): Buffer =>
   packFrame(SUBJECT, headerJson, [blob], createFrameSigner(null));
 
-export const createValidatorForN2 = (secret: string | null): IncomingValidator =>
-  new IncomingValidator({
+export const createValidatorForN2 = (secret: string | null): IncomingMessageValidator =>
+  new IncomingMessageValidator({
     names: { cluster: 'demo', group: 0, nodeId: 'n2' as NodeId },
     instance: 'i-n2' as InstanceId,
     clusterId: () => CLUSTER_ID,

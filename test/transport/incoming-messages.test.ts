@@ -40,7 +40,7 @@ describe('validation of incoming frames', () => {
     });
   }
 
-  test('a node of the first version, which has no fragment support, drops message fragments as garbled', () => {
+  test('a node without fragment support, as in the first release, drops message fragments as malformed', () => {
     const frame = buildFrame(BATCH);
     for (const fragment of fragmentFrame(frame, 1, 256))
       assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, fragment)), 'garbled');
@@ -62,7 +62,7 @@ describe('validation of incoming frames', () => {
       assert.equal(validateDiscovery(nodeId, instance), 'garbled');
   });
 
-  test('duplicate and out-of-order messages, and those from before a restart, are dropped as stale, per sending instance', () => {
+  test('the validator drops duplicate, out-of-order and pre-restart messages as stale, tracking each sending instance separately', () => {
     const validator = createValidatorForN2(null);
     const validateWith = (changes: Partial<FrameFields>): string =>
       causeOf(validator.validate(SUBJECT, buildFrame(BATCH, changes)));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 import type { MemberId } from '../../src/raft/types.ts';
-import { UNREAD_BYTES_MAX } from '../../src/transport/limits.ts';
+import { SEND_BUFFER_BYTES_MAX } from '../../src/transport/limits.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
 import { until } from '../e2e/node-process.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
@@ -136,7 +136,7 @@ describe('frames that cannot be sent', () => {
         assert.ok(sent < 100, 'no frame was dropped');
       }
       assert.deepEqual([n1.unreachable, first.counts().lost.unread], [[N2], 1]);
-      assert.ok((sent - 1) * 512 * 1_024 <= UNREAD_BYTES_MAX);
+      assert.ok((sent - 1) * 512 * 1_024 <= SEND_BUFFER_BYTES_MAX);
       process.kill(hung.pid, 'SIGCONT');
       // If that took seconds, the connection was closed in the meantime, and the unread frames are lost.
       await until(

@@ -7,7 +7,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
-import type { NatsAccess } from '../../src/transport/nats-access.ts';
+import type { NatsConnectionConfig } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
 import { until } from '../e2e/node-process.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
@@ -79,7 +79,7 @@ describe('NATS permissions that change at run time', () => {
       { user: n1, password: p }
       { user: n2, password: p, permissions: { publish: ${JSON.stringify(publish)}, subscribe: ${JSON.stringify(subscribe)} } }
     ] }`;
-  const access = (server: NatsServer, user: string): { readonly access: NatsAccess } => ({
+  const access = (server: NatsServer, user: string): { readonly access: NatsConnectionConfig } => ({
     access: { servers: [server.url], credential: { kind: 'user', user, password: 'p' }, tls: null },
   });
 

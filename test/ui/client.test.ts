@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createApiClient, toQueryString } from '../../src/ui/api/client.ts';
-import type { Problem } from '../../src/ui/api/problem.ts';
+import type { RequestProblem } from '../../src/ui/api/problem.ts';
 
 interface RecordedRequest {
   readonly url: string;
@@ -10,7 +10,7 @@ interface RecordedRequest {
 
 function clientOf(respond: () => Response | Promise<Response>, tokens: (string | null)[] = [null]) {
   const requests: RecordedRequest[] = [];
-  const onUnauthorized: Problem[] = [];
+  const onUnauthorized: RequestProblem[] = [];
   const client = createApiClient({
     base: 'http://node.example/scheduler/',
     token: () => (tokens.length > 1 ? (tokens.shift() ?? null) : (tokens[0] ?? null)),
@@ -97,7 +97,7 @@ describe('the dashboard API client', () => {
     assert.match(wrong.onUnauthorized[0]?.title ?? '', /was refused/);
   });
 
-  test('a 401 for a request sent before sign-in does not sign the user out', async () => {
+  test('a 401 response to a dashboard request that was sent before sign-in does not sign the user out', async () => {
     const { client, onUnauthorized } = clientOf(() => json(401, {}), [null, 'right']);
     await client.get('v1/tasks');
     assert.deepEqual(onUnauthorized, []);

@@ -6,9 +6,9 @@ import {
   describeFaultTolerance,
   formatLastContact,
   formatReplicationLag,
+  listUnresponsiveNodeIds,
   prependEvents,
   RECENT_EVENTS_MAX,
-  unresponsiveNodeIds,
 } from '../../src/ui/cluster/cluster-labels.ts';
 
 test('every event kind that a node emits has a label', () => {
@@ -70,7 +70,7 @@ describe('member status labels', () => {
     assert.equal(formatLastContact({ lag_ms: null, alive: false }), 'unknown');
     const member = (node_id: string, lag_ms: number | null, alive = false) => ({ node_id, lag_ms, alive });
     const members = [member('busy', 600), member('gone', 2_000), member('lost', null), member('here', null, true)];
-    assert.deepEqual(unresponsiveNodeIds(members), ['gone', 'lost']);
+    assert.deepEqual(listUnresponsiveNodeIds(members), ['gone', 'lost']);
   });
   test('the fault tolerance label counts how many more voters may fail', () => {
     const voter = (alive: boolean) => ({ kind: 'voter' as const, alive });

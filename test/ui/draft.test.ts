@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clearDrafts, loadDraft, rebaseDraft, saveDraft } from '../../src/ui/tasks/draft.ts';
 import { buildUpdateRequest, DEFAULT_TASK_FORM } from '../../src/ui/tasks/task-form.ts';
 
-test('rebasing a form draft onto a concurrent change keeps the user’s edits, adopts the other changes, and reports them', () => {
+test('when a task changes while it is being edited, the form keeps the user’s edits, and adopts and reports the other changes', () => {
   const before = { ...DEFAULT_TASK_FORM, name: 'report', schedule: '@daily', url: 'http://a' };
   const mine = { ...before, name: 'my report', url: 'http://mine' };
   const theirs = { ...before, schedule: '@hourly', url: 'http://theirs' };

@@ -27,7 +27,7 @@ function labelOf(...runs: readonly RecentRun[]): string | null {
   return found === null ? null : describeFailingRun(found, '2 min ago', { isPaused: false, isTargetDown: false });
 }
 
-test('a failing task’s label describes the failing run, not the earlier successful one', () => {
+test('a failing task’s label shows the current run’s last error, even if the previous run succeeded', () => {
   const second = { ...OPEN, state: 'attempting', attempts: 2 } as const;
   assert.equal(
     labelOf(run(2, { ...second, error: 'headers_timeout' }), SUCCEEDED),

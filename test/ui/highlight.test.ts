@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { TracedTasks } from '../../src/trace/traced-tasks.ts';
+import { TraceEntityStore } from '../../src/trace/traced-tasks.ts';
 import type { Debugger } from '../../src/ui/debug/debugger.ts';
 import { explainNoHighlight } from '../../src/ui/debug/highlight.ts';
 
@@ -10,10 +10,10 @@ const NODES = { source: 'sim', made: 'npm run sim -- --nodes --seed 3 --steps 10
 const LIVE = { source: 'live', made: 'xcron 0.1.0' } as const;
 const BEFORE = { folded: null, task: null };
 
-const known = new TracedTasks();
+const known = new TraceEntityStore();
 known.tasks.set('1' as TaskId, {} as never);
 known.older.add('7' as TaskId);
-const at = (state: TracedTasks, task: string | null): Pick<Debugger, 'folded' | 'task'> => ({
+const at = (state: TraceEntityStore, task: string | null): Pick<Debugger, 'folded' | 'task'> => ({
   folded: { state } as never,
   task,
 });
@@ -38,7 +38,7 @@ test('the debugger explains a missing attempt state in simulated and in live tra
 
 for (const [name, seen, why] of [
   ['before the first entry', BEFORE, /^There is no committed entry up to this point/],
-  ['when the trace has no tasks', at(new TracedTasks(), null), /^There are no tasks up to this point\./],
+  ['when the trace has no tasks', at(new TraceEntityStore(), null), /^There are no tasks up to this point\./],
   ['when the entry changes no task', at(known, null), /^This entry changes no task\. Select a task/],
   ['when the selected task is older than the trace', at(known, '7'), /^The selected task is older than this trace/],
   ['when the selected task does not exist', at(known, '9'), /^The selected task does not exist at this entry/],

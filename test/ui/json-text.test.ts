@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { jsonMemberText, prettyPrintJson } from '../../src/ui/api/json-text.ts';
+import { extractJsonMemberText, prettyPrintJson } from '../../src/ui/api/json-text.ts';
 
 describe('token-level JSON functions', () => {
-  test('jsonMemberText returns the exact source text of a nested member', () => {
+  test('extractJsonMemberText returns the exact source text of a nested member', () => {
     const body = '{ "2":1, "1": 1.0, "k":[ 289057701458138645, "}\\"" ], "k":4 }';
     const response = `{"name":"body\\":{","body":"not this","callback":{"headers":{"body":"nor this"},"body":${body}},"x":[1]}`;
-    assert.equal(jsonMemberText(response, ['callback', 'body']), body);
-    assert.equal(jsonMemberText(response, ['callback', 'none']), undefined);
-    assert.equal(jsonMemberText(response, ['none', 'body']), undefined);
+    assert.equal(extractJsonMemberText(response, ['callback', 'body']), body);
+    assert.equal(extractJsonMemberText(response, ['callback', 'none']), undefined);
+    assert.equal(extractJsonMemberText(response, ['none', 'body']), undefined);
     for (const value of ['null', '"a:b"', '-1e3', '[]', '{}'])
-      assert.equal(jsonMemberText(`{"callback": {"body" : ${value} } }`, ['callback', 'body']), value);
+      assert.equal(extractJsonMemberText(`{"callback": {"body" : ${value} } }`, ['callback', 'body']), value);
   });
 
   test('prettyPrintJson does not backtrack exponentially on an unterminated string', () => {
@@ -33,7 +33,7 @@ describe('token-level JSON functions', () => {
       fc.property(fc.json(), (text) => {
         const value = JSON.parse(text);
         assert.equal(prettyPrintJson(JSON.stringify(value)), JSON.stringify(value, null, 2));
-        assert.equal(jsonMemberText(`{"a":{"b":${text}}}`, ['a', 'b']), text);
+        assert.equal(extractJsonMemberText(`{"a":{"b":${text}}}`, ['a', 'b']), text);
       }),
     );
   });

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClusterResponse, MemberResponse, StatisticsResponse } from '../../src/ui/api/responses.ts';
-import { isLeaderless, lastActivityMsOf, nextLastKnownStatus } from '../../src/ui/components/last-known-status.ts';
+import { findLastActivityMs, isLeaderless, nextLastKnownStatus } from '../../src/ui/components/last-known-status.ts';
 
 const member = (nodeId: string, url: string | null) =>
   ({ node_id: nodeId, alive: true, http_url: url }) as MemberResponse;
 const clusterOf = (leaderId: string | null, ...members: MemberResponse[]) =>
   ({ node_id: 'n3', leader_id: leaderId, members }) as unknown as ClusterResponse;
 
-test('the dashboard’s last known cluster status keeps peer URLs and when there last was a leader, and ignores a short election', () => {
+test('the dashboard remembers peer URLs and when a leader was last seen, and does not report a short election as leaderless', () => {
   const led = nextLastKnownStatus(null, clusterOf('n1', member('n1', 'http://a/x/'), member('n3', 'http://c')), 1_000);
   assert.deepEqual(led.others, [{ nodeId: 'n1', url: 'http://a/x' }]);
   const election = nextLastKnownStatus(led, clusterOf(null, member('n1', null)), 5_000);
@@ -38,6 +38,6 @@ test('the time of the last activity comes from the latest non-empty statistics b
     succeeded: 0,
   });
   const stats = { since: '2027-01-01T02:00:00.000Z', buckets: [bucket(11, 0), bucket(12, 4), bucket(13, 0)] };
-  assert.equal(lastActivityMsOf(stats as unknown as StatisticsResponse), Date.parse('2027-01-01T03:12:00Z'));
-  assert.equal(lastActivityMsOf({ ...stats, buckets: [] } as unknown as StatisticsResponse), Date.parse(stats.since));
+  assert.equal(findLastActivityMs(stats as unknown as StatisticsResponse), Date.parse('2027-01-01T03:12:00Z'));
+  assert.equal(findLastActivityMs({ ...stats, buckets: [] } as unknown as StatisticsResponse), Date.parse(stats.since));
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { TraceHeader, TraceLine } from '../../src/trace/format.ts';
+import type { TraceHeader, TraceRecord } from '../../src/trace/format.ts';
 import { findNodeDowntimes, isDownAt } from '../../src/trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
@@ -16,7 +16,7 @@ const header: TraceHeader = {
   nodes: ['n1', 'n2'],
   made: 'by hand',
 };
-const note = (node: string, atMs: number): TraceLine => ({ what: 'note', line: atMs, atMs, node, kind: 'seen' });
+const note = (node: string, atMs: number): TraceRecord => ({ what: 'note', line: atMs, atMs, node, kind: 'seen' });
 
 interface Node {
   readonly answered?: boolean;
@@ -71,7 +71,7 @@ const buildIndex = (batches: readonly TraceBatch[]): TraceIndex => {
 const downtimes = (trace: TraceIndex, node: string) =>
   findNodeDowntimes(trace, node).map(({ kind, fromMs, toMs }) => [kind, fromMs, toMs]);
 
-test('the live trace marks all nodes as unobserved while the node that the browser is connected to is down', async (t) => {
+test('the live trace marks all nodes as unobserved while the node that serves the dashboard is down', async (t) => {
   const batches = await collectBatches(t, [
     response(1),
     UNREACHABLE,
@@ -87,7 +87,7 @@ test('the live trace marks all nodes as unobserved while the node that the brows
   assert.ok(trace.line((downtime.to ?? 0) + 1)?.what !== 'step', 'the gap precedes the first line after the recovery');
 });
 
-test('a saved trace still counts lines missed during a lost connection separately from lines dropped by sampling', async (t) => {
+test('a saved trace keeps separate counts of lines missed during a lost connection and lines dropped by sampling', async (t) => {
   const batches = await collectBatches(t, [response(1), UNREACHABLE, response(9, { skipped: 3 }, { skipped: 40 })]);
   const read = readTrace(
     writeTrace(
@@ -100,7 +100,7 @@ test('a saved trace still counts lines missed during a lost connection separatel
   assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines, trace.skipped], [['n1', 'n2'], 43, 0]);
 });
 
-test('a peer has no gap in the live trace if its lines arrive after the node that serves the trace recovers', async (t) => {
+test('when the node that serves the live trace recovers, a peer whose missed lines then arrive is shown without a gap', async (t) => {
   const batches = await collectBatches(t, [response(1), UNREACHABLE, response(9)]);
   const trace = buildIndex(batches);
   assert.deepEqual([[...trace.unseen.nodes], trace.unseen.lines], [['n1'], 0]);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StepLine, TraceLine } from '../../src/trace/format.ts';
+import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { Debugger } from '../../src/ui/debug/debugger.ts';
 import { computeHighlight } from '../../src/ui/debug/highlight.ts';
@@ -11,7 +11,7 @@ simulate({ seed: 16, steps: 1_000, traceLine: (line) => rows.push(JSON.stringify
 const { header, lines } = readTrace(`${rows.join('\n')}\n`);
 assert.ok(header !== null);
 
-function openDebugger(shown: readonly TraceLine[]): Debugger {
+function openDebugger(shown: readonly TraceRecord[]): Debugger {
   const debug = new Debugger(() => {});
   assert.ok(header !== null);
   debug.openFiles([{ name: 'trace.jsonl', text: writeTrace(header, shown) }]);
@@ -43,10 +43,10 @@ test('playback shows each role of an election and each committed entry once, in 
   );
 });
 
-test('the debugger plays a single-node election that is recorded in one trace line as three steps', () => {
+test('the debugger splits a single-node election, recorded in one trace line, into three playback steps', () => {
   const self = 'n1/i1';
   const follower = { role: 'follower', term: 0, vote: null, leader: null } as const;
-  const line: StepLine = {
+  const line: StepRecord = {
     ...{ what: 'step', line: 1, atMs: 1, node: 'n1', role: 'leader', term: 1, vote: self, leader: self },
     ...{ last: 1, commit: 1, applied: 0, before: { self, ...follower } },
     moves: [{ type: 'ELECTION_DUE' }, { type: 'PRE_VOTES_WON' }, { type: 'VOTES_WON' }],

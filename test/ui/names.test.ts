@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { escapeBidiOverrides, isolateBidi, taskLabel } from '../../src/ui/components/names.ts';
+import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../../src/ui/components/names.ts';
 import { formatCount, formatMilliseconds, pluralize } from '../../src/ui/components/numbers.ts';
 
 test('pluralize uses the singular only for a count of one', () => {
@@ -22,6 +22,6 @@ test('counts and milliseconds are formatted compactly', () => {
 
 test('a task label is prefixed with the task’s namespace', () => {
   const task = { id: '1', key: 'cleanup', name: null };
-  const labels = [null, undefined, 'mail'].map((namespace) => taskLabel({ ...task, namespace }));
+  const labels = [null, undefined, 'mail'].map((namespace) => formatTaskLabel({ ...task, namespace }));
   assert.deepEqual(labels, ['cleanup', 'cleanup', 'mail/cleanup']);
 });

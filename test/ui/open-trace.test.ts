@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StepLine, TraceHeader } from '../../src/trace/format.ts';
+import type { StepRecord, TraceHeader } from '../../src/trace/format.ts';
 import { writeTrace } from '../../src/trace/read-trace.ts';
 import { Debugger } from '../../src/ui/debug/debugger.ts';
 import { describeUnsavedWork, replacesPage } from '../../src/ui/debug/leave-warning.ts';
@@ -15,7 +15,7 @@ const HEADER: TraceHeader = {
   made: 'by hand',
 };
 const batchOf = (lines: TraceBatch['lines']): TraceBatch => ({ header: HEADER, lines });
-const step = (node: string, atMs: number, more: Partial<StepLine> = {}): StepLine => ({
+const step = (node: string, atMs: number, more: Partial<StepRecord> = {}): StepRecord => ({
   what: 'step',
   line: atMs,
   atMs,
@@ -29,7 +29,7 @@ const step = (node: string, atMs: number, more: Partial<StepLine> = {}): StepLin
   applied: 1,
   ...more,
 });
-const file = (name: string, header: Partial<TraceHeader>, lines: readonly StepLine[]) => ({
+const file = (name: string, header: Partial<TraceHeader>, lines: readonly StepRecord[]) => ({
   name,
   text: writeTrace({ ...HEADER, ...header }, lines),
 });

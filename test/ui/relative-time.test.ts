@@ -4,10 +4,10 @@ import {
   formatDuration,
   formatRelativeTime,
   formatStartTime,
-  nextRunFormatter,
+  getNextRunFormatter,
 } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
-import { startOfRange } from '../../src/ui/failed/time-ranges.ts';
+import { resolveRangeStart } from '../../src/ui/failed/time-ranges.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 for (const [offsetMs, expected] of [
@@ -28,7 +28,7 @@ for (const [offsetMs, expected] of [
 test('a due time that has passed while its run is blocked is shown as "waiting" instead of "now"', () => {
   const formatAll = (isSchedulingPaused: boolean, isTargetDown: boolean) =>
     [60_000, 999, 0, -61_000].map((offsetMs) =>
-      nextRunFormatter(isSchedulingPaused, isTargetDown)(NOW_MS + offsetMs, NOW_MS),
+      getNextRunFormatter(isSchedulingPaused, isTargetDown)(NOW_MS + offsetMs, NOW_MS),
     );
   const paused = 'waiting: all scheduling is paused';
   assert.deepEqual(formatAll(true, true), ['in 1 min', paused, paused, paused]);
@@ -61,12 +61,12 @@ const NOON_MS = Date.UTC(2027, 0, 1, 12);
 
 test('preset time ranges start at the expected time in the display time zone', () => {
   const none = { from: '' };
-  assert.equal(startOfRange({ ...none, since: 'hour' }, NOON_MS + 999), '2027-01-01T11:00:00.000Z');
-  assert.equal(startOfRange({ ...none, since: '' }, NOON_MS), '');
-  assert.equal(startOfRange({ since: '', from: 'x' }, NOON_MS), 'x');
-  const yesterday = new Date(startOfRange({ ...none, since: 'yesterday' }, NOON_MS));
+  assert.equal(resolveRangeStart({ ...none, since: 'hour' }, NOON_MS + 999), '2027-01-01T11:00:00.000Z');
+  assert.equal(resolveRangeStart({ ...none, since: '' }, NOON_MS), '');
+  assert.equal(resolveRangeStart({ since: '', from: 'x' }, NOON_MS), 'x');
+  const yesterday = new Date(resolveRangeStart({ ...none, since: 'yesterday' }, NOON_MS));
   assert.deepEqual([yesterday.getHours(), yesterday.getMinutes()], [0, 0]);
   setDisplayZone('utc');
-  assert.equal(startOfRange({ ...none, since: 'yesterday' }, NOON_MS), '2026-12-31T00:00:00.000Z');
+  assert.equal(resolveRangeStart({ ...none, since: 'yesterday' }, NOON_MS), '2026-12-31T00:00:00.000Z');
   setDisplayZone('local');
 });

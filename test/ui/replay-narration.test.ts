@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { StepLine, TracedMessage, TraceLine, TransitionLine } from '../../src/trace/format.ts';
+import type { StepRecord, TracedMessage, TraceRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
-import { timeRangeOfRun } from '../../src/ui/debug/historical-trace.ts';
+import { computeRunTimeRange } from '../../src/ui/debug/historical-trace.ts';
 import { parseReplayLink, replayUrl } from '../../src/ui/debug/replay-link.ts';
 import { narrateReplay } from '../../src/ui/debug/replay-narration.ts';
 import { describeNodeRole } from '../../src/ui/sandbox/node-labels.ts';
 
 /** Tests the narration of a real cluster's elections from the traces that its nodes have retained. */
 
-type Role = Pick<StepLine, 'role' | 'term' | 'vote' | 'leader'>;
+type Role = Pick<StepRecord, 'role' | 'term' | 'vote' | 'leader'>;
 
 const follows = (leader: string | null, term: number, vote: string | null = null): Role => ({
   ...{ role: 'follower', term, vote },
@@ -18,11 +18,11 @@ const follows = (leader: string | null, term: number, vote: string | null = null
 const message = (kind: string, peer: string, says: TracedMessage['says'] = {}): TracedMessage => ({
   ...{ kind, peer, term: 2, says },
 });
-const step = (atMs: number, node: string, from: Role, to: Role, more: Partial<StepLine> = {}): StepLine => ({
+const step = (atMs: number, node: string, from: Role, to: Role, more: Partial<StepRecord> = {}): StepRecord => ({
   ...{ what: 'step', line: atMs, atMs, node, last: 9, commit: 9, applied: 9, ...to },
   ...{ before: { self: `${node}/i1`, ...from }, moves: [], ...more },
 });
-const started = (atMs: number, node: string): TransitionLine => ({
+const started = (atMs: number, node: string): TransitionRecord => ({
   ...{ what: 'move', line: 1, atMs, node, machine: 'node', of: node },
   ...{ event: 'xstate.init', from: 'booting', to: 'booting' },
 });
@@ -32,7 +32,7 @@ const candidate: Role = { role: 'candidate', term: 2, vote: 'n3/i1', leader: nul
 const leads: Role = { role: 'leader', term: 2, vote: 'n3/i1', leader: 'n3/i1' };
 
 /** The leader n1 was killed, so its own trace lines are lost. */
-const KILLED: readonly TraceLine[] = [
+const KILLED: readonly TraceRecord[] = [
   step(100, 'n3', follows('n1', 1), follows('n1', 1), { also: [{ type: 'absent', peer: 'n1/i1' }] }),
   step(110, 'n3', follows('n1', 1), preCandidate, { sent: [message('pre-vote', 'n1'), message('pre-vote', 'n2')] }),
   step(120, 'n2', follows('n1', 1), follows('n1', 1), {
@@ -55,7 +55,7 @@ const KILLED: readonly TraceLine[] = [
 describe('the narration of an election', () => {
   const { moments, arrows } = narrateReplay(['n3', 'n1', 'n2'], KILLED);
 
-  test('the narration names the failed leader, the candidate, the voter and the new leader', () => {
+  test('the replay’s narration of a failover names the failed leader, the candidate, the voter and the new leader', () => {
     const sentences = moments.map(({ sentence }) => sentence);
     const patterns = [
       /^At this time, n1 leads\.$/,
@@ -71,7 +71,7 @@ describe('the narration of an election', () => {
     for (const [at, pattern] of patterns.entries()) assert.match(sentences[at] ?? '', pattern);
   });
 
-  test('the replay shows a node whose own trace is lost in the state that its peers observed', () => {
+  test('if a node’s own trace is lost, the replay shows that node in the state that its peers observed', () => {
     const first = moments.map(
       ({ nodes }) => `${nodes[0]?.node} ${nodes[0] === undefined ? '' : describeNodeRole(nodes[0])}`,
     );
@@ -144,8 +144,8 @@ describe('replay links', () => {
     const run = { scheduled_at: '2026-07-01T08:00:00Z', created_at: '2026-07-01T07:59:59Z', ended_at: null };
     const nowMs = Date.parse('2026-07-01T08:01:00Z');
     const span = { fromMs: Date.parse('2026-07-01T07:59:57Z'), toMs: nowMs + 2_000 };
-    assert.deepEqual(timeRangeOfRun(run, nowMs), span);
-    const ended = timeRangeOfRun({ ...run, ended_at: '2026-07-01T08:00:10Z' }, nowMs);
+    assert.deepEqual(computeRunTimeRange(run, nowMs), span);
+    const ended = computeRunTimeRange({ ...run, ended_at: '2026-07-01T08:00:10Z' }, nowMs);
     assert.equal(ended.toMs, Date.parse('2026-07-01T08:00:12Z'));
   });
 

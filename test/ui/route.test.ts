@@ -72,7 +72,7 @@ describe('dashboard routes', () => {
   });
 });
 
-test('two keys form one shortcut only if they are pressed in quick succession', () => {
+test('two key presses form one keyboard shortcut only if they occur in quick succession', () => {
   const read = createShortcutMatcher();
   assert.equal(read('g', 0), null);
   assert.equal(read('t', 500)?.url, '#/tasks');

@@ -4,7 +4,7 @@ import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
 import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
-import { describeHistoryRecord, describeMissedRuns, isMissed } from '../../src/ui/tasks/history-labels.ts';
+import { describeHistoryRecord, describeMissedRuns, isMissedRunsRecord } from '../../src/ui/tasks/history-labels.ts';
 import {
   buildBackfillRequest,
   buildRunRequest,
@@ -13,13 +13,13 @@ import {
 } from '../../src/ui/tasks/manual-runs.ts';
 import {
   attemptDurationMs,
+  createNextAttemptFormatter,
   describeAttempt,
   describeAttemptError,
   describeLatestRun,
-  excerptTitle,
   formatElapsed,
+  formatExcerptTitle,
   getRetryAdvice,
-  nextAttemptFormatter,
   startDelayMs,
 } from '../../src/ui/tasks/run-labels.ts';
 
@@ -63,17 +63,17 @@ describe('attempt result labels', () => {
 
   test('an overdue retry is shown as waiting for its target only after a target failure', () => {
     const nextOf = (changes: Partial<Attempt>, atMs: number): string =>
-      nextAttemptFormatter({ ...ATTEMPT, ...changes })(atMs, 10_000);
+      createNextAttemptFormatter({ ...ATTEMPT, ...changes })(atMs, 10_000);
     assert.equal(nextOf({ status: 502 }, 5_000), 'as soon as its target answers');
     assert.equal(nextOf({ status: null, error: 'connect_refused' }, 5_000), 'as soon as its target answers');
     assert.equal(nextOf({ status: 502 }, 15_000), 'in 5 s');
     assert.equal(nextOf({ status: 500 }, 5_000), '5 s ago');
   });
 
-  test('the title of a response excerpt depends on the status', () => {
-    assert.equal(excerptTitle({ status: 503 }), 'What the target answered');
-    assert.equal(excerptTitle({ status: null }), 'Details');
-    assert.equal(excerptTitle({ status: 200 }), 'What the target said');
+  test('the dashboard’s heading for a response excerpt depends on the HTTP status', () => {
+    assert.equal(formatExcerptTitle({ status: 503 }), 'What the target answered');
+    assert.equal(formatExcerptTitle({ status: null }), 'Details');
+    assert.equal(formatExcerptTitle({ status: 200 }), 'What the target said');
   });
 
   test('an attempt’s duration and start delay are computed from its timestamps', () => {
@@ -103,7 +103,7 @@ test('task history records have labels, and missed due times are flagged', () =>
     describeHistoryRecord({ ...record('TaskUpdated'), ...change }),
     'Changed: max runs, schedule (was 0 9 * * *)',
   );
-  assert.deepEqual([record('TaskPaused'), record('DueTimesSkipped')].map(isMissed), [false, true]);
+  assert.deepEqual([record('TaskPaused'), record('DueTimesSkipped')].map(isMissedRunsRecord), [false, true]);
 });
 
 describe('manual runs and backfills', () => {

@@ -35,7 +35,7 @@ function playToEnd(hash: string): Sandbox {
 const narrationOf = ({ moments }: Sandbox): string => moments.map(({ sentence }) => sentence).join('\n');
 
 describe('sandbox scenarios', () => {
-  test('a scenario link reproduces the exact trace, however the scenario was played', () => {
+  test('a sandbox scenario link reproduces the same trace, regardless of how the scenario was originally played back', () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const { sandbox, link } = playRandomScenario(seed);
       const replayed = new ScenarioPlayer(link, VERSION);
@@ -46,7 +46,7 @@ describe('sandbox scenarios', () => {
     }
   });
 
-  test('a different action time or seed produces a different trace', () => {
+  test('a sandbox scenario produces a different trace if its seed or the time of an action changes', () => {
     const linesOf = (seed: number, atUs: number) =>
       playToEnd(encodeScenarioLink({ seed, actions: [{ atUs, what: 'stop', node: 0 }] }, VERSION)).lines;
     assert.deepEqual(linesOf(1, 200_000), linesOf(1, 200_000));
@@ -150,7 +150,7 @@ describe('scenario links', () => {
     ['#%E0%A4%A', 0, /no story/],
     ['#seed=7', 0, /unknown version/],
   ] as const) {
-    test(`the link ${hash.slice(0, 50)} is played as far as it parses, with a warning`, () => {
+    test(`the sandbox plays the valid prefix of the malformed scenario link ${hash.slice(0, 50)}, and shows a warning`, () => {
       const { sandbox, problem } = new ScenarioPlayer(hash, VERSION);
       assert.equal(sandbox.scenario.actions.length, kept);
       assert.match(`${problem?.title} ${problem?.detail}`, why);

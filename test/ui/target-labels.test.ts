@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Target } from '../../src/ui/api/responses.ts';
-import { describeOutage, formatDownTargetsTitle, targetName } from '../../src/ui/cluster/target-labels.ts';
+import { describeOutage, formatDownTargetsTitle, formatTargetName } from '../../src/ui/cluster/target-labels.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 
 const DOWN: Target = {
@@ -17,7 +17,7 @@ test('a down target’s label gives the start and the reason of the outage', (t)
   t.after(() => setDisplayZone('local'));
   setDisplayZone('utc');
   const nowMs = Date.UTC(2027, 0, 1, 1);
-  assert.equal(targetName(DOWN), 'api.example/billing/*');
+  assert.equal(formatTargetName(DOWN), 'api.example/billing/*');
   assert.equal(describeOutage(DOWN, nowMs), 'has not answered since 00:48 (502)');
   const refused = { ...DOWN, reason: 'connect_refused' };
   assert.equal(describeOutage(refused, nowMs), 'has not answered since 00:48 (the connection was refused)');

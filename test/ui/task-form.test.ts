@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { serializeDuration } from '../../src/duration.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
-import { DEFAULT_RETRY, DEFAULT_TIMEOUT_MS } from '../../src/tasks/limits.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskWithBody } from '../../src/ui/api/responses.ts';
 import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
 import {
@@ -122,8 +122,12 @@ describe('the task form’s create request', () => {
 
   test('the task form’s retry and timeout defaults match the node’s defaults', () => {
     const { attempts, backoff, backoffMax, timeout } = DEFAULT_TASK_FORM;
-    const defaults = [DEFAULT_RETRY.backoffMs, DEFAULT_RETRY.backoffMaxMs, DEFAULT_TIMEOUT_MS].map(serializeDuration);
-    assert.deepEqual([Number(attempts), backoff, backoffMax, timeout], [DEFAULT_RETRY.attempts, ...defaults]);
+    const defaults = [
+      DEFAULT_RETRY_POLICY.backoffMs,
+      DEFAULT_RETRY_POLICY.backoffMaxMs,
+      DEFAULT_ATTEMPT_TIMEOUT_MS,
+    ].map(serializeDuration);
+    assert.deepEqual([Number(attempts), backoff, backoffMax, timeout], [DEFAULT_RETRY_POLICY.attempts, ...defaults]);
   });
 
   test('a callback body that is not JSON is sent as a string', () => {

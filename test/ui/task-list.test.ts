@@ -23,7 +23,7 @@ describe('the task list reloads for a new task that matches its filter', () => {
     assert.equal(matchesNewTask({ ...none, tag: 'billing' }, notification), false);
     assert.equal(matchesNewTask({ ...none, tag: 'xcron:notice' }, notification), true);
   });
-  test('a nameless task does not match a name filter, and other event kinds never match', () => {
+  test('the task list’s live filter matches no unnamed task by name, and no event other than a task creation', () => {
     assert.equal(matchesNewTask({ ...none, name: 'x' }, { id: '1', kind: 'TaskCreated', name: null }), false);
     assert.equal(matchesNewTask(none, { id: '1', kind: 'TaskPaused' }), false);
   });

@@ -1,14 +1,14 @@
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatNamespaceFlag,
   openClient,
   printFailure,
-  printTargetNode,
+  printSelectedNode,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { taskPath } from '../client/task-requests.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import { readTextFileWithLimit } from '../read-text-file.ts';
-import { toPrintable } from '../terminal.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { diffTaskFields } from './diff.ts';
 import { type AppliedChange, printApplyErrors, printApplyOutcome } from './outcome.ts';
 import {
@@ -18,7 +18,7 @@ import {
   findTasksInOtherNamespaces,
   sendTaskBatches,
 } from './remote-state.ts';
-import { type FileTask, parseTaskFile } from './task-files.ts';
+import { parseTaskFile, type TaskFileEntry } from './task-files.ts';
 
 export interface ApplyOptions extends ServerOptions {
   readonly set?: string;
@@ -44,15 +44,15 @@ export async function applyTaskFiles(
   const { dryRun: isDryRun = false, prune: isPruning = false, keepForeign: keepsForeign = false } = options;
   const { tasks, namespace, sets, problems } = await readFiles(files, options);
   const client = openClient({ ...options, namespace }, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   if (problems.length > 0) return printApplyErrors(problems, options, terminal);
   if (isPruning && sets.size === 0) {
     terminal.err(
       'xcron: --prune cancels tasks that are no longer in their set, so it needs a set: pass --set NAME, or add "set" to the file',
     );
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   }
-  printTargetNode(terminal, client);
+  printSelectedNode(terminal, client);
 
   const dryRunResult = await sendTaskBatches(client, tasks, { dryRun: true, terminal });
   if (!dryRunResult.ok) return printFailure(terminal, dryRunResult);
@@ -88,8 +88,8 @@ export async function applyTaskFiles(
   if (!isDryRun) {
     for (const { from, to } of renamed) {
       const body = JSON.stringify({ key: to.task.key });
-      const response = await client.send({ method: 'PATCH', path: taskPath(from.id), body });
-      if (!response.ok) return printFailure(terminal, response, `task ${toPrintable(from.key)}`);
+      const response = await client.send({ method: 'PATCH', path: buildTaskPath(from.id), body });
+      if (!response.ok) return printFailure(terminal, response, `task ${escapeControlCharacters(from.key)}`);
     }
     const applyResult = await sendTaskBatches(
       client,
@@ -103,8 +103,8 @@ export async function applyTaskFiles(
       return printApplyErrors(applyResult.refusals, options, terminal, outcome);
     }
     for (const { id } of toCancel) {
-      const response = await client.send({ method: 'DELETE', path: taskPath(id) });
-      if (!response.ok) return printFailure(terminal, response, `task ${toPrintable(id)}`);
+      const response = await client.send({ method: 'DELETE', path: buildTaskPath(id) });
+      if (!response.ok) return printFailure(terminal, response, `task ${escapeControlCharacters(id)}`);
     }
   }
   const withNewKey = renamed.map(({ from, to }) => ({ ...to, result: 'changed', changed: [`key (was ${from.key})`] }));
@@ -120,18 +120,18 @@ export async function applyTaskFiles(
     elsewhere: elsewhere.tasks,
   };
   printApplyOutcome(outcome, options, terminal);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 interface LoadedTaskFiles {
-  readonly tasks: readonly FileTask[];
+  readonly tasks: readonly TaskFileEntry[];
   readonly namespace: string | null;
   readonly sets: ReadonlySet<string>;
   readonly problems: readonly string[];
 }
 
 async function readFiles(files: readonly string[], { set, namespace = null }: ApplyOptions): Promise<LoadedTaskFiles> {
-  const tasks = new Map<string, FileTask>();
+  const tasks = new Map<string, TaskFileEntry>();
   const sets = new Set<string>();
   const problems: string[] = [];
   const namespaces = new Map<string | null, string>(namespace === null ? [] : [[namespace, '--namespace']]);
@@ -147,7 +147,7 @@ async function readFiles(files: readonly string[], { set, namespace = null }: Ap
       continue;
     }
     const fileNamespace = read.value.namespace ?? namespace;
-    const name = file === '-' ? 'standard input' : toPrintable(file);
+    const name = file === '-' ? 'standard input' : escapeControlCharacters(file);
     if (!namespaces.has(fileNamespace)) namespaces.set(fileNamespace, name);
     // An empty file usually means that the program that generates it failed. With --prune, it would cancel every task
     // of the set.
@@ -160,7 +160,7 @@ async function readFiles(files: readonly string[], { set, namespace = null }: Ap
       const other = tasks.get(task.key);
       if (other !== undefined)
         problems.push(
-          `${task.locate('/key')}: the key "${toPrintable(task.key)}" is also used at ${other.locate('/key')}`,
+          `${task.locate('/key')}: the key "${escapeControlCharacters(task.key)}" is also used at ${other.locate('/key')}`,
         );
       tasks.set(task.key, task);
     }

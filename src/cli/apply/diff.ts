@@ -1,7 +1,7 @@
-import { rawJsonAt } from '../../http/requests/json-body.ts';
+import { extractRawJson } from '../../http/requests/json-body.ts';
 import { minifyJson } from '../../tasks/callback-text.ts';
 import { TASK_FIELD_DEFAULTS } from './export.ts';
-import { isJsonObject, type JsonFields } from './task-files.ts';
+import { isJsonObject, type JsonObject } from './task-files.ts';
 
 /** The current value of a field on the node, and its value after the change. */
 export interface FieldDiff {
@@ -41,16 +41,16 @@ function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<st
     else if (Array.isArray(value)) values.set(path, value.toSorted().join(', ') || NONE);
     else if (value !== null) values.set(path, String(value));
   };
-  const task = JSON.parse(json) as JsonFields;
+  const task = JSON.parse(json) as JsonObject;
   const { body: _, ...request } = isJsonObject(task.callback) ? task.callback : {};
-  const withDefaults: JsonFields = {
+  const withDefaults: JsonObject = {
     ...TASK_FIELD_DEFAULTS,
     ...task,
     retry: { ...(TASK_FIELD_DEFAULTS.retry as object), ...(task.retry as object | undefined) },
     callback: { method: TASK_FIELD_DEFAULTS.method, ...request },
   };
   for (const field of changed) add(field, withDefaults[field] ?? null);
-  const body = rawJsonAt(json, ['callback', 'body']);
+  const body = extractRawJson(json, ['callback', 'body']);
   if (body !== null && changed.includes('callback')) values.set('callback.body', minifyJson(body));
   return values;
 }

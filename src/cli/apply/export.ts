@@ -1,16 +1,16 @@
 import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
 import { serializeDuration } from '../../duration.ts';
-import { rawJsonAt } from '../../http/requests/json-body.ts';
+import { extractRawJson } from '../../http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { DEFAULT_RETRY } from '../../tasks/limits.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { tagOfSet } from '../client/sets.ts';
+import { formatSetTag } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask } from '../client/task-requests.ts';
-import { getField, getText } from '../client/task-responses.ts';
-import { formatNameList, toPrintable } from '../terminal.ts';
-import { isJsonObject, type JsonFields, parseTaskFile } from './task-files.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { escapeControlCharacters, formatNameList } from '../terminal.ts';
+import { isJsonObject, type JsonObject, parseTaskFile } from './task-files.ts';
 
 export interface ExportOptions extends ServerOptions {
   readonly set?: string;
@@ -26,21 +26,21 @@ export async function exportTasks(options: ExportOptions, context: CommandContex
   const { terminal } = context;
   const { set, format } = options;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
-  const tag = set === undefined ? options.tag : tagOfSet(set);
+  if (client === null) return EXIT_CODES.usage;
+  const tag = set === undefined ? options.tag : formatSetTag(set);
   const tasks: ExportedTask[] = [];
   const otherNamespaces = new Set<string>();
   let unkeyed = 0;
   for (const state of ACTIVE_TASK_STATES) {
     const collect = (task: unknown, json: () => string): void => {
-      if (getText(task, 'key') === '') unkeyed += 1;
-      else tasks.push(toExportedTask(task, rawJsonAt(json(), ['callback', 'body']), set ?? null));
+      if (getStringField(task, 'key') === '') unkeyed += 1;
+      else tasks.push(toExportedTask(task, extractRawJson(json(), ['callback', 'body']), set ?? null));
     };
     const failure = await forEachTask(
       client,
       { tag, state },
       collect,
-      (task) => void otherNamespaces.add(getText(task, 'namespace')),
+      (task) => void otherNamespaces.add(getStringField(task, 'namespace')),
     );
     if (failure !== null) return printFailure(terminal, failure);
   }
@@ -52,19 +52,19 @@ export async function exportTasks(options: ExportOptions, context: CommandContex
     terminal.err(`${unkeyed} tasks were skipped because they have no key: "xcron task update ID --key KEY" sets one`);
   if (otherNamespaces.size > 0)
     terminal.err(
-      `tasks in these namespaces were skipped: ${formatNameList([...otherNamespaces].sort().map(toPrintable))}. "xcron export --namespace NAME" exports one namespace`,
+      `tasks in these namespaces were skipped: ${formatNameList([...otherNamespaces].sort().map(escapeControlCharacters))}. "xcron export --namespace NAME" exports one namespace`,
     );
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 /** The file formats that `xcron export` writes and `xcron apply` reads. */
-export const FILE_FORMATS = ['yaml', 'json', 'toml'] as const;
-type FileFormat = (typeof FILE_FORMATS)[number];
+export const TASK_FILE_FORMATS = ['yaml', 'json', 'toml'] as const;
+type FileFormat = (typeof TASK_FILE_FORMATS)[number];
 
 interface ExportedTask {
   readonly key: string;
   /** The fields of a create request, excluding fields with default values and the callback body. */
-  readonly fields: JsonFields & { readonly callback: JsonFields };
+  readonly fields: JsonObject & { readonly callback: JsonObject };
   /** The callback body as JSON text, exactly as the node stores it, or null if there is no body. */
   readonly body: string | null;
 }
@@ -76,7 +76,7 @@ const READ_ONLY_FIELDS = [
   ...['created_at', 'updated_at', 'finished_at'],
 ];
 
-export const TASK_FIELD_DEFAULTS: JsonFields = {
+export const TASK_FIELD_DEFAULTS: JsonObject = {
   name: null,
   tags: [],
   timezone: null,
@@ -85,27 +85,27 @@ export const TASK_FIELD_DEFAULTS: JsonFields = {
   method: 'POST',
   headers: {},
   retry: {
-    attempts: DEFAULT_RETRY.attempts,
-    backoff: serializeDuration(DEFAULT_RETRY.backoffMs),
-    backoff_max: serializeDuration(DEFAULT_RETRY.backoffMaxMs),
+    attempts: DEFAULT_RETRY_POLICY.attempts,
+    backoff: serializeDuration(DEFAULT_RETRY_POLICY.backoffMs),
+    backoff_max: serializeDuration(DEFAULT_RETRY_POLICY.backoffMaxMs),
   },
 };
 
 function toExportedTask(response: unknown, body: string | null, set: string | null): ExportedTask {
   const { key: _, callback, tags, ...rest } = isJsonObject(response) ? response : {};
   const { body: __, ...request } = isJsonObject(callback) ? callback : {};
-  const exportedTags = Array.isArray(tags) ? tags.filter((tag) => set === null || tag !== tagOfSet(set)) : [];
+  const exportedTags = Array.isArray(tags) ? tags.filter((tag) => set === null || tag !== formatSetTag(set)) : [];
   const writableFields = Object.entries(rest).filter(([name]) => !READ_ONLY_FIELDS.includes(name));
-  const key = getText(response, 'key');
+  const key = getStringField(response, 'key');
   const fields = { key, ...omitDefaults({ ...Object.fromEntries(writableFields), tags: exportedTags }) };
   return { key, fields: { ...fields, callback: omitDefaults(request) }, body };
 }
 
-const omitDefaults = (fields: JsonFields): JsonFields =>
+const omitDefaults = (fields: JsonObject): JsonObject =>
   Object.fromEntries(
     Object.entries(fields).filter(
       ([name, value]) =>
-        value !== null && JSON.stringify(value) !== JSON.stringify(getField(TASK_FIELD_DEFAULTS, name)),
+        value !== null && JSON.stringify(value) !== JSON.stringify(getJsonField(TASK_FIELD_DEFAULTS, name)),
     ),
   );
 
@@ -127,7 +127,7 @@ function roundTripBody(body: string, format: FileFormat): string | null {
   const sample = { key: 'any', fields: { key: 'any', callback: { url: '' } }, body };
   try {
     const read = parseTaskFile(`.${format}`, formatTaskFile([sample], {}, format), null);
-    return read.ok ? rawJsonAt(read.value.tasks[0]?.json ?? '', ['callback', 'body']) : null;
+    return read.ok ? extractRawJson(read.value.tasks[0]?.json ?? '', ['callback', 'body']) : null;
   } catch {
     // TOML cannot represent an array that contains null.
     return null;
@@ -135,7 +135,7 @@ function roundTripBody(body: string, format: FileFormat): string | null {
 }
 
 /** Serializes a task file. `top` contains the top-level fields other than `tasks`. */
-function formatTaskFile(tasks: readonly ExportedTask[], top: JsonFields, format: FileFormat): string {
+function formatTaskFile(tasks: readonly ExportedTask[], top: JsonObject, format: FileFormat): string {
   if (format === 'json') {
     const head = Object.entries(top).map(([name, value]) => `  "${name}": ${toPrintableJson(value)},\n`);
     const entries = tasks.map((task) => `    ${formatJsonTask(task)}`).join(',\n');

@@ -1,5 +1,5 @@
-import { getField } from '../client/task-responses.ts';
-import { toPrintable, truncateText } from '../terminal.ts';
+import { getJsonField } from '../client/task-responses.ts';
+import { escapeControlCharacters, truncateText } from '../terminal.ts';
 
 const SHOWN_CHARS_MAX = 200;
 
@@ -8,9 +8,9 @@ const SHOWN_CHARS_MAX = 200;
  * if the value is not a manifest.
  */
 export function describeKubernetesManifest(manifest: unknown): string | null {
-  const kind = getField(manifest, 'kind');
-  if (typeof getField(manifest, 'apiVersion') !== 'string' || typeof kind !== 'string') return null;
+  const kind = getJsonField(manifest, 'kind');
+  if (typeof getJsonField(manifest, 'apiVersion') !== 'string' || typeof kind !== 'string') return null;
   return kind === 'CronJob'
     ? 'this is a Kubernetes CronJob: "xcron task import" converts it to a task'
-    : `this is a Kubernetes ${toPrintable(truncateText(kind, SHOWN_CHARS_MAX))}, not a task: remove it from the file`;
+    : `this is a Kubernetes ${escapeControlCharacters(truncateText(kind, SHOWN_CHARS_MAX))}, not a task: remove it from the file`;
 }

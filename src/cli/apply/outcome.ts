@@ -1,12 +1,12 @@
-import { EXIT, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
-import { tagOfSet } from '../client/sets.ts';
-import { formatNameList, formatTable, type Terminal, toPrintable } from '../terminal.ts';
+import { formatSetTag } from '../client/sets.ts';
+import { escapeControlCharacters, formatNameList, formatTable, type Terminal } from '../terminal.ts';
 import type { FieldDiff } from './diff.ts';
-import type { RemoteTask, TaskChange } from './remote-state.ts';
-import { type FileTask, findPastEndTime } from './task-files.ts';
+import type { RemoteTask, TaskApplyResult } from './remote-state.ts';
+import { findPastEndTime, type TaskFileEntry } from './task-files.ts';
 
-export interface AppliedChange extends TaskChange {
+export interface AppliedChange extends TaskApplyResult {
   /**
    * The set that previously owned the task, or null if the task belonged to no set. Undefined if the task had no other
    * owner.
@@ -23,7 +23,7 @@ interface ApplyOutcome {
   readonly changes: readonly AppliedChange[];
   readonly unchanged: number;
   /** The unchanged tasks that finished long ago and are no longer retained. */
-  readonly over: readonly FileTask[];
+  readonly over: readonly TaskFileEntry[];
   readonly cancelled: readonly RemoteTask[];
   /** Tasks that belong to the sets but are not in the files. They keep running. */
   readonly unlisted: readonly RemoteTask[];
@@ -47,7 +47,7 @@ export function printApplyErrors(
   for (const problem of problems.slice(0, PRINTED_LINES_MAX)) terminal.err(problem);
   if (problems.length > PRINTED_LINES_MAX) terminal.err(`… and ${problems.length - PRINTED_LINES_MAX} more`);
   terminal.err(`xcron: ${outcome}`);
-  return EXIT.refused;
+  return EXIT_CODES.refused;
 }
 
 export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions, terminal: Terminal): void {
@@ -62,7 +62,7 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
     // Printing the end time reveals a mistyped year in the file.
     ...over.map(
       (task) =>
-        `${'over'.padEnd(RESULT_CHARS)}  ${toPrintable(task.key)}  ${findPastEndTime(task) ?? 'all runs have finished'}`,
+        `${'over'.padEnd(RESULT_CHARS)}  ${escapeControlCharacters(task.key)}  ${findPastEndTime(task) ?? 'all runs have finished'}`,
     ),
   ];
   for (const line of lines.slice(0, PRINTED_LINES_MAX)) terminal.out(line);
@@ -85,26 +85,28 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
     );
   if (elsewhere.length > 0)
     terminal.err(
-      `xcron: the set also has these tasks in another namespace or in none, and they keep running: ${formatNameList(elsewhere.map(({ id, key }) => toPrintable(`${key} (${id})`)))}. If the tasks have moved, "xcron task cancel ID…" cancels the old ones`,
+      `xcron: the set also has these tasks in another namespace or in none, and they keep running: ${formatNameList(elsewhere.map(({ id, key }) => escapeControlCharacters(`${key} (${id})`)))}. If the tasks have moved, "xcron task cancel ID…" cancels the old ones`,
     );
   for (const [owner = null, taken] of Map.groupBy(changes.filter(isTakenOver), (change) => change.owner)) {
-    const keys = taken.map(({ task }) => toPrintable(task.key));
+    const keys = taken.map(({ task }) => escapeControlCharacters(task.key));
     terminal.err(
       owner === null
         ? `xcron: these tasks belonged to no set, and an application may register them: ${formatNameList(keys)}. --keep-foreign skips such tasks`
-        : `xcron: these tasks belonged to the set "${toPrintable(owner)}": ${formatNameList(keys)}. --keep-foreign skips such tasks. If the set was renamed, "xcron task cancel --tag ${toPrintable(tagOfSet(owner))}${formatNamespaceFlag(outcome)}" cancels its remaining tasks`,
+        : `xcron: these tasks belonged to the set "${escapeControlCharacters(owner)}": ${formatNameList(keys)}. --keep-foreign skips such tasks. If the set was renamed, "xcron task cancel --tag ${escapeControlCharacters(formatSetTag(owner))}${formatNamespaceFlag(outcome)}" cancels its remaining tasks`,
     );
   }
 }
 
 const RESULT_CHARS = 'cancelled'.length;
-const displayName = ({ id, key }: RemoteTask): string => toPrintable(key === '' ? `task ${id}` : key);
+const displayName = ({ id, key }: RemoteTask): string => escapeControlCharacters(key === '' ? `task ${id}` : key);
 
 function formatChange({ task, result, changed, owner, fields = [] }: AppliedChange): readonly string[] {
   const ownerSuffix =
-    owner === undefined ? '' : `  (from ${owner === null ? 'no set' : `the set "${toPrintable(owner)}"`})`;
-  const line = `${result.padEnd(RESULT_CHARS)}  ${toPrintable(task.key)}  ${changed.map(toPrintable).join(', ')}`;
-  const [first = [], ...rest] = fields.map(({ field, before, after }) => [field, before, '→', after].map(toPrintable));
+    owner === undefined ? '' : `  (from ${owner === null ? 'no set' : `the set "${escapeControlCharacters(owner)}"`})`;
+  const line = `${result.padEnd(RESULT_CHARS)}  ${escapeControlCharacters(task.key)}  ${changed.map(escapeControlCharacters).join(', ')}`;
+  const [first = [], ...rest] = fields.map(({ field, before, after }) =>
+    [field, before, '→', after].map(escapeControlCharacters),
+  );
   const rows = first.length === 0 ? [] : formatTable(first, rest);
   return [`${line.trimEnd()}${ownerSuffix}`, ...rows.map((row) => `${' '.repeat(RESULT_CHARS + 4)}${row}`)];
 }

@@ -1,9 +1,9 @@
 import { type ApiClient, type ApiFailure, createApiClient } from '../client/api-client.ts';
-import { setsOf, tagOfSet } from '../client/sets.ts';
+import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
-import { getField, getText, readPage } from '../client/task-responses.ts';
-import { showProgress, type Terminal, toPrintable } from '../terminal.ts';
-import type { FileTask } from './task-files.ts';
+import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { escapeControlCharacters, showProgress, type Terminal } from '../terminal.ts';
+import type { TaskFileEntry } from './task-files.ts';
 
 /** A scheduled or paused task that exists on the node. */
 export interface RemoteTask {
@@ -31,8 +31,8 @@ export async function fetchRemoteState(
   const present = new Map<string, string>();
   for (const set of sets)
     for (const state of ACTIVE_TASK_STATES) {
-      const failure = await forEachTask(client, { tag: tagOfSet(set), state }, (task, json) => {
-        const key = getText(task, 'key');
+      const failure = await forEachTask(client, { tag: formatSetTag(set), state }, (task, json) => {
+        const key = getStringField(task, 'key');
         if (wanted.has(key)) present.set(key, json());
         if (!keys.has(key)) unlisted.push(toRemoteTask(task));
       });
@@ -52,28 +52,28 @@ export async function fetchRemoteState(
  */
 export async function findTasksInOtherNamespaces(
   client: ApiClient,
-  created: readonly TaskChange[],
+  created: readonly TaskApplyResult[],
   sets: ReadonlySet<string>,
 ): Promise<{ readonly ok: true; readonly tasks: readonly RemoteTask[] } | ApiFailure> {
   const keys = new Set(created.map(({ task }) => task.key));
   const tasks: RemoteTask[] = [];
   const collect = (task: unknown): void => {
-    if (keys.has(getText(task, 'key')) && getText(task, 'namespace') !== (client.namespace ?? ''))
+    if (keys.has(getStringField(task, 'key')) && getStringField(task, 'namespace') !== (client.namespace ?? ''))
       tasks.push(toRemoteTask(task));
   };
   const unscopedClient = createApiClient({ ...client, namespace: null });
   for (const set of keys.size === 0 ? [] : sets)
     for (const state of ACTIVE_TASK_STATES) {
-      const failure = await forEachTask(unscopedClient, { tag: tagOfSet(set), state }, collect, collect);
+      const failure = await forEachTask(unscopedClient, { tag: formatSetTag(set), state }, collect, collect);
       if (failure !== null) return failure;
     }
   return { ok: true, tasks };
 }
 
 const toRemoteTask = (task: unknown): RemoteTask => ({
-  id: getText(task, 'id'),
-  key: getText(task, 'key'),
-  url: getText(getField(task, 'callback'), 'url'),
+  id: getStringField(task, 'id'),
+  key: getStringField(task, 'key'),
+  url: getStringField(getJsonField(task, 'callback'), 'url'),
 });
 
 /**
@@ -82,18 +82,18 @@ const toRemoteTask = (task: unknown): RemoteTask => ({
  * Returns undefined if the task has no other owner.
  */
 export function findOwningSet(
-  task: FileTask,
+  task: TaskFileEntry,
   presentJson: string,
   sets: ReadonlySet<string>,
 ): string | null | undefined {
-  const [fileSets, remoteSets] = [setsOf(JSON.parse(task.json)), setsOf(JSON.parse(presentJson))];
+  const [fileSets, remoteSets] = [getTaskSetNames(JSON.parse(task.json)), getTaskSetNames(JSON.parse(presentJson))];
   if (remoteSets.some((set) => sets.has(set) || fileSets.includes(set))) return undefined;
   return remoteSets[0] ?? (fileSets.length === 0 ? undefined : null);
 }
 
 interface RenamedTask {
   readonly from: RemoteTask;
-  readonly to: TaskChange;
+  readonly to: TaskApplyResult;
 }
 
 /**
@@ -110,7 +110,7 @@ const RENAME_CANDIDATES_MAX = 100;
  */
 export async function detectRenamedTasks(
   client: ApiClient,
-  created: readonly TaskChange[],
+  created: readonly TaskApplyResult[],
   unlisted: readonly RemoteTask[],
   terminal: Terminal,
 ): Promise<{ readonly ok: true; readonly renamed: readonly RenamedTask[] } | ApiFailure> {
@@ -133,8 +133,8 @@ export async function detectRenamedTasks(
 }
 
 /** The result of applying one task, or the predicted result in a dry run. */
-export interface TaskChange {
-  readonly task: FileTask;
+export interface TaskApplyResult {
+  readonly task: TaskFileEntry;
   readonly result: string;
   /** Names of the fields that differ. */
   readonly changed: readonly string[];
@@ -144,7 +144,7 @@ export interface TaskChange {
 
 interface BulkSendResult {
   readonly ok: true;
-  readonly changes: readonly TaskChange[];
+  readonly changes: readonly TaskApplyResult[];
   /** One line per validation error, with its location in the file. */
   readonly refusals: readonly string[];
 }
@@ -161,10 +161,10 @@ const BATCH_BYTES_MAX = 1_024 * 1_024;
  */
 export async function sendTaskBatches(
   client: ApiClient,
-  tasks: readonly FileTask[],
+  tasks: readonly TaskFileEntry[],
   { dryRun, terminal }: { readonly dryRun: boolean; readonly terminal: Terminal },
 ): Promise<BulkSendResult | ApiFailure> {
-  const changes: TaskChange[] = [];
+  const changes: TaskApplyResult[] = [];
   const refusals: string[] = [];
   const label = dryRun ? 'tasks compared' : 'tasks applied';
   const stopProgress = showProgress(terminal, () => ({
@@ -180,14 +180,14 @@ export async function sendTaskBatches(
       const { items } = readPage(response.json);
       for (const [at, task] of batch.entries()) {
         const item = items[at];
-        const result = getText(item, 'result');
-        if (result === 'refused') refusals.push(...formatTaskErrors(task, getField(item, 'error')));
+        const result = getStringField(item, 'result');
+        if (result === 'refused') refusals.push(...formatTaskErrors(task, getJsonField(item, 'error')));
         else
           changes.push({
             task,
             result,
-            changed: toStringArray(getField(item, 'changed')),
-            isPurged: getField(item, 'over') === true,
+            changed: toStringArray(getJsonField(item, 'changed')),
+            isPurged: getJsonField(item, 'over') === true,
           });
       }
     }
@@ -197,8 +197,8 @@ export async function sendTaskBatches(
   return { ok: true, changes, refusals };
 }
 
-function* splitIntoBatches(tasks: readonly FileTask[]): Generator<readonly FileTask[]> {
-  let batch: FileTask[] = [];
+function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {
+  let batch: TaskFileEntry[] = [];
   let bytes = 0;
   for (const task of tasks) {
     const taskBytes = Buffer.byteLength(task.json);
@@ -217,14 +217,16 @@ function* splitIntoBatches(tasks: readonly FileTask[]): Generator<readonly FileT
  * Formats the validation errors of a task. The node identifies an invalid field by a JSON Pointer, which is mapped to a
  * line of the file.
  */
-function formatTaskErrors(task: FileTask, error: unknown): string[] {
-  const reported = getField(error, 'errors');
+function formatTaskErrors(task: TaskFileEntry, error: unknown): string[] {
+  const reported = getJsonField(error, 'errors');
   const errors =
-    Array.isArray(reported) && reported.length > 0 ? reported : [{ path: '', message: getText(error, 'detail') }];
+    Array.isArray(reported) && reported.length > 0
+      ? reported
+      : [{ path: '', message: getStringField(error, 'detail') }];
   return errors.map((one) => {
-    const path = getText(one, 'path');
+    const path = getStringField(one, 'path');
     const field = path.slice(1).replaceAll('/', '.');
-    return `${task.locate(path)}: ${field === '' ? '' : `${toPrintable(field)}: `}${toPrintable(getText(one, 'message'))}`;
+    return `${task.locate(path)}: ${field === '' ? '' : `${escapeControlCharacters(field)}: `}${escapeControlCharacters(getStringField(one, 'message'))}`;
   });
 }
 

@@ -8,15 +8,15 @@ import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
 import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
-import { tagOfSet } from '../client/sets.ts';
-import { normalizeToml, tomlErrorHint } from '../did-you-mean.ts';
-import { toPrintable } from '../terminal.ts';
+import { formatSetTag } from '../client/sets.ts';
+import { normalizeToml, suggestTomlFix } from '../did-you-mean.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { describeJsonError, documentToValue, parseYamlText } from '../yaml-parser.ts';
 import { describeKubernetesManifest } from './kubernetes.ts';
 import { stripCodeFences } from './pasted-yaml.ts';
 
 /** A task read from a task file, ready to be sent to the node. */
-export interface FileTask {
+export interface TaskFileEntry {
   readonly key: string;
   /** The body of the create request, as JSON text. */
   readonly json: string;
@@ -33,7 +33,7 @@ interface TaskFile {
   readonly namespace: string | null;
   /** The set that the tasks belong to, or null if they belong to no set. */
   readonly set: string | null;
-  readonly tasks: readonly FileTask[];
+  readonly tasks: readonly TaskFileEntry[];
 }
 
 const TOP_FIELDS = ['namespace', 'set', 'defaults', 'tasks'];
@@ -49,7 +49,7 @@ export function parseTaskFile(
   givenSet: string | null,
 ): Result<TaskFile, readonly string[]> {
   const text = stripCodeFences(source);
-  const name = file === '-' ? 'standard input' : toPrintable(file);
+  const name = file === '-' ? 'standard input' : escapeControlCharacters(file);
   const undecoded = text.indexOf(UNDECODABLE_MARKER);
   if (undecoded >= 0) {
     const line = text.slice(0, undecoded).split('\n').length;
@@ -59,7 +59,8 @@ export function parseTaskFile(
   if (!parsed.ok) return refused([parsed.error]);
   const { namespace = null, set = null, defaults = {}, ...unknown } = parsed.value.top;
   const problems = Object.keys(unknown).map(
-    (field) => `${name}: "${toPrintable(field)}" is not a known top-level field; allowed: ${TOP_FIELDS.join(', ')}`,
+    (field) =>
+      `${name}: "${escapeControlCharacters(field)}" is not a known top-level field; allowed: ${TOP_FIELDS.join(', ')}`,
   );
   for (const [field, value] of Object.entries({ namespace, set }))
     if (value !== null && typeof value !== 'string') problems.push(`${name}: "${field}" must be a string`);
@@ -68,7 +69,7 @@ export function parseTaskFile(
     problems.push(`${name}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
   if (!isJsonObject(defaults)) problems.push(`${name}: "defaults" must be an object with task fields`);
   const effectiveSet = givenSet ?? (typeof set === 'string' ? set : null);
-  const tasks: FileTask[] = [];
+  const tasks: TaskFileEntry[] = [];
   for (const task of parsed.value.tasks.flatMap(expandKubernetesList)) {
     const prepared = prepareTask(name, task, isJsonObject(defaults) ? defaults : {}, effectiveSet);
     if (prepared.ok) tasks.push(prepared.value);
@@ -94,9 +95,9 @@ function detectFormat(file: string, text: string): keyof typeof PARSERS {
 function prepareTask(
   name: string,
   { value, bodyText, lineOf }: ParsedTask,
-  defaults: JsonFields,
+  defaults: JsonObject,
   set: string | null,
-): Result<FileTask, string> {
+): Result<TaskFileEntry, string> {
   const locate = (pointer = '') => `${name}:${lineOf(pointer.split('/').slice(1))}`;
   if (!isJsonObject(value))
     return refused(`${locate()}: a task must be an object with fields such as "key", "schedule" and "callback"`);
@@ -110,7 +111,7 @@ function prepareTask(
     );
   if (typeof fields.schedule === 'string' && isRelativeSchedule(tokenize(normalizeScheduleText(fields.schedule))))
     return refused(
-      `${locate('/schedule')}: "${toPrintable(fields.schedule)}" is relative to the current time, but a file is applied repeatedly: use a timestamp such as 2027-03-14T07:00:00Z`,
+      `${locate('/schedule')}: "${escapeControlCharacters(fields.schedule)}" is relative to the current time, but a file is applied repeatedly: use a timestamp such as 2027-03-14T07:00:00Z`,
     );
   const body = bodyJsonOf(value, fields) ?? bodyText;
   const syntaxError = body === null || body === bodyText ? null : describeJsonError(body);
@@ -118,7 +119,7 @@ function prepareTask(
     return refused(`${locate('/callback/body_json')}: callback.body_json must be JSON: ${syntaxError.message}`);
   const { tags = [] } = fields;
   const tagged =
-    set !== null && Array.isArray(tags) ? { ...fields, tags: [...new Set([...tags, tagOfSet(set)])] } : fields;
+    set !== null && Array.isArray(tags) ? { ...fields, tags: [...new Set([...tags, formatSetTag(set)])] } : fields;
   const withKey = (other: string) => serializeTask({ ...tagged, key: other }, body);
   const { callback } = fields;
   const url = isJsonObject(callback) && typeof callback.url === 'string' ? callback.url : '';
@@ -128,8 +129,8 @@ function prepareTask(
 /**
  * Returns the instant after which a task has no more runs, or null if the task has no end or the end is in the future.
  */
-export function findPastEndTime({ json }: FileTask): string | null {
-  const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as JsonFields;
+export function findPastEndTime({ json }: TaskFileEntry): string | null {
+  const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as JsonObject;
   const parsed = parseSchedule(String(schedule), { timezone: String(timezone), dst: 'once', nowMs: 0, seed: '' });
   const lastMs = parsed.ok && parsed.value.kind === 'once' ? parsed.value.atMs : Date.parse(String(endsAt));
   return lastMs < Date.now() ? new Date(lastMs).toISOString() : null;
@@ -139,7 +140,7 @@ export function findPastEndTime({ json }: FileTask): string | null {
  * Merges the defaults into a task. `callback`, its headers and `retry` are merged field by field, so a file can specify
  * the target or a header once for all tasks.
  */
-function mergeDefaults(defaults: JsonFields, task: JsonFields): JsonFields {
+function mergeDefaults(defaults: JsonObject, task: JsonObject): JsonObject {
   const all: Record<string, unknown> = { ...defaults };
   for (const [field, value] of Object.entries(task)) {
     const common = all[field];
@@ -152,7 +153,7 @@ function mergeDefaults(defaults: JsonFields, task: JsonFields): JsonFields {
  * Returns `body_json`, which holds a body that the file format cannot represent. A `body` on the task itself takes
  * precedence.
  */
-function bodyJsonOf({ callback: own }: JsonFields, { callback }: JsonFields): string | null {
+function bodyJsonOf({ callback: own }: JsonObject, { callback }: JsonObject): string | null {
   const json = isJsonObject(callback) && !(isJsonObject(own) && 'body' in own) ? callback.body_json : undefined;
   return json === undefined ? null : String(json);
 }
@@ -161,7 +162,7 @@ function bodyJsonOf({ callback: own }: JsonFields, { callback }: JsonFields): st
  * Serializes a task as a create request. A body that is written as JSON is sent verbatim, so that `1.0` and long
  * numbers are preserved.
  */
-function serializeTask(fields: JsonFields, bodyText: string | null): string {
+function serializeTask(fields: JsonObject, bodyText: string | null): string {
   const { callback, schedule, ...rest } = fields;
   // A file may give a Unix timestamp as a number, but the API expects a string.
   const isNumber = typeof schedule === 'number' || typeof schedule === 'bigint';
@@ -185,15 +186,15 @@ const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
 const stringifyWithBigInt = (value: unknown): string =>
   JSON.stringify(value, (_, inner: unknown) => (typeof inner === 'bigint' ? rawJSON(String(inner)) : inner));
 
-export type JsonFields = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
-export const isJsonObject = (value: unknown): value is JsonFields =>
+export const isJsonObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** The parsed content of a task file, independent of the file format. */
 interface ParsedFile {
   /** The top-level fields other than `tasks`, such as `set` and `defaults`. */
-  readonly top: JsonFields;
+  readonly top: JsonObject;
   readonly tasks: readonly ParsedTask[];
 }
 
@@ -226,7 +227,7 @@ function parseTomlFile(name: string, text: string): Result<ParsedFile, string> {
     if (!(error instanceof TomlError))
       return refused(`${name}: ${error instanceof Error ? error.message : String(error)}`);
     const [message = ''] = error.message.split('\n');
-    return refused(`${name}:${error.line}: ${message}${tomlErrorHint(lines[error.line - 1] ?? '')}`);
+    return refused(`${name}:${error.line}: ${message}${suggestTomlFix(lines[error.line - 1] ?? '')}`);
   }
   const { tasks = [], ...top } = convertDatesToStrings(table) as Record<string, unknown>;
   if (!Array.isArray(tasks)) return refused(`${name}: put each task under a [[tasks]] header`);
@@ -278,7 +279,7 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
   const read = parseYamlText(source, { intAsBigInt: true });
   if (!read.ok) return refused(`${name}:${read.error.line}: ${read.error.message}`);
   const { documents, text, lineAt } = read.value;
-  let top: JsonFields | null = null;
+  let top: JsonObject | null = null;
   const tasks: ParsedTask[] = [];
   const addTask = (node: unknown, value: unknown): void => {
     tasks.push({ value, bodyText: bodyTextOf(node, text), lineOf: (path) => lineAt(node, path) });
@@ -292,7 +293,7 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
     const list = isMap(root) && root.has('tasks') ? root.get('tasks', true) : root;
     const values = isJsonObject(value.value) && list !== root ? value.value.tasks : value.value;
     if (list !== root) {
-      const own = omitTasks(value.value as JsonFields);
+      const own = omitTasks(value.value as JsonObject);
       if (top !== null && !isDeepStrictEqual(top, own))
         return refused(
           `${name}:${lineAt(root)}: the top-level fields other than "tasks" differ from the previous document: use a separate file for each`,
@@ -306,7 +307,7 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
   return ok({ top: top ?? {}, tasks });
 }
 
-const omitTasks = ({ tasks: _, ...rest }: JsonFields): JsonFields => rest;
+const omitTasks = ({ tasks: _, ...rest }: JsonObject): JsonObject => rest;
 
 /**
  * Returns the source text of the callback body, or null if it is not written as JSON. In that case the body is

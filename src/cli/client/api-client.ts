@@ -1,10 +1,10 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createNodePool, parseNodeUrls } from '../../client/node-pool.ts';
-import { namespacedPath } from '../../http/namespaces.ts';
+import { addNamespaceToPath } from '../../http/namespaces.ts';
 import { tryParseJson } from '../../try-parse-json.ts';
-import { EXIT, type ExitCode } from '../action.ts';
-import { toPrintable } from '../terminal.ts';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 
 /**
  * The HTTP client of the CLI. It fails over between nodes when that is safe, and maps every failure to an exit code
@@ -59,7 +59,7 @@ export interface ApiRequest {
 export interface ApiClient extends ClientOptions {
   send(request: ApiRequest): Promise<ApiResponse>;
   /** Opens a streaming GET response. Reading the body throws if the connection breaks. */
-  open(path: string, signal: AbortSignal): Promise<OpenedStream>;
+  open(path: string, signal: AbortSignal): Promise<OpenStreamResult>;
 }
 
 interface ClientOptions {
@@ -70,9 +70,9 @@ interface ClientOptions {
   readonly namespace: string | null;
 }
 
-export type OpenedStream = { readonly ok: true; readonly body: AsyncIterable<Uint8Array> } | ApiFailure;
+export type OpenStreamResult = { readonly ok: true; readonly body: AsyncIterable<Uint8Array> } | ApiFailure;
 
-export const DEFAULT_SERVER = 'http://127.0.0.1:8000';
+export const DEFAULT_SERVER_URL = 'http://127.0.0.1:8000';
 /** Longer than the node's own write deadline, so that the node's response arrives before this timeout. */
 const REQUEST_TIMEOUT_MS = 30_000;
 /** Three heartbeat intervals of an event stream. A stream that is idle for longer is considered dead. */
@@ -85,7 +85,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
   const nodes = createNodePool(servers);
   let current = servers[0] ?? '';
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
-  const toNamespacedPath = (path: string): string => (namespace === null ? path : namespacedPath(namespace, path));
+  const toNamespacedPath = (path: string): string => (namespace === null ? path : addNamespaceToPath(namespace, path));
   const explainMissingRoute = (result: ApiResponse, path: string, server: string): ApiResponse =>
     result.ok || result.code !== 'route_not_found' || toNamespacedPath(path) === path
       ? result
@@ -166,7 +166,10 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
           server,
         );
         return result.ok
-          ? createFailure(EXIT.unavailable, `the server at ${server} does not provide an event stream; ${SERVER_HINT}`)
+          ? createFailure(
+              EXIT_CODES.unavailable,
+              `the server at ${server} does not provide an event stream; ${SERVER_HINT}`,
+            )
           : result;
       } catch (error) {
         return toConnectionFailure(server, false, error);
@@ -183,11 +186,11 @@ const isIdempotentRequest = ({ method, headers = {} }: ApiRequest): boolean =>
 
 /** Whether the request may be sent to another node: either it was not executed, or it is idempotent. */
 const canFailOver = ({ exit }: ApiFailure, isIdempotent: boolean): boolean =>
-  exit === EXIT.unavailable || (exit === EXIT.unknown && isIdempotent);
+  exit === EXIT_CODES.unavailable || (exit === EXIT_CODES.unknown && isIdempotent);
 
 /** Ranks failures to choose the one to report if all nodes fail: first an unknown outcome, then a retryable failure. */
 const failurePriority = ({ exit, retryAfterMs }: ApiFailure): number =>
-  exit === EXIT.unknown ? 2 : retryAfterMs !== null ? 1 : 0;
+  exit === EXIT_CODES.unknown ? 2 : retryAfterMs !== null ? 1 : 0;
 
 async function readBodyWithLimit(body: AsyncIterable<Buffer>): Promise<string> {
   const decoder = new TextDecoder();
@@ -217,26 +220,26 @@ function interpretResponse(
     // A proxy in front of the node may report that the node is down in its own error format.
     if (status === 502 || status === 503)
       return createFailure(
-        EXIT.unavailable,
+        EXIT_CODES.unavailable,
         `${server} responded with ${status}: no node is reachable behind this proxy`,
       );
     if (status === 504 && isWrite)
-      return createFailure(EXIT.unknown, formatUnknownOutcome(`${server} responded with 504`));
+      return createFailure(EXIT_CODES.unknown, formatUnknownOutcome(`${server} responded with 504`));
     return createFailure(
-      EXIT.unavailable,
+      EXIT_CODES.unavailable,
       `the server at ${server} (status ${status}) is not an xcron node; ${SERVER_HINT}`,
     );
   }
   const message = formatProblem(problem);
   if (status === 401) {
-    return { ...createFailure(EXIT.refused, `${message}\n${TOKEN_HINT}`), affectsAllRequests: true };
+    return { ...createFailure(EXIT_CODES.refused, `${message}\n${TOKEN_HINT}`), affectsAllRequests: true };
   }
-  if (status === 403) return { ...createFailure(EXIT.refused, message), affectsAllRequests: true };
-  if (status === 503) return createFailure(EXIT.unavailable, message, retryAfterMs(response));
-  if (status === 504) return createFailure(EXIT.unknown, isWrite ? formatUnknownOutcome(message) : message, 0);
-  if (status >= 500) return createFailure(isWrite ? EXIT.unknown : EXIT.unavailable, message);
+  if (status === 403) return { ...createFailure(EXIT_CODES.refused, message), affectsAllRequests: true };
+  if (status === 503) return createFailure(EXIT_CODES.unavailable, message, retryAfterMs(response));
+  if (status === 504) return createFailure(EXIT_CODES.unknown, isWrite ? formatUnknownOutcome(message) : message, 0);
+  if (status >= 500) return createFailure(isWrite ? EXIT_CODES.unknown : EXIT_CODES.unavailable, message);
   return {
-    ...createFailure(EXIT.refused, message, status === 429 ? retryAfterMs(response) : null),
+    ...createFailure(EXIT_CODES.refused, message, status === 429 ? retryAfterMs(response) : null),
     code: problem.code,
   };
 }
@@ -305,10 +308,13 @@ function connectionFailure({ server, servers }: RequestedServers, isWrite: boole
   const hint = connectionHint(code, server);
   if (CONNECT_ERROR_CODES.has(code) || CERTIFICATE_ERROR_CODE.test(code) || !isWrite) {
     const advice = hint === '' ? `G${SERVER_HINT.slice(1)}` : `${hint}, or ${SERVER_HINT}`;
-    return createFailure(EXIT.unavailable, `no node is reachable at ${servers.join(' or ')} (${reason}). ${advice}.`);
+    return createFailure(
+      EXIT_CODES.unavailable,
+      `no node is reachable at ${servers.join(' or ')} (${reason}). ${advice}.`,
+    );
   }
   const message = `${server} did not respond (${reason}).${hint === '' ? '' : ` ${hint}.`}`;
-  return { ...createFailure(EXIT.unknown, formatUnknownOutcome(message)), retryAfterMs: 0 };
+  return { ...createFailure(EXIT_CODES.unknown, formatUnknownOutcome(message)), retryAfterMs: 0 };
 }
 
 function causeOf(error: unknown): { readonly code: string; readonly reason: string } {
@@ -344,10 +350,12 @@ const isRecord = (value: unknown): value is Record<string, unknown> =>
 
 /** Formats a problem as its detail followed by one line per invalid field, without repeating a message. */
 function formatProblem({ title, detail, errors }: ProblemDetails): string {
-  const fieldErrors = errors.map((error) => `${formatJsonPointer(error.path)}${toPrintable(error.message)}`);
+  const fieldErrors = errors.map(
+    (error) => `${formatJsonPointer(error.path)}${escapeControlCharacters(error.message)}`,
+  );
   const isDetailRedundant = errors.length > 0 && errors.every((error) => detail.includes(error.message));
   if (isDetailRedundant && errors.length === 1) return fieldErrors.join('');
-  const summary = toPrintable(isDetailRedundant || detail === '' ? title : detail);
+  const summary = escapeControlCharacters(isDetailRedundant || detail === '' ? title : detail);
   return [summary, ...fieldErrors.map((line) => `  ${line}`)].join('\n');
 }
 
@@ -359,7 +367,7 @@ function formatJsonPointer(path: string): string {
     .slice(1)
     .map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~'));
   const segments = tokens.map((token, position) =>
-    /^\d+$/.test(token) ? `[${token}]` : `${position === 0 ? '' : '.'}${toPrintable(token)}`,
+    /^\d+$/.test(token) ? `[${token}]` : `${position === 0 ? '' : '.'}${escapeControlCharacters(token)}`,
   );
   return `${segments.join('')}: `;
 }
@@ -392,8 +400,8 @@ export async function sendWithRetries(
   for (let attempt = 1; ; attempt += 1) {
     const response = await client.send(request);
     if (response.ok || response.retryAfterMs === null || attempt === ATTEMPTS_MAX) return { response, mayHaveExecuted };
-    if (response.exit === EXIT.unknown && !isIdempotent) return { response, mayHaveExecuted: true };
-    mayHaveExecuted ||= response.exit === EXIT.unknown;
+    if (response.exit === EXIT_CODES.unknown && !isIdempotent) return { response, mayHaveExecuted: true };
+    mayHaveExecuted ||= response.exit === EXIT_CODES.unknown;
     await delay(Math.min(RETRY_AFTER_MS_MAX, Math.max(response.retryAfterMs, INITIAL_BACKOFF_MS * 2 ** (attempt - 1))));
   }
 }

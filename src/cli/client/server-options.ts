@@ -3,10 +3,10 @@ import { type Command, Option } from 'commander';
 import { parseNodeUrls } from '../../client/node-pool.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { decodeText } from '../../text-encoding.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
-import { type Terminal, toPrintable } from '../terminal.ts';
-import { type ApiClient, type ApiFailure, createApiClient, DEFAULT_SERVER } from './api-client.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import { type ApiClient, type ApiFailure, createApiClient, DEFAULT_SERVER_URL } from './api-client.ts';
 
 export interface ServerOptions {
   readonly server?: string;
@@ -23,7 +23,7 @@ export function addServerOptions(command: Command): Command {
     .addOption(
       new Option(
         '--server <URL>',
-        `URL of the node, or a comma-separated list of URLs (XCRON_SERVER; default ${DEFAULT_SERVER})`,
+        `URL of the node, or a comma-separated list of URLs (XCRON_SERVER; default ${DEFAULT_SERVER_URL})`,
       ),
     )
     .addOption(new Option('--api-token-file <FILE>', 'file that holds the API token (or XCRON_API_TOKEN)'));
@@ -43,7 +43,7 @@ export const formatNamespaceFlag = ({ namespace }: Pick<ApiClient, 'namespace'>)
  * Prints the node and namespace in use, because an environment variable may select different ones than the user
  * expects.
  */
-export const printTargetNode = (terminal: Terminal, { server, namespace }: ApiClient): void =>
+export const printSelectedNode = (terminal: Terminal, { server, namespace }: ApiClient): void =>
   terminal.err(`xcron: using node ${server}${namespace === null ? '' : `, namespace ${namespace}`}`);
 
 function isPlainUrl(text: string): boolean {
@@ -58,21 +58,23 @@ function isPlainUrl(text: string): boolean {
  */
 export function openClient(options: ServerOptions, { terminal, environment }: CommandContext): ApiClient | null {
   const given = options.server ?? (environment.XCRON_SERVER || undefined);
-  const server = given ?? DEFAULT_SERVER;
+  const server = given ?? DEFAULT_SERVER_URL;
   const source = options.server === undefined ? 'XCRON_SERVER' : '--server';
   const invalidUrl = parseNodeUrls(server).find((one) => !isPlainUrl(one));
   if (invalidUrl !== undefined) {
     // The part before an @ may contain a password (invariant I11).
-    const shown = invalidUrl.includes('@') ? '(not shown)' : `"${toPrintable(invalidUrl)}"`;
+    const shown = invalidUrl.includes('@') ? '(not shown)' : `"${escapeControlCharacters(invalidUrl)}"`;
     terminal.err(
-      `xcron: ${source} is ${shown}; allowed: a URL such as ${DEFAULT_SERVER}, without user, query or fragment`,
+      `xcron: ${source} is ${shown}; allowed: a URL such as ${DEFAULT_SERVER_URL}, without user, query or fragment`,
     );
     return null;
   }
   const namespace = options.namespace === null ? environment.XCRON_NAMESPACE || null : (options.namespace ?? null);
   if (namespace !== null && !isNamespace(namespace)) {
     const namespaceSource = options.namespace === null ? 'XCRON_NAMESPACE' : '--namespace';
-    terminal.err(`xcron: ${namespaceSource} is "${toPrintable(namespace)}", but ${NAMESPACE_FORMAT_MESSAGE}`);
+    terminal.err(
+      `xcron: ${namespaceSource} is "${escapeControlCharacters(namespace)}", but ${NAMESPACE_FORMAT_MESSAGE}`,
+    );
     return null;
   }
   const token = readToken(options, environment);
@@ -92,8 +94,10 @@ function warnAboutIgnoredVariables(
   hasNoServer: boolean,
   hasNoToken: boolean,
 ): void {
-  if (hasNoServer && XCRON_URL && XCRON_URL !== DEFAULT_SERVER)
-    terminal.err(`xcron: XCRON_URL is set, but commands read XCRON_SERVER: this command connects to ${DEFAULT_SERVER}`);
+  if (hasNoServer && XCRON_URL && XCRON_URL !== DEFAULT_SERVER_URL)
+    terminal.err(
+      `xcron: XCRON_URL is set, but commands read XCRON_SERVER: this command connects to ${DEFAULT_SERVER_URL}`,
+    );
   if (hasNoToken && XCRON_TOKEN)
     terminal.err('xcron: XCRON_TOKEN is set, but commands read XCRON_API_TOKEN: this command sends no token');
 }
@@ -107,11 +111,11 @@ function readToken(options: ServerOptions, environment: CommandContext['environm
     if (text === null) return { problem: null, value: null };
     const token = SETTINGS.apiToken.read(text);
     if (token !== null) return { problem: null, value: token };
-    const source = file ? toPrintable(file) : 'XCRON_API_TOKEN';
+    const source = file ? escapeControlCharacters(file) : 'XCRON_API_TOKEN';
     return { problem: `${source} does not contain a valid token; allowed: ${SETTINGS.apiToken.allowed}` };
   } catch (error) {
     return {
-      problem: `the token file cannot be read: ${error instanceof Error ? toPrintable(error.message) : 'unknown'}`,
+      problem: `the token file cannot be read: ${error instanceof Error ? escapeControlCharacters(error.message) : 'unknown'}`,
     };
   }
 }
@@ -125,5 +129,5 @@ export function printFailure(terminal: Terminal, failure: ApiFailure, subject = 
 
 export function printUsageError(terminal: Terminal, message: string): ExitCode {
   terminal.err(`xcron: ${message}`);
-  return EXIT.usage;
+  return EXIT_CODES.usage;
 }

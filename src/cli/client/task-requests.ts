@@ -1,11 +1,11 @@
 import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { rawJsonItemsAt } from '../../http/requests/json-body.ts';
+import { extractRawJsonItems } from '../../http/requests/json-body.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from './api-client.ts';
 import { forEachConcurrently } from './in-parallel.ts';
-import { getText, readPage } from './task-responses.ts';
+import { getStringField, readPage } from './task-responses.ts';
 
 /** Returns the API path of a task, given its id or `key:NAME`. */
-export const taskPath = (name: string): string => `/v1/tasks/${encodeURIComponent(name)}`;
+export const buildTaskPath = (name: string): string => `/v1/tasks/${encodeURIComponent(name)}`;
 
 export function toQueryString(parameters: Readonly<Record<string, string | undefined>>): string {
   const query = new URLSearchParams();
@@ -33,10 +33,10 @@ export async function forEachTask(
     let texts: readonly string[] | undefined;
     for (const [at, task] of page.items.entries()) {
       const json = (): string => {
-        texts ??= rawJsonItemsAt(response.text, ['items']);
+        texts ??= extractRawJsonItems(response.text, ['items']);
         return texts[at] ?? '{}';
       };
-      if (client.namespace === null && getText(task, 'namespace') !== '') onOtherNamespace(task);
+      if (client.namespace === null && getStringField(task, 'namespace') !== '') onOtherNamespace(task);
       else onTask(task, json);
     }
     cursor = page.nextCursor ?? undefined;
@@ -56,7 +56,7 @@ export function forEachTaskByKey(
   return forEachConcurrently(new Set(keys), async (key) => {
     const { response } = await sendWithRetries(client, {
       method: 'GET',
-      path: taskPath(`key:${key}`),
+      path: buildTaskPath(`key:${key}`),
       expectedField: 'id',
     });
     if (!response.ok && response.code !== 'task_not_found') return response;

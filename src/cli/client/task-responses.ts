@@ -55,85 +55,87 @@ export interface ResponsePage {
 }
 
 export function readPage(json: unknown): ResponsePage {
-  const items = getField(json, 'items');
-  const cursor = getField(json, 'next_cursor');
+  const items = getJsonField(json, 'items');
+  const cursor = getJsonField(json, 'next_cursor');
   return { items: Array.isArray(items) ? items : [], nextCursor: typeof cursor === 'string' ? cursor : null };
 }
 
 export function readTask(json: unknown): TaskView {
-  const callback = getField(json, 'callback');
-  const tags = getField(json, 'tags');
+  const callback = getJsonField(json, 'callback');
+  const tags = getJsonField(json, 'tags');
   return {
-    id: getText(json, 'id'),
-    namespace: getText(json, 'namespace'),
-    key: getText(json, 'key'),
-    name: getText(json, 'name'),
-    state: getText(json, 'state'),
-    schedule: getText(json, 'schedule'),
-    timezone: getText(json, 'timezone'),
-    nextAt: getText(json, 'next_at'),
-    lastRun: readLastRun(getField(json, 'last_run')),
-    method: getText(callback, 'method'),
-    url: getText(callback, 'url'),
+    id: getStringField(json, 'id'),
+    namespace: getStringField(json, 'namespace'),
+    key: getStringField(json, 'key'),
+    name: getStringField(json, 'name'),
+    state: getStringField(json, 'state'),
+    schedule: getStringField(json, 'schedule'),
+    timezone: getStringField(json, 'timezone'),
+    nextAt: getStringField(json, 'next_at'),
+    lastRun: readLastRun(getJsonField(json, 'last_run')),
+    method: getStringField(callback, 'method'),
+    url: getStringField(callback, 'url'),
     tags: Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string').join(', ') : '',
-    version: getText(json, 'version'),
-    createdAt: getText(json, 'created_at'),
-    backfills: readBackfills(getField(json, 'backfills')),
+    version: getStringField(json, 'version'),
+    createdAt: getStringField(json, 'created_at'),
+    backfills: readBackfills(getJsonField(json, 'backfills')),
   };
 }
 
 const readBackfills = (json: unknown): string =>
-  (Array.isArray(json) ? json : []).map((one) => `${getText(one, 'next')} to ${getText(one, 'through')}`).join(', ');
+  (Array.isArray(json) ? json : [])
+    .map((one) => `${getStringField(one, 'next')} to ${getStringField(one, 'through')}`)
+    .join(', ');
 
 const readLastRun = (json: unknown): LastRunView => ({
-  state: getText(json, 'state'),
-  at: getText(json, 'ended_at') || getText(json, 'scheduled_at'),
-  response: getText(json, 'status') || getText(json, 'error'),
-  attempts: getText(json, 'attempts'),
+  state: getStringField(json, 'state'),
+  at: getStringField(json, 'ended_at') || getStringField(json, 'scheduled_at'),
+  response: getStringField(json, 'status') || getStringField(json, 'error'),
+  attempts: getStringField(json, 'attempts'),
 });
 
 export function readExecution(json: unknown): ExecutionView {
-  const attempts = getField(json, 'attempts');
+  const attempts = getJsonField(json, 'attempts');
   return {
-    id: getText(json, 'id'),
-    run: getText(json, 'run'),
-    trigger: getText(json, 'trigger'),
-    scheduledAt: getText(json, 'scheduled_at'),
-    state: getText(json, 'state'),
+    id: getStringField(json, 'id'),
+    run: getStringField(json, 'run'),
+    trigger: getStringField(json, 'trigger'),
+    scheduledAt: getStringField(json, 'scheduled_at'),
+    state: getStringField(json, 'state'),
     attempts: Array.isArray(attempts) ? attempts.map(readAttempt) : [],
   };
 }
 
 function readAttempt(json: unknown): AttemptView {
-  const startedAt = getText(json, 'started_at');
-  const tookMs = Date.parse(getText(json, 'ended_at')) - Date.parse(startedAt);
-  const status = getText(json, 'status');
+  const startedAt = getStringField(json, 'started_at');
+  const tookMs = Date.parse(getStringField(json, 'ended_at')) - Date.parse(startedAt);
+  const status = getStringField(json, 'status');
   return {
-    number: getText(json, 'number'),
-    result: getText(json, 'result'),
-    node: getText(json, 'node_id'),
+    number: getStringField(json, 'number'),
+    result: getStringField(json, 'result'),
+    node: getStringField(json, 'node_id'),
     startedAt,
     durationMs: Number.isNaN(tookMs) ? '' : `${tookMs} ms`,
     response:
       formatProgressReport(json) ||
-      (status === '' ? getText(json, 'error') : `${status} ${getText(json, 'excerpt')}`.trim()),
+      (status === '' ? getStringField(json, 'error') : `${status} ${getStringField(json, 'excerpt')}`.trim()),
   };
 }
 
 /** Formats the progress that the target has reported for an attempt that is still in progress. */
 function formatProgressReport(attempt: unknown): string {
-  const report = getText(attempt, 'result') === 'open' ? getField(attempt, 'report') : null;
-  const progress = getText(report, 'progress');
-  return `${progress === '' ? '' : `${progress} %`} ${getText(report, 'message')}`.trim();
+  const report = getStringField(attempt, 'result') === 'open' ? getJsonField(attempt, 'report') : null;
+  const progress = getStringField(report, 'progress');
+  return `${progress === '' ? '' : `${progress} %`} ${getStringField(report, 'message')}`.trim();
 }
 
-export function getField(json: unknown, key: string): unknown {
+export function getJsonField(json: unknown, key: string): unknown {
   if (typeof json !== 'object' || json === null || !Object.hasOwn(json, key)) return undefined;
   return (json as Readonly<Record<string, unknown>>)[key];
 }
 
-export function getText(json: unknown, key: string): string {
-  const value = getField(json, key);
+export function getStringField(json: unknown, key: string): string {
+  const value = getJsonField(json, key);
   if (typeof value === 'string') return value;
   return typeof value === 'number' || typeof value === 'boolean' ? String(value) : '';
 }

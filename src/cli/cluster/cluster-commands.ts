@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander';
-import { TRACE_PAGE_MAX } from '../../observability/limits.ts';
-import type { EndLine } from '../../trace/format.ts';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { TRACE_PAGE_RECORDS_MAX } from '../../observability/limits.ts';
+import type { EndRecord } from '../../trace/format.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { getField, getText } from '../client/task-responses.ts';
-import { formatTable, toPrintable } from '../terminal.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { escapeControlCharacters, formatTable } from '../terminal.ts';
 
 /**
  * Adds `xcron cluster`, which exposes the admin operations over HTTP. A test checks that every operation is listed
@@ -159,21 +159,24 @@ export async function runAdminOperation(
   const body = JSON.stringify({ ...input, ...(options.node === undefined ? {} : { node_id: options.node }) });
   const response = await client.send({ method: 'POST', path: `/v1/cluster/${operation}`, body });
   if (!response.ok) {
-    const isRestoreWithoutNode = operation === 'restore' && response.exit !== EXIT.refused;
+    const isRestoreWithoutNode = operation === 'restore' && response.exit !== EXIT_CODES.refused;
     return printFailure(terminal, isRestoreWithoutNode ? { ...response, message: OFFLINE_RESTORE_HELP } : response);
   }
   if (options.json === true) terminal.out(response.text.trimEnd());
   else terminal.out(formatOperationResult(operation, response.json));
-  const warning = getText(response.json, 'warning');
-  if (warning !== '') terminal.err(`xcron: ${toPrintable(warning)}`);
-  return EXIT.done;
+  const warning = getStringField(response.json, 'warning');
+  if (warning !== '') terminal.err(`xcron: ${escapeControlCharacters(warning)}`);
+  return EXIT_CODES.done;
 }
 
 function formatOperationResult(operation: string, json: unknown): string {
-  if (getField(json, 'changed') === false) return `${operation}: nothing to change`;
+  if (getJsonField(json, 'changed') === false) return `${operation}: nothing to change`;
   const results = Object.entries((json ?? {}) as Readonly<Record<string, unknown>>)
     .filter(([name]) => name !== 'changed' && name !== 'warning')
-    .map(([name, value]) => `${name}=${toPrintable(typeof value === 'string' ? value : JSON.stringify(value))}`);
+    .map(
+      ([name, value]) =>
+        `${name}=${escapeControlCharacters(typeof value === 'string' ? value : JSON.stringify(value))}`,
+    );
   return [`${operation}: done`, ...results].join('  ');
 }
 
@@ -183,22 +186,26 @@ function formatOperationResult(operation: string, json: unknown): string {
  */
 async function openClientForNode(options: ClusterOptions, context: CommandContext): Promise<ApiClient | ExitCode> {
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   if (options.node === undefined) return client;
   const { terminal } = context;
   const status = await client.send({ method: 'GET', path: '/v1/cluster' });
   if (!status.ok) return printFailure(terminal, status);
-  if (getText(status.json, 'node_id') === options.node) return client;
-  const members = getField(status.json, 'members');
-  const wanted = (Array.isArray(members) ? members : []).find((item) => getText(item, 'node_id') === options.node);
-  const url = getText(wanted, 'http_url');
+  if (getStringField(status.json, 'node_id') === options.node) return client;
+  const members = getJsonField(status.json, 'members');
+  const wanted = (Array.isArray(members) ? members : []).find(
+    (item) => getStringField(item, 'node_id') === options.node,
+  );
+  const url = getStringField(wanted, 'http_url');
   const peerClient = createPeerClient(client, url);
   if (peerClient !== null) return peerClient;
-  const downgradeReason = `is at ${toPrintable(url)}, and a request made through https is not forwarded unencrypted`;
+  const downgradeReason = `is at ${escapeControlCharacters(url)}, and a request made through https is not forwarded unencrypted`;
   const reason =
     wanted === undefined ? 'is not a member' : url === '' ? 'does not report its HTTP address' : downgradeReason;
-  terminal.err(`xcron: ${toPrintable(options.node)} ${reason}: connect to that node directly with --server URL`);
-  return EXIT.refused;
+  terminal.err(
+    `xcron: ${escapeControlCharacters(options.node)} ${reason}: connect to that node directly with --server URL`,
+  );
+  return EXIT_CODES.refused;
 }
 
 const PATHS = {
@@ -215,12 +222,12 @@ async function showCluster(
 ): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const response = await client.send({ method: 'GET', path: PATHS[view] });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) terminal.out(response.text.trimEnd());
   else for (const line of formatView(view, response.json)) terminal.out(line);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 function formatView(view: keyof typeof PATHS, json: unknown): readonly string[] {
@@ -229,40 +236,40 @@ function formatView(view: keyof typeof PATHS, json: unknown): readonly string[] 
       return [
         ...formatStatusSummary(json),
         '',
-        ...formatMemberTable(getField(json, 'members')),
-        ...formatLimitTable(getField(json, 'limits')),
+        ...formatMemberTable(getJsonField(json, 'members')),
+        ...formatLimitTable(getJsonField(json, 'limits')),
       ];
     case 'members':
-      return formatMemberTable(getField(json, 'items'));
+      return formatMemberTable(getJsonField(json, 'items'));
     case 'audit':
-      return formatAuditTable(getField(json, 'items'));
+      return formatAuditTable(getJsonField(json, 'items'));
     case 'history':
-      return formatHistoryTable(getField(json, 'items'));
+      return formatHistoryTable(getJsonField(json, 'items'));
   }
 }
 
 function formatStatusSummary(json: unknown): readonly string[] {
-  const formatField = (name: string): string => toPrintable(getText(json, name)) || '-';
-  const reason = getText(json, 'reason');
+  const formatField = (name: string): string => escapeControlCharacters(getStringField(json, name)) || '-';
+  const reason = getStringField(json, 'reason');
   return [
     `cluster ${formatField('cluster_id')}, seen by ${formatField('node_id')}: ${formatField('role')} in term ${formatField('term')}, leader ${formatField('leader_id')}`,
     `committed to entry ${formatField('commit_index')}, applied to entry ${formatField('applied_index')}; scheduling ${formatField('scheduling')}`,
-    getField(json, 'ready') === true
+    getJsonField(json, 'ready') === true
       ? 'ready'
-      : `not ready: ${reason === '' ? formatField('state') : toPrintable(reason)}`,
+      : `not ready: ${reason === '' ? formatField('state') : escapeControlCharacters(reason)}`,
   ];
 }
 
 const toArray = (items: unknown): readonly unknown[] => (Array.isArray(items) ? items : []);
-const formatCell = (json: unknown, name: string): string => toPrintable(getText(json, name)) || '-';
+const formatCell = (json: unknown, name: string): string => escapeControlCharacters(getStringField(json, name)) || '-';
 
 function formatMemberTable(items: unknown): readonly string[] {
   const rows = toArray(items).map((item) => [
     formatCell(item, 'node_id'),
     formatCell(item, 'kind'),
     formatCell(item, 'role'),
-    getField(item, 'alive') === true ? 'yes' : 'no',
-    getField(item, 'drained') === true ? 'yes' : 'no',
+    getJsonField(item, 'alive') === true ? 'yes' : 'no',
+    getJsonField(item, 'drained') === true ? 'yes' : 'no',
     formatCell(item, 'match_index'),
     formatCell(item, 'lag_ms'),
     formatCell(item, 'http_url'),
@@ -274,7 +281,7 @@ function formatMemberTable(items: unknown): readonly string[] {
 /** Formats the table of named limits. Returns no lines if there are no limits. */
 function formatLimitTable(limits: unknown): readonly string[] {
   const rows = Object.entries(limits ?? {}).map(([name, limit]) => [
-    toPrintable(name),
+    escapeControlCharacters(name),
     formatCell(limit, 'concurrency'),
     formatCell(limit, 'rate'),
   ]);
@@ -287,7 +294,7 @@ function formatAuditTable(items: unknown): readonly string[] {
     formatCell(item, 'by'),
     formatCell(item, 'operation'),
     formatAuditOutcome(item),
-    toPrintable(JSON.stringify(getField(item, 'details') ?? {})),
+    escapeControlCharacters(JSON.stringify(getJsonField(item, 'details') ?? {})),
   ]);
   return formatTable(['AT', 'BY', 'OPERATION', 'OUTCOME', 'DETAILS'], rows);
 }
@@ -295,23 +302,23 @@ function formatAuditTable(items: unknown): readonly string[] {
 function formatHistoryTable(items: unknown): readonly string[] {
   const rows = toArray(items).map((item) => {
     const repetitions =
-      Number(getField(item, 'times')) > 1
+      Number(getJsonField(item, 'times')) > 1
         ? `${formatCell(item, 'times')} times since ${formatCell(item, 'first_at')}`
         : '';
     return [
       formatCell(item, 'at'),
       formatCell(item, 'what'),
-      [toPrintable(getText(item, 'why')), repetitions].filter(Boolean).join('; '),
+      [escapeControlCharacters(getStringField(item, 'why')), repetitions].filter(Boolean).join('; '),
     ];
   });
   return formatTable(['AT', 'EVENT', 'CAUSE OR OUTCOME'], rows);
 }
 
 function formatAuditOutcome(record: unknown): string {
-  const outcome = getText(record, 'outcome');
-  const reason = getText(record, 'reason');
+  const outcome = getStringField(record, 'outcome');
+  const reason = getStringField(record, 'reason');
   if (outcome === '') return 'unknown';
-  return toPrintable(reason === '' ? outcome : `${outcome}: ${reason}`);
+  return escapeControlCharacters(reason === '' ? outcome : `${outcome}: ${reason}`);
 }
 
 /** Prints the entire recorded trace, page by page, in the format of the simulator's `--trace` output. */
@@ -324,24 +331,24 @@ async function showTrace(options: ClusterOptions, context: CommandContext): Prom
   for (let until = 1; after < until; ) {
     const response = await client.send({
       method: 'GET',
-      path: `/v1/cluster/read-trace?after=${after}&limit=${TRACE_PAGE_MAX}`,
+      path: `/v1/cluster/read-trace?after=${after}&limit=${TRACE_PAGE_RECORDS_MAX}`,
     });
     if (!response.ok) return printFailure(terminal, response);
-    const items = toArray(getField(response.json, 'items'));
-    const dropped = getField(response.json, 'dropped');
+    const items = toArray(getJsonField(response.json, 'items'));
+    const dropped = getJsonField(response.json, 'dropped');
     if (after === 0) {
-      if (items.length === 0 && getField(response.json, 'on') !== true)
+      if (items.length === 0 && getJsonField(response.json, 'on') !== true)
         terminal.err('no trace is recorded: "xcron cluster trace on" starts one');
-      terminal.out(JSON.stringify(getField(response.json, 'header')));
+      terminal.out(JSON.stringify(getJsonField(response.json, 'header')));
       // Records that are added while this command runs are omitted. Otherwise the trace would never end, because
       // reading it adds records.
-      until = Number(getField(response.json, 'newest'));
+      until = Number(getJsonField(response.json, 'newest'));
     } else if (dropped !== 0) terminal.err(`xcron: ${String(dropped)} lines were dropped before they could be read`);
     for (const line of items) terminal.out(JSON.stringify(line));
     if (items.length === 0 || terminal.stdoutClosed.aborted) break;
     lines += items.length;
-    after = Number(getField(items.at(-1), 'line'));
+    after = Number(getJsonField(items.at(-1), 'line'));
   }
-  terminal.out(JSON.stringify({ what: 'end', lines } satisfies EndLine));
-  return EXIT.done;
+  terminal.out(JSON.stringify({ what: 'end', lines } satisfies EndRecord));
+  return EXIT_CODES.done;
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { readPackageManifest } from '../version.ts';
 
 export function addDebugCommands(program: Command, run: ActionRunner): void {
@@ -34,13 +34,13 @@ async function printGraph(name: string | undefined, { terminal }: CommandContext
     const machine = Object.hasOwn(machines, machineName) ? machines[machineName] : undefined;
     if (machine === undefined) {
       terminal.err(`xcron: machine "${machineName}" does not exist; available: ${Object.keys(machines).join(', ')}`);
-      return EXIT.usage;
+      return EXIT_CODES.usage;
     }
     // If there are several diagrams, each begins with its name as a Mermaid comment.
     if (names.length > 1) terminal.out(`%% ${machineName}`);
     terminal.out(toMermaid(machine));
   }
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 /**
@@ -53,7 +53,7 @@ function printPage(name: 'debugger' | 'sandbox', { terminal }: CommandContext): 
     terminal.out(readFileSync(path, 'utf8').trimEnd());
   } catch {
     terminal.err(`xcron: the ${name} page is not built: ${path} does not exist. In a clone, "npm run ui" builds it.`);
-    return EXIT.refused;
+    return EXIT_CODES.refused;
   }
-  return EXIT.done;
+  return EXIT_CODES.done;
 }

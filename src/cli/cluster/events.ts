@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { createServerSentEventReader, type ServerSentEvent } from '../../server-sent-events.ts';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api-client.ts';
 import {
   addTaskServerOptions,
@@ -11,9 +11,9 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { getField, getText } from '../client/task-responses.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { waitForStopOrClosedPipe } from '../process-exit.ts';
-import { toPrintable } from '../terminal.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 
 export function addEventsCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('events'))
@@ -49,7 +49,7 @@ async function printEvents(options: EventsOptions, context: CommandContext): Pro
   if (options.after !== undefined && options.oldest === true)
     return printUsageError(terminal, '--after and --oldest both set the start position; pass only one of them');
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const stopping = new AbortController();
   void waitForStopOrClosedPipe(terminal).then(() => stopping.abort());
   const failure = await tailEvents({
@@ -63,9 +63,9 @@ async function printEvents(options: EventsOptions, context: CommandContext): Pro
       else if (event !== 'gap') terminal.out(formatEventLine(data));
     },
     waitForDrain: () => waitForStdoutDrain(stopping.signal),
-    onConnectionMessage: (text) => terminal.err(`xcron: ${toPrintable(text)}`),
+    onConnectionMessage: (text) => terminal.err(`xcron: ${escapeControlCharacters(text)}`),
   });
-  return failure === null ? EXIT.done : printFailure(terminal, failure);
+  return failure === null ? EXIT_CODES.done : printFailure(terminal, failure);
 }
 
 /** Fields that have their own column, or that are of no use to a human reader. */
@@ -79,11 +79,11 @@ const NO_TIME = '-'.padEnd(24);
 /** Formats an event as one human-readable line: time, kind, task and the remaining fields. */
 function formatEventLine(data: string): string {
   const event: unknown = JSON.parse(data);
-  const at = getText(event, 'at');
+  const at = getStringField(event, 'at');
   const columns = [
-    at === '' ? NO_TIME : toPrintable(at),
-    toPrintable(getText(event, 'kind')).padEnd(KIND_CHARS),
-    (toPrintable(getText(event, 'task_id')) || '-').padEnd(ID_CHARS),
+    at === '' ? NO_TIME : escapeControlCharacters(at),
+    escapeControlCharacters(getStringField(event, 'kind')).padEnd(KIND_CHARS),
+    (escapeControlCharacters(getStringField(event, 'task_id')) || '-').padEnd(ID_CHARS),
     ...formatEventDetails(event),
   ];
   return columns.join('  ').trimEnd();
@@ -93,11 +93,11 @@ function formatEventDetails(event: unknown): readonly string[] {
   if (typeof event !== 'object' || event === null) return [];
   return Object.keys(event)
     .filter((name) => !OMITTED_DETAIL_FIELDS.has(name))
-    .map((name) => [name, getField(event, name)] as const)
+    .map((name) => [name, getJsonField(event, name)] as const)
     .filter(([, value]) => value !== null && !(Array.isArray(value) && value.length === 0))
     .map(
       ([name, value]) =>
-        `${toPrintable(name)}=${toPrintable(typeof value === 'string' ? value : JSON.stringify(value))}`,
+        `${escapeControlCharacters(name)}=${escapeControlCharacters(typeof value === 'string' ? value : JSON.stringify(value))}`,
     );
 }
 
@@ -153,7 +153,7 @@ async function tailEvents(options: TailOptions): Promise<ApiFailure | null> {
       disconnected.abort();
       if (!signal.aborted) onConnectionMessage(`the connection to ${client.server} ended`);
     } else {
-      if (opened.exit !== EXIT.unavailable) return opened;
+      if (opened.exit !== EXIT_CODES.unavailable) return opened;
       consecutiveFailures += 1;
       if (consecutiveFailures >= servers.count) {
         if (!hasConnected) return opened;
@@ -230,8 +230,10 @@ export class FailoverServerList {
   /** Adds newly reported members to the list. Returns whether the URLs of all members are known. */
   async #discover(client: ApiClient): Promise<boolean> {
     const response = await client.send({ method: 'GET', path: '/v1/cluster' });
-    const members = response.ok ? getField(response.json, 'members') : null;
-    const urls = Array.isArray(members) ? members.map((one) => getText(one, 'http_url').replace(/\/+$/, '')) : [];
+    const members = response.ok ? getJsonField(response.json, 'members') : null;
+    const urls = Array.isArray(members)
+      ? members.map((one) => getStringField(one, 'http_url').replace(/\/+$/, ''))
+      : [];
     const newUrls = urls.filter((url) => !this.#clients.some(({ server }) => server === url));
     this.#clients = [...this.#clients, ...newUrls.flatMap((url) => createPeerClient(this.#seed, url) ?? [])];
     return urls.length > 0 && urls.every((url) => url !== '');

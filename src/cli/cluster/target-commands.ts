@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { getField, getText, readPage } from '../client/task-responses.ts';
-import { formatTable, toPrintable } from '../terminal.ts';
+import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { escapeControlCharacters, formatTable } from '../terminal.ts';
 import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
 
 /** Adds `xcron target`, which inspects and configures callback targets. */
@@ -47,7 +47,7 @@ async function setTarget(url: string, options: SetOptions, context: CommandConte
   const { concurrency, healthCheck } = options;
   if (concurrency === undefined && healthCheck === undefined) {
     context.terminal.err('xcron: there is nothing to set: give --concurrency, --health-check, or both');
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   }
   const input = {
     url,
@@ -70,16 +70,20 @@ interface TargetOptions extends ServerOptions {
 async function listTargets(options: TargetOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const response = await openClient(options, context)?.send({ method: 'GET', path: '/v1/targets' });
-  if (response === undefined) return EXIT.usage;
+  if (response === undefined) return EXIT_CODES.usage;
   if (!response.ok) return printFailure(terminal, response);
   const { items: targets } = readPage(response.json);
-  const lines = formatTables(targets, getField(response.json, 'overflow'), getField(response.json, 'health_checks'));
+  const lines = formatTables(
+    targets,
+    getJsonField(response.json, 'overflow'),
+    getJsonField(response.json, 'health_checks'),
+  );
   if (options.json === true) terminal.out(response.text.trimEnd());
   else if (lines.length === 0)
     terminal.err('no runs are waiting for a target, and no target has its own concurrency limit or a health check');
   else for (const line of lines) terminal.out(line);
-  if (getField(response.json, 'more') === true) terminal.err(`showing the first ${targets.length}; there are more`);
-  return EXIT.done;
+  if (getJsonField(response.json, 'more') === true) terminal.err(`showing the first ${targets.length}; there are more`);
+  return EXIT_CODES.done;
 }
 
 const COLUMNS = ['TARGET', 'STATE', 'SINCE', 'REASON', 'WAITING', 'OLDEST', 'CONCURRENCY', 'CONNECTED', 'QUEUED'];
@@ -89,11 +93,14 @@ const QUEUE_COLUMNS = ['TARGET', 'NAMESPACE', 'LIMIT', 'QUEUE', 'DEPTH', 'OLDEST
 /** Formats the tables of targets, of their queues and of health checks. An empty table is omitted. */
 function formatTables(targets: readonly unknown[], overflow: unknown, healthChecks: unknown): readonly string[] {
   const queueRows = [
-    ...targets.flatMap((target) => formatQueueRows(getText(target, 'target'), target)),
+    ...targets.flatMap((target) => formatQueueRows(getStringField(target, 'target'), target)),
     ...formatQueueRows('(overflow)', overflow),
   ];
   const checks: readonly unknown[] = Array.isArray(healthChecks) ? healthChecks : [];
-  const checkRows = checks.map((check) => [toPrintable(getText(check, 'prefix')), toPrintable(getText(check, 'url'))]);
+  const checkRows = checks.map((check) => [
+    escapeControlCharacters(getStringField(check, 'prefix')),
+    escapeControlCharacters(getStringField(check, 'url')),
+  ]);
   return [
     { columns: COLUMNS, rows: targets.map(formatTargetRow) },
     { columns: QUEUE_COLUMNS, rows: queueRows },
@@ -105,57 +112,57 @@ function formatTables(targets: readonly unknown[], overflow: unknown, healthChec
 
 /** The response contains only the largest queues, so a last row accounts for the rest of the backlog. */
 function formatQueueRows(target: string, backlog: unknown): readonly (readonly string[])[] {
-  const listed = getField(backlog, 'queues');
+  const listed = getJsonField(backlog, 'queues');
   const queues: readonly unknown[] = Array.isArray(listed) ? listed : [];
   const rows = queues.map((queue) => [
     target,
-    getText(queue, 'namespace'),
-    getText(queue, 'limit'),
-    `${getText(queue, 'kind')}${getField(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
-    getText(queue, 'depth'),
-    getText(queue, 'oldest_scheduled_at'),
-    getText(queue, 'blocked_by'),
+    getStringField(queue, 'namespace'),
+    getStringField(queue, 'limit'),
+    `${getStringField(queue, 'kind')}${getJsonField(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
+    getStringField(queue, 'depth'),
+    getStringField(queue, 'oldest_scheduled_at'),
+    getStringField(queue, 'blocked_by'),
   ]);
-  const listedDepth = queues.reduce<number>((sum, queue) => sum + Number(getText(queue, 'depth')), 0);
-  const unlistedDepth = Number(getText(backlog, 'queued')) - listedDepth;
+  const listedDepth = queues.reduce<number>((sum, queue) => sum + Number(getStringField(queue, 'depth')), 0);
+  const unlistedDepth = Number(getStringField(backlog, 'queued')) - listedDepth;
   if (unlistedDepth > 0) rows.push([target, '', '', '(other queues)', String(unlistedDepth), '', '']);
-  return rows.map((row) => row.map((cell) => toPrintable(cell) || '-'));
+  return rows.map((row) => row.map((cell) => escapeControlCharacters(cell) || '-'));
 }
 
 const formatTargetRow = (target: unknown): readonly string[] => [
   ...['target', 'state', 'since', 'reason', 'waiting', 'oldest_scheduled_at', 'concurrency'].map(
-    (name) => toPrintable(getText(target, name)) || '-',
+    (name) => escapeControlCharacters(getStringField(target, name)) || '-',
   ),
-  formatConnected(getField(target, 'connected')),
-  toPrintable(getText(target, 'queued')) || '-',
+  formatConnected(getJsonField(target, 'connected')),
+  escapeControlCharacters(getStringField(target, 'queued')) || '-',
 ];
 
 /**
  * Formats the total concurrency of the workers connected to `xcron://NAME`, and since when they have been connected.
  */
 const formatConnected = (connected: unknown): string =>
-  connected === undefined ? '-' : `${getText(connected, 'places')} since ${getText(connected, 'since')}`;
+  connected === undefined ? '-' : `${getStringField(connected, 'places')} since ${getStringField(connected, 'since')}`;
 
 async function retryTarget(url: string, options: TargetOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const body = JSON.stringify({ url });
   const response = await openClient(options, context)?.send({ method: 'POST', path: '/v1/targets/retry', body });
-  if (response === undefined) return EXIT.usage;
+  if (response === undefined) return EXIT_CODES.usage;
   if (!response.ok) return printFailure(terminal, response);
   const { items: targets } = readPage(response.json);
   if (options.json === true) terminal.out(response.text.trimEnd());
   else if (targets.length === 0) {
-    terminal.out(`no runs are waiting for ${toPrintable(url)}, and it is not known to be down`);
+    terminal.out(`no runs are waiting for ${escapeControlCharacters(url)}, and it is not known to be down`);
     terminal.err('To retry its dead letters, use "xcron task retry --target URL".');
   } else for (const target of targets) terminal.out(formatRetryResult(target));
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 function formatRetryResult(target: unknown): string {
-  const name = toPrintable(getText(target, 'target'));
-  const waiting = getText(target, 'waiting');
+  const name = escapeControlCharacters(getStringField(target, 'target'));
+  const waiting = getStringField(target, 'waiting');
   const runs = `${waiting} ${waiting === '1' ? 'run' : 'runs'}`;
-  const state = getText(target, 'state');
+  const state = getStringField(target, 'state');
   if (state === 'returning') return `${name} has recovered; left to send: ${runs}`;
   return waiting === '0'
     ? `${name} is down, and no runs are waiting for it`

@@ -3,8 +3,8 @@ import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
-import { type CrontabHints, detectUserColumn, findLeadingUser, mayStartWithUser } from './crontab-users.ts';
-import type { LineMessage } from './import-entry.ts';
+import { detectUserColumn, findLeadingUser, mayStartWithUser, type UserColumnHints } from './crontab-users.ts';
+import type { LineDiagnostic } from './import-entry.ts';
 
 /** One job line of a crontab file. */
 export interface CrontabTask {
@@ -28,9 +28,9 @@ export interface CrontabTask {
 
 export interface CrontabFile {
   readonly tasks: readonly CrontabTask[];
-  readonly refused: readonly LineMessage[];
+  readonly refused: readonly LineDiagnostic[];
   /** `NAME=value` lines. They set environment variables for commands, which xcron does not execute. */
-  readonly settings: readonly LineMessage[];
+  readonly settings: readonly LineDiagnostic[];
   /** Whether the file is a system crontab such as /etc/crontab, in which a user name precedes each command. */
   readonly hasUsers: boolean;
   /**
@@ -60,8 +60,8 @@ interface CrontabParseOptions {
  */
 export function parseCrontabFile(text: string, { path = '', users }: CrontabParseOptions = {}): CrontabFile {
   const tasks: CrontabTask[] = [];
-  const refused: LineMessage[] = [];
-  const settings: LineMessage[] = [];
+  const refused: LineDiagnostic[] = [];
+  const settings: LineDiagnostic[] = [];
   let zone: Zone = { name: null, problem: null };
   let delayMinutes = 0;
   const lines = normalizeLineEndings(text.replace(/^\uFEFF/, '')).split('\n');
@@ -111,9 +111,9 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
   return { tasks, refused, settings, hasUsers, system };
 }
 
-function collectHints(lines: readonly string[], path: string): CrontabHints {
+function collectHints(lines: readonly string[], path: string): UserColumnHints {
   const comments: string[] = [];
-  const commands: CrontabHints['commands'][number][] = [];
+  const commands: UserColumnHints['commands'][number][] = [];
   for (const [index, raw] of lines.entries()) {
     const content = raw.slice(0, CRONTAB_LINE_CHARS_MAX).trim();
     if (content.startsWith('#')) comments.push(content);
@@ -130,7 +130,7 @@ function collectHints(lines: readonly string[], path: string): CrontabHints {
  * Detects the cron implementation. Only supercronic has seven fields, and Alpine and OpenWrt keep BusyBox crontabs in a
  * distinctive directory.
  */
-function detectCronImplementation({ path, comments, commands }: CrontabHints): SchedulerDialect | null {
+function detectCronImplementation({ path, comments, commands }: UserColumnHints): SchedulerDialect | null {
   const mentions = (name: RegExp): boolean => comments.some((line) => name.test(line));
   if (mentions(/\bsupercronic\b/i) || commands.some(({ hasYear }) => hasYear)) return 'supercronic';
   const isPeriodic = commands.some(({ command }) => /^run-parts \/etc\/periodic\//.test(command));

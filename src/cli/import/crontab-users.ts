@@ -4,7 +4,7 @@
  */
 
 /** The parts of a crontab that may indicate whether it has a user column. */
-export interface CrontabHints {
+export interface UserColumnHints {
   /** The path of the file, or an empty string for standard input. */
   readonly path: string;
   readonly comments: readonly string[];
@@ -39,7 +39,7 @@ const AFTER_COMMAND = /^(?:-(?![nqs]+$)|\d?>|[<|&;])/;
  * Detects whether a crontab has a user column. User crontabs often contain lines copied from system crontabs, so a
  * single command without a user decides for the entire file.
  */
-export function detectUserColumn({ path, comments, commands }: CrontabHints): UserColumnDetection {
+export function detectUserColumn({ path, comments, commands }: UserColumnHints): UserColumnDetection {
   if (SYSTEM_CRONTAB_PATH.test(path) || comments.some((line) => USER_COLUMN_HEADER.test(line))) return { kind: 'all' };
   if (commands.some(({ command }) => !mayStartWithUser(command))) return { kind: 'none' };
   if (

@@ -1,13 +1,13 @@
 import { describeSchedule } from '../../schedule/describe.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
-import type { LineMessage } from './import-entry.ts';
+import type { LineDiagnostic } from './import-entry.ts';
 import type { ImportPlan } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 import type { ImportCreateResult } from './write-tasks.ts';
 
 /** The dry-run preview of a line that can be imported. */
-export interface LinePreview {
+export interface ImportLinePreview {
   readonly line: ImportLine;
   /**
    * A human-readable description of the schedule, or the expression itself if its times depend on the id of the future
@@ -28,9 +28,9 @@ const MINUTE_CHARS = 16;
 export function dryRunImport(
   lines: readonly ImportLine[],
   { missing }: ImportPlan,
-): ImportCreateResult & { readonly previews: readonly LinePreview[] } {
-  const refused: LineMessage[] = [];
-  const previews: LinePreview[] = [];
+): ImportCreateResult & { readonly previews: readonly ImportLinePreview[] } {
+  const refused: LineDiagnostic[] = [];
+  const previews: ImportLinePreview[] = [];
   const nowMs = Date.now();
   for (const line of lines) {
     const { schedule } = line.job;

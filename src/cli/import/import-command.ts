@@ -2,21 +2,21 @@ import { hash, randomUUID } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../http/limits.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
-import { openClient, printTargetNode, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { tagOfSet } from '../client/sets.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { openClient, printSelectedNode, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { formatSetTag } from '../client/sets.ts';
 import { readTextFileWithLimit } from '../read-text-file.ts';
-import { formatNameList, toPrintable, truncateText } from '../terminal.ts';
+import { escapeControlCharacters, formatNameList, truncateText } from '../terminal.ts';
 import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
 import { parseImportFile } from './import-file.ts';
 import { formatImportOutcomeJson, printImportOutcome } from './import-outcome.ts';
 import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
-import { buildImportLines, type ImportFields, type ImportLine } from './import-requests.ts';
+import { buildImportLines, type ImportLine, type ImportTaskSettings } from './import-requests.ts';
 import { findScheduleDifferences } from './schedule-differences.ts';
-import { machineTimeZone } from './system-time-zone.ts';
+import { getSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
 
-export interface ImportOptions extends ServerOptions, Omit<ImportFields, 'set' | 'url'> {
+export interface ImportOptions extends ServerOptions, Omit<ImportTaskSettings, 'set' | 'url'> {
   readonly url?: string;
   readonly set?: string;
   readonly users?: boolean;
@@ -33,25 +33,25 @@ export async function importTasks(file: string, options: ImportOptions, context:
   const { terminal } = context;
   const { url, prune: isPruning = false } = options;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   // A user may pipe in the crontabs of several accounts. Under the same default set name, each import would cancel the
   // tasks of the others.
   if (isPruning && options.set === undefined && file === '-')
     return printUsageError(
       terminal,
-      `--prune needs a set name to identify this crontab: add --set "${toPrintable(defaultSetName(file))}"`,
+      `--prune needs a set name to identify this crontab: add --set "${escapeControlCharacters(defaultSetName(file))}"`,
     );
-  if (isPruning) printTargetNode(terminal, client);
+  if (isPruning) printSelectedNode(terminal, client);
   const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
   if (!text.ok) return printUsageError(terminal, text.error);
-  const source = file === '-' ? 'standard input' : toPrintable(file);
+  const source = file === '-' ? 'standard input' : escapeControlCharacters(file);
   const parsed = parseImportFile(text.value, { path: file === '-' ? '' : resolve(file), users: options.users });
   if (!parsed.ok) return printUsageError(terminal, `${source}: ${parsed.error}`);
   const { kind, entries } = parsed.value;
   if (url === undefined) return printUsageError(terminal, formatMissingUrlError(entries));
   const set = options.set ?? defaultSetName(file, kind);
   // Cron and systemd use the time zone of their machine. A Kubernetes cluster has its own, which is almost always UTC.
-  const timezone = options.timezone ?? (kind === 'cronjob' ? 'UTC' : machineTimeZone());
+  const timezone = options.timezone ?? (kind === 'cronjob' ? 'UTC' : getSystemTimeZone());
   const isRepeat = options.repeat === true;
   const lines = buildImportLines(parsed.value, { ...options, url, timezone, set }, isRepeat ? randomUUID() : '');
 
@@ -105,10 +105,10 @@ export async function importTasks(file: string, options: ImportOptions, context:
   if (text.value.trim() === '') {
     // Empty input usually means that the command before the pipe failed.
     terminal.err(`xcron: ${source} is empty`);
-    return EXIT.refused;
+    return EXIT_CODES.refused;
   }
-  if (result.unknown.length > 0) return EXIT.unknown;
-  return refused.length > 0 ? EXIT.refused : EXIT.done;
+  if (result.unknown.length > 0) return EXIT_CODES.unknown;
+  return refused.length > 0 ? EXIT_CODES.refused : EXIT_CODES.done;
 }
 
 const JOB_SHOWN_CHARS_MAX = 60;
@@ -116,7 +116,9 @@ const JOB_SHOWN_CHARS_MAX = 60;
 /** Formats the error for a missing `--url`, naming the commands, images or units whose work the URL must do. */
 function formatMissingUrlError(entries: readonly ImportEntry[]): string {
   const jobs = new Set(entries.map(({ body, job }) => String(body.image ?? body.unit ?? job.command)));
-  const jobList = formatNameList([...jobs].map((jobName) => toPrintable(truncateText(jobName, JOB_SHOWN_CHARS_MAX))));
+  const jobList = formatNameList(
+    [...jobs].map((jobName) => escapeControlCharacters(truncateText(jobName, JOB_SHOWN_CHARS_MAX))),
+  );
   return `--url is missing: xcron calls a URL, and the target at that URL does the work${jobList === '' ? '' : ` of ${jobList}`}`;
 }
 
@@ -127,7 +129,7 @@ const planWithoutExistingTasks = (missing: readonly ImportLine[]): ImportPlan =>
   ...{ found: new Map(), similar: new Map() },
 });
 
-const SET_CHARS_MAX = TAG_CHARS_MAX - tagOfSet('').length;
+const SET_CHARS_MAX = TAG_CHARS_MAX - formatSetTag('').length;
 const HASH_CHARS = 8;
 
 /**

@@ -1,5 +1,5 @@
 import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
-import { getField, getText } from '../client/task-responses.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
 
 /**
  * A scheduled job of another scheduler that becomes one task: a crontab line, a CronJob, or one trigger of a systemd
@@ -29,7 +29,7 @@ export interface ImportedJob {
   readonly stdin?: string | undefined;
 }
 
-export interface LineMessage {
+export interface LineDiagnostic {
   readonly line: number;
   readonly reason: string;
 }
@@ -47,21 +47,21 @@ export interface ImportFile {
   readonly notes: readonly string[];
 }
 
-export interface UnusedSetting extends LineMessage {
+export interface UnusedSetting extends LineDiagnostic {
   readonly name: string;
 }
 
-export interface RejectedEntry extends LineMessage {
+export interface RejectedEntry extends LineDiagnostic {
   /** The command of the entry, if it could be parsed. Its task from an earlier import keeps running. */
   readonly command?: string;
 }
 
 /** Returns the command of an imported task, or the name of its CronJob, from the callback body. */
-export function commandOfCallbackBody(body: unknown): string {
-  const command = getField(body, 'command');
+export function extractImportedCommand(body: unknown): string {
+  const command = getJsonField(body, 'command');
   if (typeof command === 'string') return command;
-  const namespace = getText(body, 'namespace');
-  return `${namespace === '' ? '' : `${namespace}/`}${getText(body, 'name')}`;
+  const namespace = getStringField(body, 'namespace');
+  return `${namespace === '' ? '' : `${namespace}/`}${getStringField(body, 'name')}`;
 }
 
 export const IMPORT_KIND_LABELS = {

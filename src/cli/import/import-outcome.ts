@@ -1,11 +1,11 @@
 import { formatRanges } from '../../schedule/format-values.ts';
 import type { ApiFailure } from '../client/api-client.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
-import { setsOf, tagOfSet } from '../client/sets.ts';
+import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES } from '../client/task-requests.ts';
-import { formatNameList, formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
-import type { LinePreview } from './dry-run.ts';
-import { IMPORT_KIND_LABELS, type ImportFile, type LineMessage } from './import-entry.ts';
+import { escapeControlCharacters, formatNameList, formatTable, type Terminal, truncateText } from '../terminal.ts';
+import type { ImportLinePreview } from './dry-run.ts';
+import { IMPORT_KIND_LABELS, type ImportFile, type LineDiagnostic } from './import-entry.ts';
 import type { ImportedTask, ImportPlan, RemovedTask } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 import { findConflictingSystemZone } from './system-time-zone.ts';
@@ -15,14 +15,14 @@ import type { ImportCreateResult } from './write-tasks.ts';
 interface ImportOutcome extends ImportCreateResult {
   readonly file: ImportFile;
   /** Lines that fire at different times than in their source scheduler. */
-  readonly differences: readonly LineMessage[];
+  readonly differences: readonly LineDiagnostic[];
   readonly plan: ImportPlan;
   readonly removedTasks: readonly RemovedTask[];
   readonly timezone: string;
   /** The failure that prevented listing the node's existing tasks, or null. */
   readonly lookupFailure: ApiFailure | null;
   /** The preview of each line. Only set with `--dry-run`. */
-  readonly previews?: readonly LinePreview[];
+  readonly previews?: readonly ImportLinePreview[];
 }
 
 /** Whether a task is scheduled or paused. A finished task can no longer be changed. */
@@ -32,8 +32,8 @@ const isActive = ({ state }: ImportedTask): boolean => ACTIVE_TASK_STATES.some((
  * Classifies the lines that already have a task, and reports the tasks that differ from their line or were cancelled.
  */
 function classifyExistingTasks({ found }: ImportPlan, options: Pick<ImportOutputOptions, 'namespace'>) {
-  const changed: LineMessage[] = [];
-  const cancelled: LineMessage[] = [];
+  const changed: LineDiagnostic[] = [];
+  const cancelled: LineDiagnostic[] = [];
   for (const [line, task] of found) {
     if (task.state === 'cancelled') {
       const reason = `task ${task.id} was cancelled, so it is not created again (use --repeat to do so)`;
@@ -43,7 +43,7 @@ function classifyExistingTasks({ found }: ImportPlan, options: Pick<ImportOutput
         changed.push({ line: line.line, reason });
     }
   }
-  const byLine = (one: LineMessage, other: LineMessage): number => one.line - other.line;
+  const byLine = (one: LineDiagnostic, other: LineDiagnostic): number => one.line - other.line;
   return {
     changed: changed.sort(byLine),
     cancelled: cancelled.sort(byLine),
@@ -67,9 +67,9 @@ interface ImportOutputOptions {
 export function printImportOutcome(outcome: ImportOutcome, options: ImportOutputOptions, terminal: Terminal): void {
   const { file, plan, removedTasks, lookupFailure, timezone } = outcome;
   const isDryRun = options.dryRun === true;
-  const printLines = (reasons: readonly LineMessage[], format: (reason: string) => string): void => {
+  const printLines = (reasons: readonly LineDiagnostic[], format: (reason: string) => string): void => {
     for (const { line, reason } of reasons.slice(0, PRINTED_LINES_MAX))
-      terminal.err(`line ${line}: ${format(toPrintable(reason))}`);
+      terminal.err(`line ${line}: ${format(escapeControlCharacters(reason))}`);
     if (reasons.length > PRINTED_LINES_MAX) terminal.err(`… and ${reasons.length - PRINTED_LINES_MAX} more lines`);
   };
   printDryRunTable(outcome, terminal);
@@ -77,7 +77,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
     file.unused.map(({ line, name, reason }) => ({ line, reason: `${name}=… is ignored: ${reason}` })),
     (reason) => reason,
   );
-  for (const note of file.notes) terminal.err(toPrintable(note));
+  for (const note of file.notes) terminal.err(escapeControlCharacters(note));
   const { changed, cancelled, existing } = classifyExistingTasks(plan, options);
   printLines(changed, (reason) => reason);
   printLines(cancelled, (reason) => reason);
@@ -131,10 +131,10 @@ function printDryRunTable({ previews = [], plan, removedTasks, file }: ImportOut
   const before = new Map(removedTasks.flatMap(({ task, line }) => (line === null ? [] : [[line, task.job.schedule]])));
   const hasTasks = plan.found.size + removedTasks.length > 0;
   const rows = previews.slice(0, PRINTED_LINES_MAX).map(({ line, when, next }) => {
-    const command = toPrintable(truncateText(line.job.command, COMMAND_SHOWN_CHARS_MAX));
+    const command = escapeControlCharacters(truncateText(line.job.command, COMMAND_SHOWN_CHARS_MAX));
     const task = plan.found.get(line);
     const now = task === undefined ? (before.get(line) ?? '-') : describeCurrentState(line, task);
-    return [String(line.line), when, next, command, ...(hasTasks ? [toPrintable(now)] : [])];
+    return [String(line.line), when, next, command, ...(hasTasks ? [escapeControlCharacters(now)] : [])];
   });
   const head = ['LINE', 'WHEN', 'NEXT', IMPORT_KIND_LABELS[file.kind].column, ...(hasTasks ? ['CURRENT'] : [])];
   const fullTable = formatTable(head, rows);
@@ -166,19 +166,21 @@ function printRemovedTasks(
     ];
     const jobLabel = `${task.job.schedule} ${truncateText(task.job.command, COMMAND_SHOWN_CHARS_MAX)}`;
     const summary = `${isPruned && sharedWith === null ? ended : 'no longer in the file'}: ${jobLabel}`;
-    const message = toPrintable(notes.length === 0 ? summary : `${summary} (${notes.join('; ')})`);
+    const message = escapeControlCharacters(notes.length === 0 ? summary : `${summary} (${notes.join('; ')})`);
     if (isPruned) terminal.out(message);
     else terminal.err(message);
   }
   if (removedTasks.length > PRINTED_LINES_MAX) terminal.err(`… and ${removedTasks.length - PRINTED_LINES_MAX} more`);
   if (removedTasks.every(({ isPruned }) => isPruned)) return;
-  const setFlag = file === '-' ? ` --set "${toPrintable(set)}"` : '';
+  const setFlag = file === '-' ? ` --set "${escapeControlCharacters(set)}"` : '';
   const isEmpty = importFile.entries.length === 0 && importFile.refused.length === 0;
   const exclusiveIds = removedTasks.filter(({ sharedWith }) => sharedWith === null).map(({ task }) => task.id);
   if (isEmpty && exclusiveIds.length === 0) return;
   // Cancelling by tag would also cancel the tasks that are shared with another crontab.
   const selector =
-    exclusiveIds.length === removedTasks.length ? `--tag '${toPrintable(tagOfSet(set))}'` : exclusiveIds.join(' ');
+    exclusiveIds.length === removedTasks.length
+      ? `--tag '${escapeControlCharacters(formatSetTag(set))}'`
+      : exclusiveIds.join(' ');
   const advice = isEmpty
     ? `"xcron task cancel ${selector}${formatNamespaceFlag(options)}" cancels those that are not in another crontab`
     : `--prune${setFlag} cancels them${prune === true ? ' once all lines are accepted' : ''}`;
@@ -189,9 +191,9 @@ function printRemovedTasks(
  * Warns about existing tasks that run the same command as a new line. The line may be an edited line of a crontab that
  * was imported under another name, or before crontabs had names.
  */
-const describeSimilarTasks = ({ plan, file }: ImportOutcome): readonly LineMessage[] =>
+const describeSimilarTasks = ({ plan, file }: ImportOutcome): readonly LineDiagnostic[] =>
   [...plan.similar].map(([{ line }, task]) => {
-    const [set] = setsOf(task);
+    const [set] = getTaskSetNames(task);
     const note = set === undefined ? '' : ` for the ${IMPORT_KIND_LABELS[file.kind].noun} "${set}"`;
     const reason = `task ${task.id} runs this command at ${task.schedule}${note}, and keeps running. If this line replaces it: xcron task cancel ${task.id}`;
     return { line, reason };

@@ -1,9 +1,9 @@
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
-import { setsOf, tagOfSet, tagsOf } from '../client/sets.ts';
+import { formatSetTag, getTaskSetNames, getTaskTags } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
-import { getField, readTask, type TaskView } from '../client/task-responses.ts';
-import { commandOfCallbackBody, type ImportedJob } from './import-entry.ts';
-import { type ImportLine, serializeJob, taskNameOfCommand } from './import-requests.ts';
+import { getJsonField, readTask, type TaskView } from '../client/task-responses.ts';
+import { extractImportedCommand, type ImportedJob } from './import-entry.ts';
+import { deriveTaskName, type ImportLine, serializeJob } from './import-requests.ts';
 
 /** An existing task that an import has created, or may have created. */
 export interface ImportedTask extends Omit<TaskView, 'tags'> {
@@ -43,7 +43,7 @@ export async function planImport(
   for (const state of ACTIVE_TASK_STATES) {
     const failure = await forEachTask(
       client,
-      { tag: tagOfSet(set), state },
+      { tag: formatSetTag(set), state },
       (item) => void setTasks.push(toImportedTask(item)),
     );
     if (failure !== null) return failure;
@@ -109,7 +109,7 @@ export function toRemovedTasks(
     task,
     isPruned: shouldPrune(task.job.command),
     line: byCommand.get(commandKey(task.job)) ?? null,
-    sharedWith: setsOf(task).find((other) => other !== set) ?? null,
+    sharedWith: getTaskSetNames(task).find((other) => other !== set) ?? null,
   }));
 }
 
@@ -148,7 +148,7 @@ async function fetchImportedTasks(
 ): Promise<readonly ImportedTask[] | ApiFailure> {
   const imported = new Map<string, ImportedTask>();
   const commands = lines.flatMap(({ job, earlierJob }) => [job.command, earlierJob.command]);
-  const names = lines.length > NAME_SEARCH_LINES_MAX ? [undefined] : new Set(commands.map(taskNameOfCommand));
+  const names = lines.length > NAME_SEARCH_LINES_MAX ? [undefined] : new Set(commands.map(deriveTaskName));
   for (const name of names) {
     const failure = await forEachTask(client, { name }, (item) => {
       const task = toImportedTask(item);
@@ -161,8 +161,8 @@ async function fetchImportedTasks(
 
 function toImportedTask(item: unknown): ImportedTask {
   const task = readTask(item);
-  const body = getField(getField(item, 'callback'), 'body');
-  const stdin = getField(body, 'stdin');
-  const job = { schedule: task.schedule, command: commandOfCallbackBody(body) };
-  return { ...task, tags: tagsOf(item), item, job: typeof stdin === 'string' ? { ...job, stdin } : job };
+  const body = getJsonField(getJsonField(item, 'callback'), 'body');
+  const stdin = getJsonField(body, 'stdin');
+  const job = { schedule: task.schedule, command: extractImportedCommand(body) };
+  return { ...task, tags: getTaskTags(item), item, job: typeof stdin === 'string' ? { ...job, stdin } : job };
 }

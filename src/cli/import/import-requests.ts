@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
-import { NAME_CHARS_MAX } from '../../http/limits.ts';
+import { TASK_NAME_CHARS_MAX } from '../../http/limits.ts';
 import { SCHEDULER_DIALECTS } from '../../schedule/dialect-differences.ts';
-import { tagOfSet } from '../client/sets.ts';
+import { formatSetTag } from '../client/sets.ts';
 import { truncateText } from '../terminal.ts';
 import type { ImportEntry, ImportedJob, ImportFile } from './import-entry.ts';
 
@@ -18,7 +18,7 @@ export interface ImportLine {
   readonly isPaused: boolean | null;
 }
 
-export interface ImportFields {
+export interface ImportTaskSettings {
   readonly url: string;
   /** The name of the set that the tasks belong to, which identifies the crontab or other file. */
   readonly set: string;
@@ -37,11 +37,11 @@ export const serializeJob = ({ schedule, command, stdin }: ImportedJob): string 
  */
 export function buildImportLines(
   { kind, system, entries }: Pick<ImportFile, 'kind' | 'system' | 'entries'>,
-  options: ImportFields,
+  options: ImportTaskSettings,
   salt: string,
 ): readonly ImportLine[] {
   const { url, timeout, signature } = options;
-  const tags = [tagOfSet(options.set)];
+  const tags = [formatSetTag(options.set)];
   const dst = system === null ? undefined : SCHEDULER_DIALECTS[system].dst;
   const seen = new Map<string, number>();
   return entries.map((entry: ImportEntry) => {
@@ -52,7 +52,7 @@ export function buildImportLines(
     const key = `${kind}-${hash('sha256', JSON.stringify([salt, url, text, occurrence]), 'hex').slice(0, KEY_DIGITS)}`;
     const timezone = entry.timezone ?? options.timezone;
     const task = {
-      ...{ key, name: taskNameOfCommand(job.command), tags, schedule: job.schedule, timezone, dst },
+      ...{ key, name: deriveTaskName(job.command), tags, schedule: job.schedule, timezone, dst },
       ...{ ...fields, timeout: timeout ?? fields?.timeout, signature },
       callback: { url, body: entry.body },
     };
@@ -67,5 +67,5 @@ const KEY_DIGITS = 32;
  * Derives a valid task name from a command, which may be too long or contain tabs. The callback body has the command
  * unchanged.
  */
-export const taskNameOfCommand = (command: string): string =>
-  truncateText(command.replace(/\p{Cc}+/gu, ' '), NAME_CHARS_MAX);
+export const deriveTaskName = (command: string): string =>
+  truncateText(command.replace(/\p{Cc}+/gu, ' '), TASK_NAME_CHARS_MAX);

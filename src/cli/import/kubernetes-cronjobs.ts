@@ -1,11 +1,11 @@
 import { serializeDuration } from '../../duration.ts';
 import { translateDayFields } from '../../schedule/dialect-differences.ts';
-import { RETRY_ATTEMPTS_MAX, TIMEOUT_MAX_MS } from '../../tasks/limits.ts';
-import { getField, getText } from '../client/task-responses.ts';
+import { ATTEMPT_TIMEOUT_MAX_MS, RETRY_ATTEMPTS_MAX } from '../../tasks/limits.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { type KubernetesManifest, parseKubernetesManifests } from '../kubernetes-manifests.ts';
 import { formatNameList } from '../terminal.ts';
 import {
-  commandOfCallbackBody,
+  extractImportedCommand,
   type ImportEntry,
   type ImportFile,
   type RejectedEntry,
@@ -33,7 +33,7 @@ export function parseCronJobs(source: string): ImportFile {
   const read = parseKubernetesManifests(source);
   if (!read.ok) return { ...file, refused: [{ line: read.error.line, reason: read.error.message }], notes: [] };
   for (const manifest of read.value) {
-    const kind = getText(manifest.value, 'kind').trim();
+    const kind = getStringField(manifest.value, 'kind').trim();
     if (kind === 'CronJob') {
       const entry = toImportEntry(manifest, unused);
       if ('reason' in entry) refused.push(entry);
@@ -48,14 +48,14 @@ export function parseCronJobs(source: string): ImportFile {
 }
 
 function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSetting[]): ImportEntry | RejectedEntry {
-  const metadata = getField(value, 'metadata');
-  const spec = getField(value, 'spec');
-  const job = getField(getField(spec, 'jobTemplate'), 'spec');
-  const containers = getField(getField(getField(job, 'template'), 'spec'), 'containers');
+  const metadata = getJsonField(value, 'metadata');
+  const spec = getJsonField(value, 'spec');
+  const job = getJsonField(getJsonField(spec, 'jobTemplate'), 'spec');
+  const containers = getJsonField(getJsonField(getJsonField(job, 'template'), 'spec'), 'containers');
   const container: unknown = Array.isArray(containers) ? containers[0] : undefined;
   const line = lineOf('spec', 'schedule');
-  const schedule = getField(spec, 'schedule');
-  const name = getText(metadata, 'name');
+  const schedule = getJsonField(spec, 'schedule');
+  const name = getStringField(metadata, 'name');
   if (typeof schedule !== 'string' || name === '') {
     const missing = name === '' ? 'metadata.name' : 'spec.schedule';
     const reason = `the CronJob has no ${missing}. If this is a Kustomize patch, import the output of "kubectl kustomize"`;
@@ -64,36 +64,37 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
   const body = {
     ...{
       name,
-      namespace: getText(metadata, 'namespace') || undefined,
-      image: getText(container, 'image') || undefined,
+      namespace: getStringField(metadata, 'namespace') || undefined,
+      image: getStringField(container, 'image') || undefined,
     },
-    ...{ command: getField(container, 'command'), args: getField(container, 'args') },
+    ...{ command: getJsonField(container, 'command'), args: getJsonField(container, 'args') },
   };
   const readSeconds = (from: unknown, field: string): number | null => {
-    const number = Number(getField(from, field) ?? Number.NaN);
+    const number = Number(getJsonField(from, field) ?? Number.NaN);
     return number > 0 ? number : null;
   };
   const deadlineSec = readSeconds(job, 'activeDeadlineSeconds');
-  const backoff = Number(getField(job, 'backoffLimit') ?? Number.NaN);
+  const backoff = Number(getJsonField(job, 'backoffLimit') ?? Number.NaN);
   if (readSeconds(spec, 'startingDeadlineSeconds') !== null) {
     const reason =
       'xcron catches up on a missed run, however late it is. give_up_after would limit that delay, but also the duration of a run';
     unused.push({ line: lineOf('spec', 'startingDeadlineSeconds'), name: 'startingDeadlineSeconds', reason });
   }
-  if (deadlineSec !== null && deadlineSec * 1_000 > TIMEOUT_MAX_MS) {
-    const reason = `xcron waits for a response for ${serializeDuration(TIMEOUT_MAX_MS)} at most. For longer jobs, set completion: report and have the job report its completion`;
+  if (deadlineSec !== null && deadlineSec * 1_000 > ATTEMPT_TIMEOUT_MAX_MS) {
+    const reason = `xcron waits for a response for ${serializeDuration(ATTEMPT_TIMEOUT_MAX_MS)} at most. For longer jobs, set completion: report and have the job report its completion`;
     const at = lineOf('spec', 'jobTemplate', 'spec', 'activeDeadlineSeconds');
     unused.push({ line: at, name: 'activeDeadlineSeconds', reason });
   }
-  const command = commandOfCallbackBody(body);
+  const command = extractImportedCommand(body);
   return {
-    ...{ line, timezone: getText(spec, 'timeZone') || null, body },
+    ...{ line, timezone: getStringField(spec, 'timeZone') || null, body },
     job: { schedule: translateDayFields('kubernetes', schedule.trim()), command },
     fields: {
-      overlap: OVERLAP_BY_CONCURRENCY_POLICY[getText(spec, 'concurrencyPolicy')] ?? 'allow',
+      overlap: OVERLAP_BY_CONCURRENCY_POLICY[getStringField(spec, 'concurrencyPolicy')] ?? 'allow',
       retry: backoff >= 0 ? { attempts: Math.min(backoff + 1, RETRY_ATTEMPTS_MAX) } : undefined,
-      timeout: deadlineSec === null ? undefined : serializeDuration(Math.min(deadlineSec * 1_000, TIMEOUT_MAX_MS)),
+      timeout:
+        deadlineSec === null ? undefined : serializeDuration(Math.min(deadlineSec * 1_000, ATTEMPT_TIMEOUT_MAX_MS)),
     },
-    isPaused: getField(spec, 'suspend') === true,
+    isPaused: getJsonField(spec, 'suspend') === true,
   };
 }

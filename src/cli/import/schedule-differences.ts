@@ -1,6 +1,6 @@
 import { createDstComparer, type SchedulerDialect } from '../../schedule/dialect-differences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import type { LineMessage } from './import-entry.ts';
+import type { LineDiagnostic } from './import-entry.ts';
 import type { ImportLine } from './import-requests.ts';
 
 /**
@@ -10,7 +10,7 @@ import type { ImportLine } from './import-requests.ts';
 export function findScheduleDifferences(
   lines: readonly ImportLine[],
   system: SchedulerDialect | null,
-): readonly LineMessage[] {
+): readonly LineDiagnostic[] {
   if (system === null) return [];
   const nowMs = Date.now();
   const compare = createDstComparer(system, nowMs);

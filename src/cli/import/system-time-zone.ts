@@ -5,7 +5,8 @@ import { findZone } from '../../schedule/time-zone.ts';
  * Returns the time zone of this machine, which applies to its crontab lines. Falls back to `UTC` if Node does not know
  * the zone.
  */
-export const machineTimeZone = (): string => findZone(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
+export const getSystemTimeZone = (): string =>
+  findZone(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
 
 /**
  * Returns the zone of /etc/localtime if it differs from `zone`, otherwise null. The TZ variable overrides

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { shellQuote } from '../../shell-quote.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { getField, getText } from '../client/task-responses.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { formatNameList } from '../terminal.ts';
 import { type ImportedTask, normalizeSchedule } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
@@ -41,27 +41,35 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
 
   const isSameSchedule = normalizeSchedule(job.schedule) === normalizeSchedule(task.schedule);
   compare('schedule', task.schedule, job.schedule, isSameSchedule);
-  const [timezone, dst] = [getText(requested, 'timezone'), getText(requested, 'dst')];
+  const [timezone, dst] = [getStringField(requested, 'timezone'), getStringField(requested, 'dst')];
   // An interval has neither a time zone nor a DST policy, and a schedule with a zone prefix uses that zone.
   if (timezone !== '' && task.timezone !== '' && !/^(?:CRON_)?TZ=/.test(job.schedule))
     compare('timezone', task.timezone, timezone, isSameZone(timezone, task.timezone));
-  if (dst !== '' && getText(task.item, 'dst') !== '') compare('dst', getText(task.item, 'dst'), dst);
-  const attempts = getText(getField(requested, 'retry'), 'attempts');
+  if (dst !== '' && getStringField(task.item, 'dst') !== '') compare('dst', getStringField(task.item, 'dst'), dst);
+  const attempts = getStringField(getJsonField(requested, 'retry'), 'attempts');
   if (attempts !== '')
-    compare('attempts', getText(getField(task.item, 'retry'), 'attempts'), attempts, undefined, 'retry-attempts');
+    compare(
+      'attempts',
+      getStringField(getJsonField(task.item, 'retry'), 'attempts'),
+      attempts,
+      undefined,
+      'retry-attempts',
+    );
   for (const [name, field] of TASK_FIELD_ENTRIES) {
-    const [given, existing] = [getField(requested, name), getField(task.item, name)];
+    const [given, existing] = [getJsonField(requested, name), getJsonField(task.item, name)];
     // An older node does not return all fields.
     if (given === undefined || given === null || existing === undefined) continue;
     const read = field.read(given, NO_CHECKS);
     compare(name, formatFieldValue(existing), formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given));
   }
 
-  const [desiredBody, currentBody] = [requested, task.item].map((one) => getField(getField(one, 'callback'), 'body'));
+  const [desiredBody, currentBody] = [requested, task.item].map((one) =>
+    getJsonField(getJsonField(one, 'callback'), 'body'),
+  );
   if (!isDeepStrictEqual(desiredBody, currentBody)) {
     const names = Object.keys({ ...Object(currentBody), ...Object(desiredBody) });
     const differingKeys = names.filter(
-      (name) => !isDeepStrictEqual(getField(desiredBody, name), getField(currentBody, name)),
+      (name) => !isDeepStrictEqual(getJsonField(desiredBody, name), getJsonField(currentBody, name)),
     );
     const hasDifferingKeys = typeof currentBody === 'object' && differingKeys.length > 0;
     const current = `a different ${hasDifferingKeys ? formatNameList(differingKeys) : 'body'}`;

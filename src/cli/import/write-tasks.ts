@@ -1,10 +1,10 @@
-import { EXIT } from '../action.ts';
+import { EXIT_CODES } from '../action.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import { forEachConcurrently } from '../client/in-parallel.ts';
-import { isSetTag, tagOfSet } from '../client/sets.ts';
-import { taskPath } from '../client/task-requests.ts';
+import { formatSetTag, isSetTag } from '../client/sets.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
-import type { LineMessage } from './import-entry.ts';
+import type { LineDiagnostic } from './import-entry.ts';
 import { type ImportPlan, LINE_REMOVED_TAG, type RemovedTask } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 
@@ -14,8 +14,8 @@ export interface ImportCreateResult {
   readonly paused: number;
   /** The number of lines whose tasks another client created concurrently. */
   readonly existing: number;
-  readonly refused: readonly LineMessage[];
-  readonly unknown: readonly LineMessage[];
+  readonly refused: readonly LineDiagnostic[];
+  readonly unknown: readonly LineDiagnostic[];
   /** The number of lines that were not sent because the import stopped. */
   readonly notAttempted: number;
   /** The failure that stopped the import early, or null if it finished. */
@@ -31,8 +31,8 @@ export async function createImportedTasks(
   lines: readonly ImportLine[],
   terminal: Terminal,
 ): Promise<ImportCreateResult> {
-  const refused: LineMessage[] = [];
-  const unknown: LineMessage[] = [];
+  const refused: LineDiagnostic[] = [];
+  const unknown: LineDiagnostic[] = [];
   let created = 0;
   let createdPaused = 0;
   let existing = 0;
@@ -46,7 +46,7 @@ export async function createImportedTasks(
     const request = { method: 'POST', path: '/v1/tasks', body, expectedField: 'id' } as const;
     const { response, mayHaveExecuted } = await sendWithRetries(client, request);
     if (response.ok || (response.code === 'key_taken' && mayHaveExecuted)) {
-      const path = `${taskPath(`key:${key}`)}/pause`;
+      const path = `${buildTaskPath(`key:${key}`)}/pause`;
       const paused = isPaused ? (await sendWithRetries(client, { method: 'POST', path })).response : response;
       if (isPaused && !paused.ok && paused.code !== 'task_paused')
         unknown.push({ line, reason: `the task was created, but not paused: ${paused.message}` });
@@ -55,8 +55,9 @@ export async function createImportedTasks(
         if (isPaused) createdPaused += 1;
       }
     } else if (response.code === 'key_taken') existing += 1;
-    else if (response.exit === EXIT.unknown) unknown.push({ line, reason: response.message.split('\n')[0] ?? '' });
-    else if (response.exit === EXIT.refused && !response.affectsAllRequests)
+    else if (response.exit === EXIT_CODES.unknown)
+      unknown.push({ line, reason: response.message.split('\n')[0] ?? '' });
+    else if (response.exit === EXIT_CODES.refused && !response.affectsAllRequests)
       refused.push({ line, reason: response.message.replaceAll('\n', ' ') });
     else return response;
     return null;
@@ -80,7 +81,7 @@ const SETS_PER_TASK_MAX = 5;
  * ignored, because the next import finds the tasks in the same way as this one did.
  */
 export async function addTasksToSet(client: ApiClient, found: ImportPlan['found'], set: string): Promise<void> {
-  const setTag = tagOfSet(set);
+  const setTag = formatSetTag(set);
   const untagged = [...found].filter(
     ([, { state, tags }]) => state !== 'cancelled' && (!tags.includes(setTag) || tags.includes(LINE_REMOVED_TAG)),
   );
@@ -91,7 +92,7 @@ export async function addTasksToSet(client: ApiClient, found: ImportPlan['found'
       tags: [...otherTags.filter((tag) => !isSetTag(tag)), ...sets],
       ...(key === '' ? { key: line.key } : {}),
     };
-    await client.send({ method: 'PATCH', path: taskPath(id), body: JSON.stringify(changes) });
+    await client.send({ method: 'PATCH', path: buildTaskPath(id), body: JSON.stringify(changes) });
     return null;
   });
 }
@@ -104,7 +105,7 @@ export async function pruneRemovedTasks(
   removedTasks: readonly RemovedTask[],
   set: string,
 ): Promise<{ readonly gone: readonly RemovedTask[]; readonly stopped: ApiFailure | null }> {
-  const setTag = tagOfSet(set);
+  const setTag = formatSetTag(set);
   const pending = new Set(removedTasks.filter(({ isPruned }) => isPruned));
   const stopped = await forEachConcurrently([...pending], async (removed) => {
     const { id, tags } = removed.task;
@@ -112,9 +113,9 @@ export async function pruneRemovedTasks(
     const body = JSON.stringify({
       tags: isShared ? tags.filter((tag) => tag !== setTag) : [...tags, LINE_REMOVED_TAG],
     });
-    const tagResponse = await client.send({ method: 'PATCH', path: taskPath(id), body });
+    const tagResponse = await client.send({ method: 'PATCH', path: buildTaskPath(id), body });
     const response =
-      isShared || !tagResponse.ok ? tagResponse : await client.send({ method: 'DELETE', path: taskPath(id) });
+      isShared || !tagResponse.ok ? tagResponse : await client.send({ method: 'DELETE', path: buildTaskPath(id) });
     if (!response.ok) return response;
     pending.delete(removed);
     return null;

@@ -3,31 +3,31 @@ import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import type { NatsEventPublisher } from '../../admin/nats-events.ts';
 import type { NatsService } from '../../admin/nats-service.ts';
-import type { HostControls } from '../../admin/operation.ts';
+import type { HostProcessControls } from '../../admin/operation.ts';
 import { type Clock, systemClock } from '../../clock.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
-  createClusterAddresses,
-  createSecrets,
+  createClusterAddressProvider,
+  createSecretStore,
 } from '../../delivery/validate-callback.ts';
 import type { Certificate } from '../../http/connections/certificates.ts';
 import { ERROR_CATALOGUE } from '../../http/responses/error-catalogue.ts';
 import { createHttpServer } from '../../http/server.ts';
 import type { SchedulerNode } from '../../node/api.ts';
-import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
+import { DEFAULT_MAX_IN_FLIGHT } from '../../node/limits.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
-import { type PeeringOptions, Receivers, startNode } from '../../node/startup/start-node.ts';
+import { type PeeringOptions, ReceiverRegistry, startNode } from '../../node/startup/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { PackageManifest } from '../version.ts';
 import type { PeeringSettings } from './configuration.ts';
-import { certificateFilesOf, hasNatsLogin, hostOfUrl, isLoopbackHost } from './configuration-rules.ts';
+import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './configuration-rules.ts';
 import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
 import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
 import { createLogOnce } from './node-log.ts';
-import { defaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
+import { computeDefaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
 import type { SettingValues } from './settings.ts';
 
 /**
@@ -55,7 +55,7 @@ interface ComposeNodeOptions {
 
 export interface ComposedNode {
   readonly node: SchedulerNode;
-  readonly receivers: Receivers;
+  readonly receivers: ReceiverRegistry;
   readonly bound: BoundAddress;
   /**
    * Graceful shutdown: the node first finishes its in-flight callbacks, which /readyz reports, and then the port is
@@ -105,7 +105,7 @@ async function openResources(
       'the secrets directory does not exist: callbacks that need a secret fail',
     );
   const warnOnce = createLogOnce();
-  const secrets = createSecrets({
+  const secrets = createSecretStore({
     clock: systemClock,
     directory: values.secretsDir === null ? null : resolve(values.secretsDir),
     environment,
@@ -115,7 +115,7 @@ async function openResources(
     allowLoopback: isLoopbackHost(values.httpHost),
     allow: values.callbackAllow,
     deny: values.callbackDeny,
-    ownAddresses: createClusterAddresses({
+    ownAddresses: createClusterAddressProvider({
       clock: systemClock,
       bound: () => bound,
       isSecure: certificate !== null,
@@ -126,7 +126,7 @@ async function openResources(
   const signatureProblem = values.signature === null ? null : rules.validateSignature(values.signature);
   if (signatureProblem !== null)
     log.warn({ signature: values.signature }, `callbacks cannot be signed, so all of them fail: ${signatureProblem}`);
-  const receivers = new Receivers(systemClock);
+  const receivers = new ReceiverRegistry(systemClock);
   prepareLegacyMigration(resolve(values.dataDir));
   node = await startNode({
     dataDirectory: resolve(values.dataDir),
@@ -166,8 +166,8 @@ async function openResources(
     httpUrl: () => (bound === null ? null : advertisedUrl(bound, values)),
   });
   resources.addService(() => node.stop());
-  const host: HostControls = {
-    joinCommand: joinCommand(values),
+  const host: HostProcessControls = {
+    joinCommand: formatJoinCommand(values),
     logLevel: () => log.level,
     setLogLevel: (level) => {
       log.level = level;
@@ -180,7 +180,7 @@ async function openResources(
     token: values.apiToken,
     certificate,
     basePath: values.httpBasePath,
-    hostNames: [...values.httpHostNames, ...(values.httpUrl === null ? [] : [hostOfUrl(values.httpUrl)])],
+    hostNames: [...values.httpHostNames, ...(values.httpUrl === null ? [] : [extractUrlHost(values.httpUrl)])],
     logger: log,
     host,
     // Connection timeouts use real time, even if the tasks use a different clock.
@@ -209,8 +209,8 @@ async function openResources(
 
 function chooseMaxInFlight(log: Logger): number {
   const filesMax = readOpenFilesLimit();
-  const maxInFlight = defaultMaxInFlight(filesMax);
-  if (maxInFlight < DEFAULT_IN_FLIGHT)
+  const maxInFlight = computeDefaultMaxInFlight(filesMax);
+  if (maxInFlight < DEFAULT_MAX_IN_FLIGHT)
     log.info(
       { max_in_flight: maxInFlight, open_files_max: filesMax },
       'the file descriptor limit (ulimit -n) lowers the default of max_in_flight',
@@ -223,7 +223,7 @@ function chooseMaxInFlight(log: Logger): number {
  * nodes would connect to their own machine.
  */
 function advertisedUrl({ host, port }: BoundAddress, values: SettingValues): string | null {
-  const url = formatHttpUrl(host, port, certificateFilesOf(values) !== null);
+  const url = formatHttpUrl(host, port, getCertificateFiles(values) !== null);
   return values.httpUrl ?? (isWildcardHost(host) ? null : `${url}${values.httpBasePath}`);
 }
 
@@ -276,7 +276,7 @@ async function closeAll(closers: readonly CloseFunction[]): Promise<void> {
  * Returns the command that joins another node to this cluster, or null in single-node mode. Credentials are omitted, so
  * the new node needs the same credential settings.
  */
-export function joinCommand({ natsUrl, cluster }: Pick<SettingValues, 'natsUrl' | 'cluster'>): string | null {
+export function formatJoinCommand({ natsUrl, cluster }: Pick<SettingValues, 'natsUrl' | 'cluster'>): string | null {
   if (natsUrl.length === 0) return null;
   return `xcron serve --join --node-id NAME --cluster ${cluster} --nats-url ${natsUrl.map(stripCredentials).join(',')}`;
 }
@@ -291,7 +291,7 @@ async function startNatsAdminService(
   node: SchedulerNode,
   values: SettingValues,
   { access }: PeeringSettings,
-  host: HostControls,
+  host: HostProcessControls,
   rules: CallbackRules,
   version: string,
   log: Logger,
@@ -355,6 +355,6 @@ async function startNatsEventPublisher(
  * bypass the API token of the HTTP API, and other machines could operate the cluster.
  */
 function isAdminSafe(values: SettingValues): boolean {
-  const isLocal = values.natsUrl.every((url) => isLoopbackHost(hostOfUrl(url)));
+  const isLocal = values.natsUrl.every((url) => isLoopbackHost(extractUrlHost(url)));
   return hasNatsLogin(values) || (values.apiToken === null && isLocal);
 }

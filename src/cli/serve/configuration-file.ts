@@ -2,9 +2,9 @@ import { networkInterfaces } from 'node:os';
 import { parse, TomlDate, TomlError } from 'smol-toml';
 import { ok, type Result, refused } from '../../result.ts';
 import { UNDECODABLE_MARKER } from '../../text-encoding.ts';
-import { didYouMean, normalizeToml, tomlErrorHint } from '../did-you-mean.ts';
-import { toPrintable, truncateText } from '../terminal.ts';
-import { getSetting, SETTING_NAMES, type SettingName, settingsByTomlKey, tomlKeyOf } from './settings.ts';
+import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../did-you-mean.ts';
+import { escapeControlCharacters, truncateText } from '../terminal.ts';
+import { getSetting, indexSettingsByTomlKey, SETTING_NAMES, type SettingName, toTomlKey } from './settings.ts';
 
 /**
  * The settings read from xcron.toml, as strings. This module checks only the keys and types; the values are validated
@@ -28,14 +28,16 @@ export interface RawSetting {
 }
 
 const KEY_SHOWN_CHARS_MAX = 64;
-const KEYS = SETTING_NAMES.map(tomlKeyOf);
+const KEYS = SETTING_NAMES.map(toTomlKey);
 /** Normalizes a key, so that `HTTP-Port`, `httpPort` and `XCRON_HTTP_PORT` all match `http_port`. */
 const normalizeKey = (key: string): string =>
   key
     .toLowerCase()
     .replace(/^xcron_/, '')
     .replace(/[-_]/g, '');
-const SETTINGS_BY_NORMALIZED_KEY = new Map([...settingsByTomlKey()].map(([key, name]) => [normalizeKey(key), name]));
+const SETTINGS_BY_NORMALIZED_KEY = new Map(
+  [...indexSettingsByTomlKey()].map(([key, name]) => [normalizeKey(key), name]),
+);
 
 const PEER_HOSTS = 'peer.peer_hosts';
 const RAFT_DIR = 'raft_dir';
@@ -73,7 +75,7 @@ export function readConfigurationFile(path: string, text: string): FileSettings 
   const hasDataDir = keys.some(([key]) => SETTINGS_BY_NORMALIZED_KEY.get(normalizeKey(key)) === 'dataDir');
   for (const [key, value] of keys) {
     const from = locateKey(path, lines, key);
-    const shown = toPrintable(truncateText(key, KEY_SHOWN_CHARS_MAX));
+    const shown = escapeControlCharacters(truncateText(key, KEY_SHOWN_CHARS_MAX));
     const obsoleteNote = key === RAFT_DIR && hasDataDir ? RAFT_DIR_WITH_DATA_DIR_NOTE : OBSOLETE_KEYS.get(key);
     if (obsoleteNote !== undefined) notes.push(`${from}: ${shown} ${obsoleteNote}`);
     if (key === PEER_HOSTS) newNodeErrors.push(...checkPeerHosts(value, `${from}: ${shown}`, path));
@@ -137,12 +139,12 @@ export function formatPeerMigrationConfig(
   const isOneMachine = hosts.every((host) => /^(?:127\.|::1$|localhost$)/.test(stripPort(host)));
   const localIndexes = hosts.flatMap((host, at) => (own.includes(stripPort(host)) ? [at] : []));
   const localName = localIndexes.length === 1 && !isOneMachine ? names[localIndexes[0] ?? 0] : undefined;
-  const hostMapping = hosts.map((host, at) => `"${names[at]}" on ${toPrintable(host)}`).join(', ');
+  const hostMapping = hosts.map((host, at) => `"${names[at]}" on ${escapeControlCharacters(host)}`).join(', ');
   const first = stripPort(hosts[0] ?? '');
   return [
     localName === undefined ? `node_id = "n1" # ${hostMapping}` : `node_id = "${localName}"`,
     `peers = [${names.map((name) => `"${name}"`).join(', ')}]`,
-    `nats_url = "nats://${toPrintable(first.includes(':') ? `[${first}]` : first)}:4222"${isOneMachine ? '' : ' # where nats-server runs'}`,
+    `nats_url = "nats://${escapeControlCharacters(first.includes(':') ? `[${first}]` : first)}:4222"${isOneMachine ? '' : ' # where nats-server runs'}`,
     ...(isOneMachine ? [] : ['cluster_secret = "" # the same on all nodes; "openssl rand -hex 32" prints a good one']),
   ].join('\n');
 }
@@ -159,8 +161,8 @@ const localAddresses = (): readonly string[] =>
  */
 function suggestKey(key: string): string {
   const name = key.includes('.') ? SETTINGS_BY_NORMALIZED_KEY.get(normalizeKey(key.replace(/^.*\./s, ''))) : undefined;
-  if (name !== undefined) return ` (did you mean ${tomlKeyOf(name)}? Move it above all sections)`;
-  return key.includes('.') ? '' : didYouMean(key, KEYS);
+  if (name !== undefined) return ` (did you mean ${toTomlKey(name)}? Move it above all sections)`;
+  return key.includes('.') ? '' : formatNameSuggestion(key, KEYS);
 }
 
 /** Flattens tables to dotted keys. An empty table is kept under its own name. */
@@ -179,7 +181,7 @@ function flattenTable(table: object, prefix = ''): (readonly [string, unknown])[
 function formatSyntaxError(error: unknown, lines: readonly string[]): string {
   if (!(error instanceof TomlError)) return `: ${error instanceof Error ? error.message : String(error)}`;
   const [first = ''] = error.message.split('\n');
-  return `:${error.line}:${error.column}: ${first}${tomlErrorHint(lines[error.line - 1] ?? '')}`;
+  return `:${error.line}:${error.column}: ${first}${suggestTomlFix(lines[error.line - 1] ?? '')}`;
 }
 
 /**

@@ -3,10 +3,10 @@ import { resolve } from 'node:path';
 import { isLoopback } from '../../delivery/validate-callback.ts';
 import type { CertificateFiles } from '../../http/connections/certificates.ts';
 import { checkMaxInFlight } from './open-files.ts';
-import { type SettingName, type SettingValues, tomlKeyOf } from './settings.ts';
+import { type SettingName, type SettingValues, toTomlKey } from './settings.ts';
 
 /** Returns the paths of the TLS certificate files, or null for plain HTTP. */
-export const certificateFilesOf = ({ tlsCert, tlsKey }: SettingValues): CertificateFiles | null =>
+export const getCertificateFiles = ({ tlsCert, tlsKey }: SettingValues): CertificateFiles | null =>
   tlsCert === null || tlsKey === null ? null : { cert: resolve(tlsCert), key: resolve(tlsKey) };
 
 const PAIRED_SETTINGS: readonly (readonly [SettingName, SettingName])[] = [
@@ -32,13 +32,13 @@ export function validateSettingCombinations(values: SettingValues): string[] {
   }
   for (const [one, other] of PAIRED_SETTINGS) {
     if ((values[one] === null) !== (values[other] === null))
-      problems.push(`${tomlKeyOf(one)} and ${tomlKeyOf(other)} must be set together: set both or neither`);
+      problems.push(`${toTomlKey(one)} and ${toTomlKey(other)} must be set together: set both or neither`);
   }
   if (values.callbackProxy === null && (values.callbackProxyLogin !== null || values.callbackProxyExcept.length > 0))
     problems.push('callback_proxy_login and callback_proxy_except require a proxy: also give --callback-proxy');
   const tooFewFiles = values.maxInFlight === null ? null : checkMaxInFlight(values.maxInFlight);
   if (tooFewFiles !== null) problems.push(tooFewFiles);
-  const logins = NATS_LOGIN_SETTINGS.filter((name) => values[name] !== null).map(tomlKeyOf);
+  const logins = NATS_LOGIN_SETTINGS.filter((name) => values[name] !== null).map(toTomlKey);
   if (logins.length > 1)
     problems.push(`${logins.join(' and ')} are different NATS authentication methods; give only one of them`);
   if (natsUrl.length === 0) {
@@ -65,7 +65,7 @@ export function validateSettingCombinations(values: SettingValues): string[] {
     );
   }
   // If a NATS server does not authenticate its clients, any client could impersonate any node.
-  const remoteUrl = natsUrl.find((url) => !isLoopbackHost(hostOfUrl(url)));
+  const remoteUrl = natsUrl.find((url) => !isLoopbackHost(extractUrlHost(url)));
   if (remoteUrl !== undefined && clusterSecret === null && !hasNatsLogin(values)) {
     problems.push(
       `nats_url contains ${remoteUrl}, which other machines can reach, but messages sent there are not authenticated. Set XCRON_CLUSTER_SECRET (or ` +
@@ -76,7 +76,7 @@ export function validateSettingCombinations(values: SettingValues): string[] {
 }
 
 /** Returns the host of a URL without IPv6 brackets. The scheme is optional, as it is for NATS. */
-export const hostOfUrl = (url: string): string => {
+export const extractUrlHost = (url: string): string => {
   const { hostname } = new URL(/^[a-z]+:\/\//.test(url) ? url : `nats://${url}`);
   return hostname.replace(/^\[(.*)\]$/, '$1');
 };

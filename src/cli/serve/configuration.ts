@@ -1,24 +1,24 @@
 import { readFileSync, statSync } from 'node:fs';
-import type { NatsAccess, NatsCredential } from '../../node/startup/start-node.ts';
+import type { NatsConnectionConfig, NatsCredential } from '../../node/startup/start-node.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { decodeText, normalizeLineEndings } from '../../text-encoding.ts';
-import { didYouMean, findStrayText } from '../did-you-mean.ts';
-import { formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
+import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
+import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
 import {
-  acceptedNamesOf,
-  cliFlagOf,
-  envVariableOf,
   formatSettingValue,
   getSetting,
   isSecretSetting,
+  listAcceptedNames,
   SETTING_NAMES,
   SETTINGS,
   type SettingName,
   type SettingValues,
   splitList,
-  tomlKeyOf,
+  toCliFlag,
+  toEnvVarName,
+  toTomlKey,
 } from './settings.ts';
 
 /** The command line options as commander returns them: the settings by name, plus `config`. */
@@ -39,7 +39,7 @@ interface ConfigurationInput {
   readonly readsFile?: boolean;
 }
 
-export type Configuration =
+export type LoadConfigurationResult =
   | {
       readonly ok: true;
       readonly values: SettingValues;
@@ -76,7 +76,7 @@ export function loadConfigurationOrReport(
   flags: NodeFlags,
   environment: Environment,
   terminal: Terminal,
-): Extract<Configuration, { ok: true }> | null {
+): Extract<LoadConfigurationResult, { ok: true }> | null {
   const loaded = loadConfiguration({ flags, environment, readText: readSmallTextFile });
   for (const warning of loaded.warnings) terminal.err(`xcron: warning: ${warning}`);
   if (loaded.ok) return loaded;
@@ -95,7 +95,7 @@ export function readSmallTextFile(path: string): string | null {
   return normalizeLineEndings(decodeText(readFileSync(path)));
 }
 
-export function loadConfiguration(input: ConfigurationInput): Configuration {
+export function loadConfiguration(input: ConfigurationInput): LoadConfigurationResult {
   const { flags, environment, readText } = input;
   const file = input.readsFile === false ? EMPTY_FILE_SETTINGS : readFile(input);
   const warnings = [...findUnknownVariables(environment), ...findQuotedSecrets(environment), ...file.notes];
@@ -110,7 +110,7 @@ export function loadConfiguration(input: ConfigurationInput): Configuration {
   for (const name of SETTING_NAMES) {
     if (isSecretSetting(name) && flags[name] !== undefined) {
       problems.push(
-        `${cliFlagOf(name)}: command-line arguments are visible to all users of the machine; set ${envVariableOf(name)}, or give ${cliFlagOf(name)}-file FILE`,
+        `${toCliFlag(name)}: command-line arguments are visible to all users of the machine; set ${toEnvVarName(name)}, or give ${toCliFlag(name)}-file FILE`,
       );
       continue;
     }
@@ -156,25 +156,28 @@ function readFile({ flags, environment, readText }: ConfigurationInput): FileSet
     const text = readText(path);
     if (text !== null) return readConfigurationFile(path, text);
   } catch (error) {
-    return { ...EMPTY_FILE_SETTINGS, problems: [`${toPrintable(path)} cannot be read: ${messageOf(error)}`] };
+    return {
+      ...EMPTY_FILE_SETTINGS,
+      problems: [`${escapeControlCharacters(path)} cannot be read: ${messageOf(error)}`],
+    };
   }
   if (explicitPath === undefined) return EMPTY_FILE_SETTINGS;
   const source = flags.config === undefined ? CONFIG_VARIABLE : '--config';
   return {
     ...EMPTY_FILE_SETTINGS,
-    problems: [`${toPrintable(path)} (from ${source}) does not exist; allowed: a TOML file`],
+    problems: [`${escapeControlCharacters(path)} (from ${source}) does not exist; allowed: a TOML file`],
   };
 }
 
 type SettingSource = (name: SettingName) => RawSetting | undefined;
 
 function fromFlags(name: SettingName, flags: NodeFlags): RawSetting | undefined {
-  const given = acceptedNamesOf(name).find((alias) => flags[alias] !== undefined);
-  return given && { text: String(flags[given]), from: cliFlagOf(given) };
+  const given = listAcceptedNames(name).find((alias) => flags[alias] !== undefined);
+  return given && { text: String(flags[given]), from: toCliFlag(given) };
 }
 
 function fromEnvironment(name: SettingName, environment: Environment): RawSetting | undefined {
-  const variable = envVariableOf(acceptedNamesOf(name).find((alias) => environment[envVariableOf(alias)]) ?? name);
+  const variable = toEnvVarName(listAcceptedNames(name).find((alias) => environment[toEnvVarName(alias)]) ?? name);
   // Env files may have Windows line endings, and Docker keeps their quotation marks as part of the value.
   const value = environment[variable]?.replace(/\r$/, '');
   // An empty variable counts as unset, because container platforms expand an undefined `${NAME}` to an empty string.
@@ -197,21 +200,21 @@ function resolveRawSetting(
     const named = isSecretSetting(name) ? source(fileName) : undefined;
     if (direct !== undefined && named !== undefined) {
       return refused(
-        `${tomlKeyOf(name)} (from ${direct.from}) and ${tomlKeyOf(fileName)} (from ${named.from}) are both set; give only one of them`,
+        `${toTomlKey(name)} (from ${direct.from}) and ${toTomlKey(fileName)} (from ${named.from}) are both set; give only one of them`,
       );
     }
     if (direct !== undefined) return ok(direct);
     // An invalid path is reported separately, as an error of the `…File` setting.
     if (named === undefined || getSetting(fileName).read(named.text) === null) continue;
     const text = readSettingFile(fileName, named.text, readText, ` (from ${named.from})`);
-    return text.ok ? ok({ text: text.value.trim(), from: toPrintable(named.text) }) : text;
+    return text.ok ? ok({ text: text.value.trim(), from: escapeControlCharacters(named.text) }) : text;
   }
   return ok(undefined);
 }
 
 /** Reads the file that a setting names, or returns an error message. */
 function readSettingFile(name: SettingName, path: string, readText: ReadText, from = ''): Result<string, string> {
-  const named = `${tomlKeyOf(name)} = "${toPrintable(path)}"${from}`;
+  const named = `${toTomlKey(name)} = "${escapeControlCharacters(path)}"${from}`;
   try {
     const text = readText(path);
     return text === null ? refused(`${named} does not exist`) : ok(text);
@@ -226,7 +229,7 @@ function readSettingFile(name: SettingName, path: string, readText: ReadText, fr
  */
 const USER_INFO = /^([a-z][a-z0-9+.-]*:)?(\/\/)?[\s\S]*@/i;
 const quoteRedacted = (text: string): string =>
-  `"${toPrintable(truncateText(text.replace(USER_INFO, '$1$2(not shown)@'), VALUE_SHOWN_CHARS_MAX))}"`;
+  `"${escapeControlCharacters(truncateText(text.replace(USER_INFO, '$1$2(not shown)@'), VALUE_SHOWN_CHARS_MAX))}"`;
 
 function formatInvalidValue(name: SettingName, { from, text }: RawSetting): string {
   const { allowed, item, read, explainError } = getSetting(name);
@@ -235,8 +238,8 @@ function formatInvalidValue(name: SettingName, { from, text }: RawSetting): stri
   const isPartOfPassword = text.includes('@') && !invalidItem.includes('@');
   const part = invalidItem === text || isPartOfPassword ? '' : `, of which ${quoteRedacted(invalidItem)} is invalid`;
   // A Kubernetes service named xcron-http injects XCRON_HTTP_PORT=tcp://… into every pod of its namespace.
-  const injected = from === envVariableOf(name) && text.startsWith('tcp://');
-  const stray = findStrayText(text);
+  const injected = from === toEnvVarName(name) && text.startsWith('tcp://');
+  const stray = findPasteArtifact(text);
   const cause = explainError?.(text) ?? null;
   const hint = injected
     ? '. Kubernetes sets this for a service of that name: set enableServiceLinks: false'
@@ -246,12 +249,12 @@ function formatInvalidValue(name: SettingName, { from, text }: RawSetting): stri
         ? ''
         : `; ${cause}`;
   const value = isSecretSetting(name) && text !== '' ? '(not shown)' : quoteRedacted(text);
-  return `${tomlKeyOf(name)} = ${value} (from ${from})${part}; allowed: ${allowed}${hint}`;
+  return `${toTomlKey(name)} = ${value} (from ${from})${part}; allowed: ${allowed}${hint}`;
 }
 
 const findQuotedSecrets = (environment: Environment): string[] =>
   SETTING_NAMES.filter(isSecretSetting)
-    .map(envVariableOf)
+    .map(toEnvVarName)
     .filter((variable) => /^(["']).*\1\r?$/.test(environment[variable] ?? ''))
     .map(
       (variable) => `the quotation marks around ${variable} count as part of the secret; remove them if they are not`,
@@ -259,28 +262,34 @@ const findQuotedSecrets = (environment: Environment): string[] =>
 
 /** Reports all unknown variables in a single warning, because container platforms add several for every service. */
 function findUnknownVariables(environment: Environment): string[] {
-  const known = [...SETTING_NAMES.flatMap(acceptedNamesOf).map(envVariableOf), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
+  const known = [...SETTING_NAMES.flatMap(listAcceptedNames).map(toEnvVarName), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
   const unknown = Object.keys(environment)
     .filter((name) => name.startsWith('XCRON_') && !isTaskSecretVariable(name))
     .filter((name) => !known.includes(name) && !LAUNCHER_VARIABLES.includes(name))
     .sort();
   if (unknown.length === 0) return [];
-  const named = unknown.slice(0, WARNED_VARIABLES_MAX).map((name) => `${toPrintable(name)}${didYouMean(name, known)}`);
+  const named = unknown
+    .slice(0, WARNED_VARIABLES_MAX)
+    .map((name) => `${escapeControlCharacters(name)}${formatNameSuggestion(name, known)}`);
   const more = unknown.length > named.length ? ` and ${unknown.length - named.length} more` : '';
   return [`these variables are not settings and are ignored: ${named.join(', ')}${more}`];
 }
 
-const messageOf = (error: unknown): string => toPrintable(error instanceof Error ? error.message : String(error));
+const messageOf = (error: unknown): string =>
+  escapeControlCharacters(error instanceof Error ? error.message : String(error));
 
 /**
  * Formats the output of `xcron serve --print-config`: every effective setting and its source. Secrets are redacted
  * (invariant I11).
  */
-export function formatConfiguration({ values, sources }: Extract<Configuration, { ok: true }>): readonly string[] {
+export function formatConfiguration({
+  values,
+  sources,
+}: Extract<LoadConfigurationResult, { ok: true }>): readonly string[] {
   const rows = SETTING_NAMES.map((name) => {
     const isRedacted = isSecretSetting(name) && values[name] !== null;
-    const shown = isRedacted ? '(set, not shown)' : toPrintable(formatSettingValue(name, values[name]));
-    return [tomlKeyOf(name), shown, sources[name]];
+    const shown = isRedacted ? '(set, not shown)' : escapeControlCharacters(formatSettingValue(name, values[name]));
+    return [toTomlKey(name), shown, sources[name]];
   });
   return formatTable(['SETTING', 'VALUE', 'FROM'], rows);
 }
@@ -290,7 +299,7 @@ export function formatConfiguration({ values, sources }: Extract<Configuration, 
  * mode has none.
  */
 export interface PeeringSettings {
-  readonly access: NatsAccess;
+  readonly access: NatsConnectionConfig;
   readonly secret: string | null;
 }
 
@@ -309,7 +318,9 @@ export function loadPeeringSettings(
     if (path === null) return null;
     const text = readSettingFile(name, path, readText);
     if (text.ok && text.value.includes(marker)) return text.value;
-    problems.push(text.ok ? `${tomlKeyOf(name)} = "${toPrintable(path)}" contains no ${description}` : text.error);
+    problems.push(
+      text.ok ? `${toTomlKey(name)} = "${escapeControlCharacters(path)}" contains no ${description}` : text.error,
+    );
     return null;
   };
   const creds = readFileContaining('natsCredsFile', '-----BEGIN USER NKEY SEED-----', 'NATS credentials');

@@ -13,16 +13,16 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../clock.ts';
-import { createSecrets, parseSigningKeys, SECRET_NAME } from '../../delivery/validate-callback.ts';
+import { createSecretStore, parseSigningKeys, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import type { NodeHealth } from '../../node/api.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
-import { toPrintable } from '../terminal.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
-import { certificateFilesOf } from './configuration-rules.ts';
-import { describeListenError, formatHttpUrl, tryToListen } from './listen-address.ts';
+import { getCertificateFiles } from './configuration-rules.ts';
+import { describeListenError, formatHttpUrl, probeListenAddress } from './listen-address.ts';
 import { findPathMistake } from './new-node-checks.ts';
 import type { SettingValues } from './settings.ts';
 
@@ -56,7 +56,7 @@ const checkResult = (
   name: string,
   verdict: CheckResult['verdict'],
   message: string,
-  exit: ExitCode = EXIT.done,
+  exit: ExitCode = EXIT_CODES.done,
 ): CheckResult => ({
   name,
   verdict,
@@ -70,9 +70,9 @@ const checkResult = (
  */
 export async function runDoctor(flags: NodeFlags, { terminal, environment }: CommandContext): Promise<ExitCode> {
   const configuration = loadConfigurationOrReport(flags, environment, terminal);
-  if (configuration === null) return EXIT.usage;
+  if (configuration === null) return EXIT_CODES.usage;
   const { dataDir, secretsDir, signature } = configuration.values;
-  const certificate = certificateFilesOf(configuration.values);
+  const certificate = getCertificateFiles(configuration.values);
   const results = [
     checkResult('Node', 'ok', `${process.versions.node} on ${process.platform} ${process.arch}`),
     checkSqlite(),
@@ -84,21 +84,21 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     ...(await checkPort(configuration.values)),
   ];
   for (const { name, verdict, message } of results) {
-    terminal.out(`${verdict.padEnd(7)}  ${name.padEnd(14)}  ${toPrintable(message)}`);
+    terminal.out(`${verdict.padEnd(7)}  ${name.padEnd(14)}  ${escapeControlCharacters(message)}`);
   }
-  return results.reduce<ExitCode>((worst, { exit }) => (exit > worst ? exit : worst), EXIT.done);
+  return results.reduce<ExitCode>((worst, { exit }) => (exit > worst ? exit : worst), EXIT_CODES.done);
 }
 
 function checkSqlite(): CheckResult {
   const support = detectSqliteVersion();
   return support.ok
     ? checkResult('SQLite', 'ok', support.value)
-    : checkResult('SQLite', 'failed', `${support.error.message}. ${support.error.remedy}`, EXIT.storage);
+    : checkResult('SQLite', 'failed', `${support.error.message}. ${support.error.remedy}`, EXIT_CODES.storage);
 }
 
 function checkCertificate(files: CertificateFiles): CheckResult {
   const read = readCertificate(files);
-  if (!read.ok) return checkResult('certificate', 'failed', read.error, EXIT.usage);
+  if (!read.ok) return checkResult('certificate', 'failed', read.error, EXIT_CODES.usage);
   const { expiresAtMs } = read.value;
   const isExpired = expiresAtMs <= Date.now();
   const when = `${isExpired ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
@@ -109,9 +109,9 @@ function checkDirectory(dataDir: string): CheckResult {
   const wanted = resolve(dataDir);
   const directory = findExistingAncestor(wanted);
   const checkName = 'data directory';
-  const failed = (message: string): CheckResult => checkResult(checkName, 'failed', message, EXIT.storage);
+  const failed = (message: string): CheckResult => checkResult(checkName, 'failed', message, EXIT_CODES.storage);
   const mistake = directory === wanted ? null : findPathMistake(dataDir);
-  if (mistake !== null) return checkResult(checkName, 'failed', `"${dataDir}" ${mistake}`, EXIT.usage);
+  if (mistake !== null) return checkResult(checkName, 'failed', `"${dataDir}" ${mistake}`, EXIT_CODES.usage);
   if (!statSync(directory).isDirectory()) return failed(`${directory} is a file; --data-dir must name a directory`);
   try {
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
@@ -142,9 +142,9 @@ function checkSecrets(
   const where = directory ?? 'the environment';
   const warnings = new Set<string>();
   const onWarning = (_: string, warning: string): unknown => warnings.add(warning);
-  const secrets = createSecrets({ clock: systemClock, directory, environment, onWarning });
+  const secrets = createSecretStore({ clock: systemClock, directory, environment, onWarning });
   try {
-    const names = directory === null ? [] : readdirSync(directory).filter((name) => SECRET_NAME.test(name));
+    const names = directory === null ? [] : readdirSync(directory).filter((name) => SECRET_NAME_REGEX.test(name));
     if (signature !== null) {
       const found = secrets.read(signature);
       const keys = found.ok ? parseSigningKeys(signature, found.value) : found;
@@ -212,7 +212,12 @@ async function checkClock(): Promise<CheckResult> {
   const driftMs = Date.now() - wallMs - (performance.now() - monotonicMs);
   const now = new Date(wallMs).toISOString();
   if (wallMs < EARLIEST_PLAUSIBLE_MS || wallMs > CENTURY_END_MS) {
-    return checkResult('clock', 'failed', `the system time is ${now}; set it, and synchronize it with NTP`, EXIT.usage);
+    return checkResult(
+      'clock',
+      'failed',
+      `the system time is ${now}; set it, and synchronize it with NTP`,
+      EXIT_CODES.usage,
+    );
   }
   if (Math.abs(driftMs) > CLOCK_DRIFT_MS_MAX) {
     return checkResult(
@@ -246,11 +251,12 @@ function checkTimeZones(environment: CommandContext['environment']): CheckResult
 
 async function checkPort(values: SettingValues): Promise<readonly CheckResult[]> {
   const { httpHost: host, httpPort: port, httpBasePath: basePath } = values;
-  const error = await tryToListen(host, port);
-  const where = formatHttpUrl(host, port, certificateFilesOf(values) !== null);
+  const error = await probeListenAddress(host, port);
+  const where = formatHttpUrl(host, port, getCertificateFiles(values) !== null);
   if (error === null) return [checkResult('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(`${where}${basePath}`) : null;
-  if (nodeWarnings === null) return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT.usage)];
+  if (nodeWarnings === null)
+    return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
     ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),

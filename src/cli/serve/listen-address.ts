@@ -14,7 +14,7 @@ export const isWildcardHost = (host: string): boolean => WILDCARDS.has(host);
  * Returns the URL for clients on this machine. A wildcard address is replaced with the loopback address, which reaches
  * the same socket.
  */
-export function localClientUrl(at: { readonly host: string; readonly port: number }, isSecure: boolean): string {
+export function formatLocalClientUrl(at: { readonly host: string; readonly port: number }, isSecure: boolean): string {
   const reachable = isWildcardHost(at.host) ? (at.host === '::' ? '::1' : '127.0.0.1') : at.host;
   return formatHttpUrl(reachable, at.port, isSecure);
 }
@@ -23,7 +23,7 @@ export function localClientUrl(at: { readonly host: string; readonly port: numbe
  * Checks whether the port can be bound. Returns the error, or null on success. Connections that arrive during the check
  * are closed.
  */
-export async function tryToListen(host: string, port: number): Promise<NodeJS.ErrnoException | null> {
+export async function probeListenAddress(host: string, port: number): Promise<NodeJS.ErrnoException | null> {
   const server = createServer((socket) => socket.destroy());
   const error = await new Promise<NodeJS.ErrnoException | null>((done) => {
     server.once('error', done);

@@ -1,8 +1,8 @@
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { findClosestName, findStrayText } from '../did-you-mean.ts';
-import { toPrintable } from '../terminal.ts';
-import { type Configuration, isTaskSecretVariable, NON_SETTING_VARIABLES } from './configuration.ts';
-import { cliFlagOf, envVariableOf, type SettingName } from './settings.ts';
+import { findClosestName, findPasteArtifact } from '../did-you-mean.ts';
+import { escapeControlCharacters } from '../terminal.ts';
+import { isTaskSecretVariable, type LoadConfigurationResult, NON_SETTING_VARIABLES } from './configuration.ts';
+import { type SettingName, toCliFlag, toEnvVarName } from './settings.ts';
 
 /**
  * Safety checks before a new node is created. An empty data directory becomes a new node without tasks, which is
@@ -21,7 +21,7 @@ export interface NewNodeCheckContext {
   readonly holdsNode: (directory: string) => boolean;
 }
 
-type LoadedConfiguration = Extract<Configuration, { ok: true }>;
+type LoadedConfiguration = Extract<LoadConfigurationResult, { ok: true }>;
 
 export function checkNewNode(
   { values, sources, newNodeErrors }: LoadedConfiguration,
@@ -29,24 +29,24 @@ export function checkNewNode(
 ): readonly string[] {
   const directory = resolve(context.workingDirectory, values.dataDir);
   if (context.holdsNode(directory)) return [];
-  const newNodeNote = `${toPrintable(directory)} contains no node yet, so a new one without tasks would be created there`;
+  const newNodeNote = `${escapeControlCharacters(directory)} contains no node yet, so a new one without tasks would be created there`;
   const problems = [
     ...newNodeErrors,
     ...findMisspelledVariables(sources, context.environment).map((typo) => `${typo}; ${newNodeNote}`),
   ];
-  const variable = envVariableOf('dataDir');
-  if (context.environment[variable] === '' && sources.dataDir !== cliFlagOf('dataDir')) {
+  const variable = toEnvVarName('dataDir');
+  if (context.environment[variable] === '' && sources.dataDir !== toCliFlag('dataDir')) {
     problems.push(`${variable} is set but empty, and ${newNodeNote}. Set it to the directory, or unset it`);
   }
   const mistake = context.exists(directory) ? null : findPathMistake(values.dataDir);
   if (mistake !== null) {
-    problems.push(`data_dir = "${toPrintable(values.dataDir)}" (from ${sources.dataDir}) ${mistake}`);
+    problems.push(`data_dir = "${escapeControlCharacters(values.dataDir)}" (from ${sources.dataDir}) ${mistake}`);
   } else if (!isAbsolute(values.dataDir)) {
     const other = findNodeInOtherDirectory(values.dataDir, directory, context);
     if (other !== undefined) {
       problems.push(
-        `data_dir = "${toPrintable(values.dataDir)}" resolves to ${toPrintable(directory)} here, but there is a node in ${toPrintable(other)}. ` +
-          `Give the full path of the one you mean, such as --data-dir ${toPrintable(other)}`,
+        `data_dir = "${escapeControlCharacters(values.dataDir)}" resolves to ${escapeControlCharacters(directory)} here, but there is a node in ${escapeControlCharacters(other)}. ` +
+          `Give the full path of the one you mean, such as --data-dir ${escapeControlCharacters(other)}`,
       );
     }
   }
@@ -58,11 +58,11 @@ export function checkNewNode(
  * as given, however unusual its name.
  */
 export function findPathMistake(path: string): string | null {
-  const stray = findStrayText(path);
+  const stray = findPasteArtifact(path);
   if (stray !== null) {
     return (
       `contains ${stray.description} that is probably not part of the path, and the directory does not exist. ` +
-      `Use just ${toPrintable(stray.cleaned)}, or create the directory if this is its name`
+      `Use just ${escapeControlCharacters(stray.cleaned)}, or create the directory if this is its name`
     );
   }
   const needsShellExpansion = /^[~$%]|\$[\w{(]/.test(path);
@@ -78,7 +78,7 @@ function findMisspelledVariables(
   sources: LoadedConfiguration['sources'],
   environment: NewNodeCheckContext['environment'],
 ): readonly string[] {
-  const missing = IDENTITY_SETTINGS.filter((name) => sources[name] === 'default').map(envVariableOf);
+  const missing = IDENTITY_SETTINGS.filter((name) => sources[name] === 'default').map(toEnvVarName);
   return Object.keys(environment).flatMap((name) => {
     // For a service named xcron, container platforms set variables such as XCRON_PORT and XCRON_SERVICE_HOST.
     if (
@@ -92,7 +92,7 @@ function findMisspelledVariables(
     const suggestion = findClosestName(name, missing);
     return suggestion === undefined || suggestion === name
       ? []
-      : [`${toPrintable(name)} is not a setting (did you mean ${suggestion}?)`];
+      : [`${escapeControlCharacters(name)} is not a setting (did you mean ${suggestion}?)`];
   });
 }
 

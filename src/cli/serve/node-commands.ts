@@ -2,13 +2,13 @@ import { type Command, Option } from 'commander';
 import type { ActionRunner } from '../action.ts';
 import type { NodeFlags } from './configuration.ts';
 import {
-  acceptedNamesOf,
-  cliFlagOf,
   formatSettingValue,
   getSetting,
   isSecretSetting,
+  listAcceptedNames,
   SETTING_NAMES,
   type SettingName,
+  toCliFlag,
 } from './settings.ts';
 
 /** Adds `xcron serve`. Like `xcron doctor`, it accepts every setting as an option. */
@@ -37,8 +37,8 @@ function addSettingOptions(command: Command): Command {
   command.addOption(new Option('--config <FILE>', 'configuration file (default: ./xcron.toml, if there is one)'));
   for (const name of SETTING_NAMES) {
     command.addOption(settingOption(name));
-    for (const former of acceptedNamesOf(name).slice(1))
-      command.addOption(new Option(`${cliFlagOf(former)} <${getSetting(name).placeholder}>`).hideHelp());
+    for (const former of listAcceptedNames(name).slice(1))
+      command.addOption(new Option(`${toCliFlag(former)} <${getSetting(name).placeholder}>`).hideHelp());
   }
   return command;
 }
@@ -47,9 +47,9 @@ function settingOption(name: SettingName): Option {
   const { placeholder, fallback, help, item } = getSetting(name);
   // Secrets have hidden flags, so that xcron can reject them and explain the alternative. commander's own error would
   // print the value (invariant I11).
-  if (isSecretSetting(name)) return new Option(`${cliFlagOf(name)} <${placeholder}>`).hideHelp();
+  if (isSecretSetting(name)) return new Option(`${toCliFlag(name)} <${placeholder}>`).hideHelp();
   const isSwitch = typeof fallback === 'boolean';
-  const flags = `${cliFlagOf(name)} ${isSwitch ? `[${placeholder}]` : `<${placeholder}>`}`;
+  const flags = `${toCliFlag(name)} ${isSwitch ? `[${placeholder}]` : `<${placeholder}>`}`;
   const option = new Option(flags, `${help} (default: ${formatSettingValue(name, fallback)})`);
   return item === undefined
     ? option

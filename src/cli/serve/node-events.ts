@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import type { NodeEvents } from '../../node/dependencies.ts';
-import type { NatsEvents } from '../../node/startup/start-node.ts';
+import type { NatsConnectionEvents } from '../../node/startup/start-node.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import type { Outage } from '../../tasks/outage.ts';
 import { formatDownTargets, formatRecoveredTargets } from '../../tasks/outage-notification.ts';
@@ -16,7 +16,7 @@ export function createNatsEventLogger(
   log: Logger,
   servers: readonly string[],
   onInvariantViolation: InvariantViolationHandler,
-): NatsEvents {
+): NatsConnectionEvents {
   const logOnce = createLogOnce();
   return {
     connected(server, narrow) {

@@ -1,6 +1,6 @@
 import { destination, type Logger, pino } from 'pino';
 import type { LogLevel } from '../../admin/operation.ts';
-import { type Terminal, toPrintable } from '../terminal.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 
 /**
  * Creates the process logger, which writes JSON lines to stderr, or human-readable lines if stderr is a terminal. Log
@@ -25,8 +25,11 @@ export function prettyPrintLogLine(line: string): string {
   const time = String(record.time).slice(11, 23);
   const pairs = Object.entries(record)
     .filter(([name]) => !STANDARD_FIELDS.has(name))
-    .map(([name, value]) => `${name}=${toPrintable(typeof value === 'string' ? value : JSON.stringify(value))}`);
-  return [time, String(record.level).padEnd(5), toPrintable(String(record.msg ?? '')), ...pairs].join(' ');
+    .map(
+      ([name, value]) =>
+        `${name}=${escapeControlCharacters(typeof value === 'string' ? value : JSON.stringify(value))}`,
+    );
+  return [time, String(record.level).padEnd(5), escapeControlCharacters(String(record.msg ?? '')), ...pairs].join(' ');
 }
 
 /**

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { BASE_IN_FLIGHT } from '../../delivery/limits.ts';
-import { DEFAULT_IN_FLIGHT } from '../../node/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
+import { DEFAULT_MAX_IN_FLIGHT } from '../../node/limits.ts';
 
 /** File descriptors reserved for API clients, workers, NATS and the data directory, which callbacks must not use. */
 const RESERVED_FILES = 2_048;
@@ -11,10 +11,10 @@ const filesNeeded = (maxInFlight: number): number => FILES_PER_SLOT * maxInFligh
 
 /** The highest `max_in_flight` for a file descriptor limit. Versions without the setting used 512 under any limit. */
 const supportedInFlight = (filesMax: number): number =>
-  Math.max(BASE_IN_FLIGHT, Math.floor((filesMax - RESERVED_FILES) / FILES_PER_SLOT));
+  Math.max(FALLBACK_MAX_IN_FLIGHT, Math.floor((filesMax - RESERVED_FILES) / FILES_PER_SLOT));
 
-export const defaultMaxInFlight = (filesMax = readOpenFilesLimit()): number =>
-  Math.min(DEFAULT_IN_FLIGHT, supportedInFlight(filesMax), Math.floor(filesMax / FILES_PER_SLOT));
+export const computeDefaultMaxInFlight = (filesMax = readOpenFilesLimit()): number =>
+  Math.min(DEFAULT_MAX_IN_FLIGHT, supportedInFlight(filesMax), Math.floor(filesMax / FILES_PER_SLOT));
 
 /** Returns an error message if the file descriptor limit is too low for this value, and null otherwise. */
 export function checkMaxInFlight(maxInFlight: number, filesMax = readOpenFilesLimit()): string | null {
@@ -32,7 +32,7 @@ export function checkMaxInFlight(maxInFlight: number, filesMax = readOpenFilesLi
  * than `ulimit -n` in the parent shell.
  */
 export function readOpenFilesLimit(): number {
-  const limit = Number(readProcLimit() ?? readReportLimit());
+  const limit = Number(readProcLimit() ?? readOpenFilesLimitFromReport());
   return limit > 0 ? limit : Number.POSITIVE_INFINITY;
 }
 
@@ -46,7 +46,7 @@ function readProcLimit(): string | undefined {
 }
 
 /** The diagnostic report is Node's only API for resource limits. It takes a few milliseconds. */
-export function readReportLimit(): number | string | undefined {
+export function readOpenFilesLimitFromReport(): number | string | undefined {
   const report = process.report as typeof process.report & { excludeNetwork: boolean };
   const { excludeNetwork } = report;
   // Otherwise the report does a blocking reverse DNS lookup for each open socket.

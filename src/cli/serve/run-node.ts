@@ -7,14 +7,14 @@ import { readCertificate } from '../../http/connections/certificates.ts';
 import { InvariantBroken } from '../../invariant.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { NewerEntryError } from '../../replication/applier.ts';
-import { EXIT, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { exitImmediately, scheduleForcedExit, waitForStopSignal } from '../process-exit.ts';
 import type { Terminal } from '../terminal.ts';
 import { type PackageManifest, readPackageManifest } from '../version.ts';
 import { composeNode } from './compose-node.ts';
 import type { PeeringSettings } from './configuration.ts';
-import { certificateFilesOf, isLoopbackHost } from './configuration-rules.ts';
-import { describeListenError, formatHttpUrl, localClientUrl, tryToListen } from './listen-address.ts';
+import { getCertificateFiles, isLoopbackHost } from './configuration-rules.ts';
+import { describeListenError, formatHttpUrl, formatLocalClientUrl, probeListenAddress } from './listen-address.ts';
 import { createProcessLogger } from './node-log.ts';
 import type { SettingValues } from './settings.ts';
 import { diagnoseStorageError, printStorageDiagnosis, waitForDiskSpace } from './storage-failure.ts';
@@ -48,15 +48,15 @@ async function runWithRestarts(
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
   exitOnUncaughtError(log);
   // Read the certificate before installing the signal handlers: reading from a pipe blocks until a writer appears.
-  const files = certificateFilesOf(values);
+  const files = getCertificateFiles(values);
   const certificate = files === null ? null : readCertificate(files);
   if (certificate?.ok === false) {
     terminal.err(`xcron: the TLS certificate cannot be used: ${certificate.error}`);
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   }
   const exitNow = (reason: string): never => {
     log.warn(`${reason}: exiting immediately; everything acknowledged is on disk`);
-    exitImmediately(EXIT.done);
+    exitImmediately(EXIT_CODES.done);
   };
   // Handle signals from here on, so that a stop during startup also shuts down gracefully.
   const stopSignal = waitForStopSignal(() => exitNow('received a second stop signal'));
@@ -66,11 +66,11 @@ async function runWithRestarts(
     .then(() => isStarting && exitNow('received a stop signal during a slow startup'));
   const printListenError = (error: NodeJS.ErrnoException): ExitCode => {
     terminal.err(`xcron: ${describeListenError(error, values.httpHost, values.httpPort)}`);
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   };
   // Check the port before opening the data directory. An unreachable node must not become leader, not even briefly, and
   // must not hold the directory lock.
-  const listenError = await tryToListen(values.httpHost, values.httpPort);
+  const listenError = await probeListenAddress(values.httpHost, values.httpPort);
   if (listenError !== null) return printListenError(listenError);
   const manifest = readPackageManifest();
   for (let [startCount, port] = [1, values.httpPort]; ; startCount += 1) {
@@ -111,7 +111,7 @@ async function runWithRestarts(
     // only accepts cached code under the flags that it was compiled with.
     setFlagsFromString('--no-allocation-site-pretenuring');
     const signal = await Promise.race([stopSignal, restartRequested.promise]);
-    const code = node.health().state === 'storageFailed' ? EXIT.storage : EXIT.done;
+    const code = node.health().state === 'storageFailed' ? EXIT_CODES.storage : EXIT_CODES.done;
     if (signal !== undefined) log.info({ signal }, 'stopping');
     await stop();
     if (signal === undefined) continue;
@@ -124,11 +124,11 @@ async function runWithRestarts(
 function exitOnInvariantViolation(log: Logger, error: Error): never {
   if (error instanceof NewerEntryError) {
     log.error({ error: error.message }, 'the cluster runs a newer version than this node: the node exits');
-    exitImmediately(EXIT.storage);
+    exitImmediately(EXIT_CODES.storage);
   }
   const invariant = error instanceof InvariantBroken ? error.invariant : 'none';
   log.error({ invariant, error: error.message, stack: error.stack ?? '' }, 'an invariant was violated: the node exits');
-  exitImmediately(EXIT.invariantBroken);
+  exitImmediately(EXIT_CODES.invariantBroken);
 }
 
 /** Exits on any uncaught error. Such an error is a bug, and may have left the state inconsistent. */
@@ -151,8 +151,8 @@ function formatStartupBanner(
   values: SettingValues,
   manifest: PackageManifest,
 ): readonly string[] {
-  const isSecure = certificateFilesOf(values) !== null;
-  const url = `${localClientUrl(address, isSecure)}${values.httpBasePath}`;
+  const isSecure = getCertificateFiles(values) !== null;
+  const url = `${formatLocalClientUrl(address, isSecure)}${values.httpBasePath}`;
   const command = manifest.isClone ? 'npx --no -- xcron' : 'xcron';
   // If other machines can reach the node, its SSRF guard blocks callbacks to loopback addresses.
   const mayCallLoopback = isLoopbackHost(values.httpHost);

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatConfiguration,
   loadConfigurationOrReport,
@@ -21,7 +21,7 @@ const POOL_THREADS_MIN = 32;
 /** `xcron serve`: validates the configuration before loading any heavy module, and then runs the node. */
 export async function serve(flags: NodeFlags, printConfig: boolean, context: CommandContext): Promise<ExitCode> {
   const configuration = loadConfigurationOrReport(flags, context.environment, context.terminal);
-  if (configuration === null) return EXIT.usage;
+  if (configuration === null) return EXIT_CODES.usage;
   if (printConfig) for (const line of formatConfiguration(configuration)) context.terminal.out(line);
   const problems = checkNewNode(configuration, {
     environment: context.environment,
@@ -31,12 +31,12 @@ export async function serve(flags: NodeFlags, printConfig: boolean, context: Com
     holdsNode: hasNodeData,
   });
   for (const problem of problems) context.terminal.err(`xcron: ${problem}`);
-  if (problems.length > 0) return EXIT.usage;
-  if (printConfig) return EXIT.done;
+  if (problems.length > 0) return EXIT_CODES.usage;
+  if (printConfig) return EXIT_CODES.done;
   const peering = loadPeeringSettings(configuration.values, readSmallTextFile);
   if (!peering.ok) {
     for (const problem of peering.error) context.terminal.err(`xcron: ${problem}`);
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   }
   // Set before anything uses the thread pool, because libuv reads this variable only once.
   process.env.UV_THREADPOOL_SIZE = String(Math.max(POOL_THREADS_MIN, Number(process.env.UV_THREADPOOL_SIZE) || 0));

@@ -1,22 +1,22 @@
 import { isIP } from 'node:net';
 import { LOG_LEVELS, type LogLevel } from '../../admin/operation.ts';
-import { BASE_IN_FLIGHT } from '../../delivery/limits.ts';
-import { parseCidrs, SECRET_NAME } from '../../delivery/validate-callback.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
+import { parseCidrs, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
 import { parseDuration, serializeDuration } from '../../duration.ts';
 import {
-  DEFAULT_IN_FLIGHT,
-  IN_FLIGHT_MAX,
-  IN_FLIGHT_MIN,
+  DEFAULT_MAX_IN_FLIGHT,
+  IN_FLIGHT_LIMIT_MAX,
+  IN_FLIGHT_LIMIT_MIN,
   STOP_TIMEOUT_MAX_MS,
   STOP_TIMEOUT_MS,
 } from '../../node/limits.ts';
 import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
-import { LOOK_AHEAD_MAX_MS, LOOK_AHEAD_MS } from '../../scheduler/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { normalizeUrl } from '../../tasks/normalize-url.ts';
-import { findStrayText } from '../did-you-mean.ts';
+import { findPasteArtifact } from '../did-you-mean.ts';
 import { isWildcardHost } from './listen-address.ts';
 
 /**
@@ -118,7 +118,7 @@ const basePath = stringType('PATH', 'empty, or a path such as /scheduler without
 );
 
 const isUrl = (input: string): boolean =>
-  URL.canParse(input) && findStrayText(input) === null && input.length <= HTTP_URL_CHARS_MAX;
+  URL.canParse(input) && findPasteArtifact(input) === null && input.length <= HTTP_URL_CHARS_MAX;
 
 /**
  * The URL that the node advertises to other nodes, which enforce the same length limit. A wildcard address is rejected,
@@ -162,7 +162,7 @@ const natsUrl = stringType(
     const url = URL.parse(/^[a-z]+:\/\//.test(input) ? input : `nats://${input}`);
     if (url === null || !/^(?:nats|tls):$/.test(url.protocol) || url.hostname === '') return false;
     const extraParts = [url.username, url.password, url.search, url.hash, url.pathname.replace(/^\/$/, '')];
-    return extraParts.every((part) => part === '') && findStrayText(input) === null;
+    return extraParts.every((part) => part === '') && findPasteArtifact(input) === null;
   },
 );
 
@@ -294,12 +294,12 @@ export const SETTINGS = {
   ),
   lookAhead: setting(
     durationUpTo(LOOK_AHEAD_MAX_MS),
-    LOOK_AHEAD_MS,
+    DEFAULT_LOOK_AHEAD_MS,
     'how long before its due time a cluster assigns a run to the node that sends it, so that neither a commit nor an election delays it; 0s turns this off; in single-node mode, at most half a second',
   ),
   maxInFlight: optional(
-    wholeNumber('N', IN_FLIGHT_MIN, IN_FLIGHT_MAX),
-    `how many callback requests this node may have in flight; by default ${DEFAULT_IN_FLIGHT}, or fewer under a low file descriptor limit; a value N above ${BASE_IN_FLIGHT} needs 2N + 2048 descriptors`,
+    wholeNumber('N', IN_FLIGHT_LIMIT_MIN, IN_FLIGHT_LIMIT_MAX),
+    `how many callback requests this node may have in flight; by default ${DEFAULT_MAX_IN_FLIGHT}, or fewer under a low file descriptor limit; a value N above ${FALLBACK_MAX_IN_FLIGHT} needs 2N + 2048 descriptors`,
   ),
   stopTimeout: setting(
     durationUpTo(STOP_TIMEOUT_MAX_MS),
@@ -331,7 +331,7 @@ export const SETTINGS = {
     'directory with one file for each secret that tasks can sign callbacks with; changed files are reloaded',
   ),
   signature: optional(
-    stringType('NAME', 'the name of a secret', (input) => SECRET_NAME.test(input)),
+    stringType('NAME', 'the name of a secret', (input) => SECRET_NAME_REGEX.test(input)),
     'name of the secret that signs the callbacks of tasks without a signature of their own; set the same on every node',
   ),
   onFailureUrl: optional(
@@ -370,12 +370,12 @@ const FORMER_NAMES = { notificationFormat: 'noticeFormat' } as const;
 type AcceptedName = SettingName | (typeof FORMER_NAMES)[keyof typeof FORMER_NAMES];
 
 /** Returns every name under which a setting is accepted, starting with its current one. */
-export const acceptedNamesOf = (name: SettingName): readonly AcceptedName[] =>
+export const listAcceptedNames = (name: SettingName): readonly AcceptedName[] =>
   name in FORMER_NAMES ? [name, FORMER_NAMES[name as keyof typeof FORMER_NAMES]] : [name];
 
 /** The settings by every key that xcron.toml accepts. */
-export const settingsByTomlKey = (): ReadonlyMap<string, SettingName> =>
-  new Map(SETTING_NAMES.flatMap((name) => acceptedNamesOf(name).map((alias) => [tomlKeyOf(alias), name] as const)));
+export const indexSettingsByTomlKey = (): ReadonlyMap<string, SettingName> =>
+  new Map(SETTING_NAMES.flatMap((name) => listAcceptedNames(name).map((alias) => [toTomlKey(alias), name] as const)));
 
 const toSnakeCase = (name: AcceptedName): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
@@ -383,9 +383,9 @@ const toSnakeCase = (name: AcceptedName): string => name.replace(/[A-Z]/g, (lett
  * Returns the key of a setting in xcron.toml. `httpPort` is `http_port` in the file, `XCRON_HTTP_PORT` in the
  * environment and `--http-port` on the command line.
  */
-export const tomlKeyOf = (name: AcceptedName): string => toSnakeCase(name);
-export const envVariableOf = (name: AcceptedName): string => `XCRON_${toSnakeCase(name).toUpperCase()}`;
-export const cliFlagOf = (name: AcceptedName): string => `--${toSnakeCase(name).replaceAll('_', '-')}`;
+export const toTomlKey = (name: AcceptedName): string => toSnakeCase(name);
+export const toEnvVarName = (name: AcceptedName): string => `XCRON_${toSnakeCase(name).toUpperCase()}`;
+export const toCliFlag = (name: AcceptedName): string => `--${toSnakeCase(name).replaceAll('_', '-')}`;
 
 /** Formats the value of a setting for display. Unset and empty values are shown as a placeholder in parentheses. */
 export function formatSettingValue(name: SettingName, value: unknown): string {

@@ -4,8 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { StorageRefused } from '../../recovery/offline-commands.ts';
 import { shellQuote } from '../../shell-quote.ts';
-import { EXIT, type ExitCode } from '../action.ts';
-import { type Terminal, toPrintable } from '../terminal.ts';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 
 export interface StorageDiagnosis {
   readonly message: string;
@@ -79,8 +79,8 @@ export function printStorageDiagnosis(
   { message, remedy, isIncompatible }: StorageDiagnosis,
 ): ExitCode {
   const lines = isIncompatible === true ? [`${message}. ${remedy}`] : [message, remedy];
-  for (const line of [`xcron: ${lines[0]}`, ...lines.slice(1)]) terminal.err(toPrintable(line));
-  return EXIT.storage;
+  for (const line of [`xcron: ${lines[0]}`, ...lines.slice(1)]) terminal.err(escapeControlCharacters(line));
+  return EXIT_CODES.storage;
 }
 
 /**

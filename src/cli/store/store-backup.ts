@@ -1,9 +1,14 @@
 import { resolve } from 'node:path';
 import type { NodeId } from '../../raft/types.ts';
-import { backupStore, type ForcedCluster, forceNewCluster, restoreStore } from '../../recovery/offline-commands.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import {
+  backupStore,
+  type ForceNewClusterResult,
+  forceNewCluster,
+  restoreStore,
+} from '../../recovery/offline-commands.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
-import { type Terminal, toPrintable } from '../terminal.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 
 /**
@@ -12,8 +17,8 @@ import { handleStorageErrors } from './store-maintenance.ts';
  */
 
 const printNothingChanged = (terminal: Terminal, message: string): ExitCode => {
-  terminal.err(`xcron: nothing was changed: ${toPrintable(message)}`);
-  return EXIT.refused;
+  terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
+  return EXIT_CODES.refused;
 };
 
 export async function runBackup(
@@ -27,14 +32,16 @@ export async function runBackup(
     });
     if (!result.ok) return printNothingChanged(terminal, result.error);
     const { record, lastIndex } = result.value;
-    terminal.out(`${toPrintable(resolve(file))}: the state of cluster ${record.clusterId} at entry ${record.index}.`);
+    terminal.out(
+      `${escapeControlCharacters(resolve(file))}: the state of cluster ${record.clusterId} at entry ${record.index}.`,
+    );
     terminal.out(`State hash ${record.stateHash}: every row was read and verified.`);
     if (lastIndex > record.index) {
       terminal.out(
         `The log continues to entry ${lastIndex}. A stopped node cannot know whether those entries were committed, so they are not in the backup.`,
       );
     }
-    return EXIT.done;
+    return EXIT_CODES.done;
   });
 }
 
@@ -50,15 +57,15 @@ export async function runRestore(
   { terminal }: CommandContext,
 ): Promise<ExitCode> {
   if (SETTINGS.nodeId.read(nodeId) === null) {
-    terminal.err(`xcron: --node-id ${toPrintable(nodeId)}; allowed: ${SETTINGS.nodeId.allowed}`);
-    return EXIT.usage;
+    terminal.err(`xcron: --node-id ${escapeControlCharacters(nodeId)}; allowed: ${SETTINGS.nodeId.allowed}`);
+    return EXIT_CODES.usage;
   }
   return handleStorageErrors(terminal, undefined, async () => {
     const result = await restoreStore(file, dataDir, nodeId as NodeId, { isPaused: paused === true });
     if (!result.ok) return printNothingChanged(terminal, result.error);
     const { backup: from, identity, tokens } = result.value;
     terminal.out(
-      `${toPrintable(resolve(dataDir))}: node ${identity.nodeId}, only member of the new cluster ${identity.clusterId}.`,
+      `${escapeControlCharacters(resolve(dataDir))}: node ${identity.nodeId}, only member of the new cluster ${identity.clusterId}.`,
     );
     terminal.out(
       `Its state is that of cluster ${from.clusterId} at entry ${from.index}, backed up ${new Date(from.madeAtMs).toISOString()}.`,
@@ -73,9 +80,11 @@ export async function runRestore(
     }
     if (tokens.length > 0) {
       const warning = 'are valid again, even if they were revoked after the backup: revoke those that must not be';
-      terminal.out(`The tokens ${tokens.map(toPrintable).join(', ')} ${warning}, with "xcron token revoke NAME".`);
+      terminal.out(
+        `The tokens ${tokens.map(escapeControlCharacters).join(', ')} ${warning}, with "xcron token revoke NAME".`,
+      );
     }
-    return EXIT.done;
+    return EXIT_CODES.done;
   });
 }
 
@@ -87,11 +96,11 @@ export async function runForceNewCluster(
     const result = forceNewCluster(dataDir, iKnowThisLosesQuorum === true);
     if (result.ok) {
       terminal.out(
-        `${toPrintable(resolve(dataDir))}: node ${result.value.identity.nodeId}, only voter of the new cluster ${result.value.identity.clusterId}.`,
+        `${escapeControlCharacters(resolve(dataDir))}: node ${result.value.identity.nodeId}, only voter of the new cluster ${result.value.identity.clusterId}.`,
       );
       for (const line of describeQuorumLoss(result.value)) terminal.out(line);
       terminal.out('Start it. Then let the other nodes join again, each with an empty directory.');
-      return EXIT.done;
+      return EXIT_CODES.done;
     }
     const { message, would } = result.error;
     if (would === undefined) return printNothingChanged(terminal, message);
@@ -100,7 +109,12 @@ export async function runForceNewCluster(
   });
 }
 
-function describeQuorumLoss({ oldClusterId, lastIndex, removedVoters, lostTail }: ForcedCluster): readonly string[] {
+function describeQuorumLoss({
+  oldClusterId,
+  lastIndex,
+  removedVoters,
+  lostTail,
+}: ForceNewClusterResult): readonly string[] {
   const otherVoters = removedVoters.map(({ nodeId }) => nodeId).join(', ');
   return [
     `The log is kept up to entry ${lastIndex - 1}, and all of it is treated as committed.`,

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { ActionRunner } from '../action.ts';
-import { envVariableOf, SETTINGS } from '../serve/settings.ts';
+import { SETTINGS, toEnvVarName } from '../serve/settings.ts';
 import type { RestoreFlags } from './store-backup.ts';
 import type { TruncateFlags } from './store-maintenance.ts';
 
@@ -82,6 +82,6 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
  */
 function dataDirOption(description: string): Option {
   const { fallback } = SETTINGS.dataDir;
-  const option = new Option('--data-dir <PATH>', description).env(envVariableOf('dataDir'));
+  const option = new Option('--data-dir <PATH>', description).env(toEnvVarName('dataDir'));
   return option.default(fallback).argParser((path) => (path === '' ? fallback : path));
 }

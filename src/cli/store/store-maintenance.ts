@@ -13,14 +13,14 @@ import {
   verifyBackup,
   verifyState,
 } from '../../recovery/offline-commands.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   addDataDirFlag,
   diagnoseStorageError,
   formatRescueAdvice,
   printStorageDiagnosis,
 } from '../serve/storage-failure.ts';
-import { type Terminal, toPrintable } from '../terminal.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 
 export interface TruncateFlags {
   readonly dataDir: string;
@@ -40,16 +40,16 @@ export async function runStoreCheck(
   if (!existsSync(dataDir)) {
     // This is an error, so that a script with a mistyped path does not conclude that the store is healthy.
     terminal.err(
-      `xcron: directory ${toPrintable(resolve(dataDir))} does not exist: give the data directory of the node with --data-dir`,
+      `xcron: directory ${escapeControlCharacters(resolve(dataDir))} does not exist: give the data directory of the node with --data-dir`,
     );
-    return EXIT.usage;
+    return EXIT_CODES.usage;
   }
   if (statSync(dataDir).isFile()) return checkBackup(dataDir, json === true, terminal);
   return handleStorageErrors(terminal, dataDir, () => {
     const report = checkStore(dataDir);
     if (json === true) terminal.out(JSON.stringify(toStoreReportJson(report)));
     else for (const line of formatStoreReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
-    return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT.done : EXIT.storage;
+    return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT_CODES.done : EXIT_CODES.storage;
   });
 }
 
@@ -60,10 +60,10 @@ function checkBackup(file: string, isJson: boolean, terminal: Terminal): Promise
     const madeAt = new Date(record.madeAtMs).toISOString();
     if (isJson) terminal.out(JSON.stringify({ kind: 'backup', ...record }));
     else {
-      terminal.out(`${toPrintable(resolve(file))}: intact. Every row was read and verified.`);
+      terminal.out(`${escapeControlCharacters(resolve(file))}: intact. Every row was read and verified.`);
       terminal.out(`It is a backup of cluster ${record.clusterId} at entry ${record.index}, created ${madeAt}.`);
     }
-    return EXIT.done;
+    return EXIT_CODES.done;
   });
 }
 
@@ -78,14 +78,14 @@ export async function runTruncate(
       if (error.code !== 'nothing_to_lose' && error.report !== undefined) {
         for (const line of formatStoreReport(error.report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
       }
-      terminal.err(`xcron: nothing was changed: ${toPrintable(error.message)}`);
+      terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(error.message)}`);
       if (error.code === 'impossible' && error.report === undefined)
-        terminal.err(toPrintable(formatRescueAdvice(dataDir)));
-      return error.code === 'impossible' ? EXIT.storage : EXIT.refused;
+        terminal.err(escapeControlCharacters(formatRescueAdvice(dataDir)));
+      return error.code === 'impossible' ? EXIT_CODES.storage : EXIT_CODES.refused;
     }
     if (result.value.kind === 'resumed') {
       terminal.out('An earlier truncation was interrupted; it is complete now.');
-      return EXIT.done;
+      return EXIT_CODES.done;
     }
     const { plan, lastIndex, entriesLostAtLeast, damagedCopy } = result.value;
     terminal.out(`The log now ends at entry ${lastIndex}; at least ${entriesLostAtLeast} entries are lost.`);
@@ -95,8 +95,8 @@ export async function runTruncate(
         'state.db is now the only copy of the tasks until the node has started and written another: keep a backup of the directory.',
       );
     }
-    terminal.out(`The original files are kept in ${toPrintable(damagedCopy)}`);
-    return EXIT.done;
+    terminal.out(`The original files are kept in ${escapeControlCharacters(damagedCopy)}`);
+    return EXIT_CODES.done;
   });
 }
 
@@ -108,7 +108,7 @@ export async function runRebuild(
     const { from, appliedIndex } = await rebuildState(dataDir);
     const source = from === 'log' ? 'from the first entry of the log' : `from the snapshot at entry ${appliedIndex}`;
     terminal.out(`The next start rebuilds the state ${source}.`);
-    return EXIT.done;
+    return EXIT_CODES.done;
   });
 }
 
@@ -122,13 +122,13 @@ export async function runVerifyState(
       if (terminal.errIsTty) terminal.err(text);
     });
     for (const line of formatVerifyReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
-    if (report.kind !== 'same') terminal.out(toPrintable(formatRescueAdvice(dataDir)));
-    return report.kind === 'same' ? EXIT.done : EXIT.storage;
+    if (report.kind !== 'same') terminal.out(escapeControlCharacters(formatRescueAdvice(dataDir)));
+    return report.kind === 'same' ? EXIT_CODES.done : EXIT_CODES.storage;
   });
 }
 
 function formatVerifyReport(report: VerifyReport, dataDir: string): readonly string[] {
-  const path = toPrintable(resolve(dataDir));
+  const path = escapeControlCharacters(resolve(dataDir));
   switch (report.kind) {
     case 'same':
     case 'different': {
@@ -144,7 +144,7 @@ function formatVerifyReport(report: VerifyReport, dataDir: string): readonly str
     }
     case 'rows-damaged':
       return [
-        `${path}: CORRUPT. ${report.damagedRows} rows of the state have changed since they were written: ${report.examples.map(toPrintable).join(', ')}.`,
+        `${path}: CORRUPT. ${report.damagedRows} rows of the state have changed since they were written: ${report.examples.map(escapeControlCharacters).join(', ')}.`,
         '"xcron store rebuild" rebuilds the state from the log.',
       ];
     case 'out-of-reach':
@@ -184,12 +184,15 @@ const toStoreReportJson = (report: StoreReport): unknown => {
 };
 
 function formatStoreReport(report: StoreReport, dataDir: string): readonly string[] {
-  const path = toPrintable(resolve(dataDir));
+  const path = escapeControlCharacters(resolve(dataDir));
   switch (report.kind) {
     case 'absent':
       return [`${path}: no log was ever written here.`];
     case 'foreign':
-      return [`${path}: ${toPrintable(report.message)}`, toPrintable(formatRescueAdvice(dataDir))];
+      return [
+        `${path}: ${escapeControlCharacters(report.message)}`,
+        escapeControlCharacters(formatRescueAdvice(dataDir)),
+      ];
     case 'unfinished-truncation':
       return [`${path}: a truncation was interrupted; "xcron store truncate --data-dir ${path}" completes it.`];
     case 'unfinished-install':
@@ -207,11 +210,11 @@ function formatStoreReport(report: StoreReport, dataDir: string): readonly strin
     case 'damaged':
       return [
         `${path}: CORRUPT.`,
-        ...report.corruptions.map((damage) => `  ${toPrintable(describeStoreDamage(damage))}`),
+        ...report.corruptions.map((damage) => `  ${escapeControlCharacters(describeStoreDamage(damage))}`),
         `State: ${formatAppliedIndex(report.appliedIndex)}.`,
         `Lost: at least ${report.entriesLostAtLeast} entries.`,
         formatTruncationPlan(report.plan, 'offered'),
-        toPrintable(formatRescueAdvice(dataDir)),
+        escapeControlCharacters(formatRescueAdvice(dataDir)),
       ];
   }
 }
@@ -234,7 +237,7 @@ function formatAppliedIndex(applied: Extract<StoreReport, { kind: 'whole' }>['ap
     case 'absent':
       return 'none yet; the next start builds it from the log';
     case 'unreadable':
-      return `cannot be read (${toPrintable(applied.reason)})`;
+      return `cannot be read (${escapeControlCharacters(applied.reason)})`;
     case 'at':
       return `applied through entry ${applied.index}`;
   }
@@ -250,6 +253,6 @@ function formatTruncationPlan(plan: TruncationPlan | FeasibleTruncationPlan, whe
     case 'rest-on-projection':
       return `${would}keep the state as it was at entry ${plan.base.index}, and continue from there.`;
     case 'impossible':
-      return `It cannot be truncated: ${toPrintable(plan.reason)}. Restore a backup, if there is one.`;
+      return `It cannot be truncated: ${escapeControlCharacters(plan.reason)}. Restore a backup, if there is one.`;
   }
 }

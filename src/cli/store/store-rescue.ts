@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import type { EntryRange, NamedTask, SuspectTask } from '../../recovery/salvage/replay.ts';
+import type { EntryRange, SuspectTask, TaskIdAndName } from '../../recovery/salvage/replay.ts';
 import { type RescueReport, rescueStore } from '../../recovery/salvage/rescue-command.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
-import { toPrintable } from '../terminal.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 
 /**
@@ -19,17 +19,19 @@ export async function runRescue(
       if (terminal.errIsTty) terminal.err(text);
     });
     if (!result.ok) {
-      terminal.err(`xcron: nothing was saved: ${toPrintable(result.error)}`);
-      return EXIT.refused;
+      terminal.err(`xcron: nothing was saved: ${escapeControlCharacters(result.error)}`);
+      return EXIT_CODES.refused;
     }
     const { tasks, doubtful } = result.value;
     const verified = doubtful.length === 0 ? 'every row verified' : `${doubtful.length} of them suspect`;
-    terminal.out(`${toPrintable(resolve(file))}: ${tasks} ${tasks === 1 ? 'task' : 'tasks'}, ${verified}.`);
+    terminal.out(`${escapeControlCharacters(resolve(file))}: ${tasks} ${tasks === 1 ? 'task' : 'tasks'}, ${verified}.`);
     const losses = describeLosses(result.value);
     for (const line of losses.length === 0 ? ['No task is missing.'] : losses) terminal.out(line);
     for (const line of describeUncommittedRisk(result.value)) terminal.out(line);
-    terminal.out(`"xcron store restore ${toPrintable(file)} --data-dir EMPTY" creates a node with these tasks.`);
-    return losses.length === 0 ? EXIT.done : EXIT.storage;
+    terminal.out(
+      `"xcron store restore ${escapeControlCharacters(file)} --data-dir EMPTY" creates a node with these tasks.`,
+    );
+    return losses.length === 0 ? EXIT_CODES.done : EXIT_CODES.storage;
   });
 }
 
@@ -66,7 +68,7 @@ function describeLosses({
   ];
 }
 
-function describeMissingTasks(missing: readonly NamedTask[], atMost: number | null): readonly string[] {
+function describeMissingTasks(missing: readonly TaskIdAndName[], atMost: number | null): readonly string[] {
   const known = missing.length;
   const list = missing.map(formatTaskLine);
   if (atMost !== null && atMost > known) {
@@ -80,7 +82,9 @@ function describeMissingTasks(missing: readonly NamedTask[], atMost: number | nu
 }
 
 const describeCorruptFields = ({ wrong }: SuspectTask): string =>
-  wrong.length === 0 ? '' : `  (known to be corrupt, and reset to the default: ${wrong.map(toPrintable).join(', ')})`;
+  wrong.length === 0
+    ? ''
+    : `  (known to be corrupt, and reset to the default: ${wrong.map(escapeControlCharacters).join(', ')})`;
 
 function describeUncommittedRisk({ record }: RescueReport): readonly string[] {
   const voters = record.configuration?.members.filter(({ kind }) => kind === 'voter') ?? [];
@@ -89,8 +93,8 @@ function describeUncommittedRisk({ record }: RescueReport): readonly string[] {
     : [];
 }
 
-const formatTaskLine = ({ taskId, name }: NamedTask): string =>
-  `  ${taskId}${name === null ? '' : `  ${toPrintable(name)}`}`;
+const formatTaskLine = ({ taskId, name }: TaskIdAndName): string =>
+  `  ${taskId}${name === null ? '' : `  ${escapeControlCharacters(name)}`}`;
 
 function describeLostRange({ from, through }: EntryRange): string {
   const unknown = 'It is unknown which tasks those entries created, changed or deleted.';

@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { getField, getText, readPage } from '../client/task-responses.ts';
-import { showProgress, type Terminal, toPrintable } from '../terminal.ts';
+import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { escapeControlCharacters, showProgress, type Terminal } from '../terminal.ts';
 
-export interface FilterOptions extends ServerOptions {
+export interface TaskFilterOptions extends ServerOptions {
   readonly tag?: string;
   readonly name?: string;
   readonly state?: string;
@@ -39,7 +39,7 @@ const PRINTED_FAILURES_MAX = 20;
 const UNAVAILABLE_WAIT_MS_MAX = 60_000;
 const UNAVAILABLE_RETRY_MS = 500;
 
-export const hasTaskFilter = ({ tag, name, state, target, all, taskId }: FilterOptions): boolean =>
+export const hasTaskFilter = ({ tag, name, state, target, all, taskId }: TaskFilterOptions): boolean =>
   [tag, name, state, target, all, taskId].some((given) => given !== undefined);
 
 /**
@@ -48,7 +48,7 @@ export const hasTaskFilter = ({ tag, name, state, target, all, taskId }: FilterO
  */
 export async function runBulkAction(
   action: BulkAction,
-  options: FilterOptions,
+  options: TaskFilterOptions,
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
@@ -56,7 +56,7 @@ export async function runBulkAction(
   if (!hasTaskFilter(options))
     return printUsageError(terminal, `specify which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
   const filter = { tag, name, state, target, all, task_id: taskId };
   let [matched, done, failed] = [0, 0, 0];
@@ -87,7 +87,7 @@ export async function runBulkAction(
       );
       if (
         !response.ok &&
-        response.exit === EXIT.unavailable &&
+        response.exit === EXIT_CODES.unavailable &&
         cursor !== null &&
         unavailableMs < UNAVAILABLE_WAIT_MS_MAX
       ) {
@@ -102,8 +102,8 @@ export async function runBulkAction(
         if (cursor !== null) terminal.err(`${formatSummary()} before the error. ${formatResumeHint(action, cursor)}`);
         return exit;
       }
-      matched += getCount(response.json, 'matched');
-      done += getCount(response.json, 'done');
+      matched += getCountField(response.json, 'matched');
+      done += getCountField(response.json, 'done');
       failed += printFailedItems(response.json, failed, terminal);
       cursor = readPage(response.json).nextCursor;
     } while (cursor !== null);
@@ -111,9 +111,9 @@ export async function runBulkAction(
     stopProgress();
   }
   if (matched > 0 || options.isQuiet !== true) terminal.out(formatSummary());
-  if (failed === 0) return EXIT.done;
+  if (failed === 0) return EXIT_CODES.done;
   terminal.err(`xcron: ${formatCount(failed)} ${noun} may not have been ${pastTense}`);
-  return EXIT.unknown;
+  return EXIT_CODES.unknown;
 }
 
 /** Counts the tasks that currently match the filter, with a dry run. Returns null if a request fails. */
@@ -124,7 +124,7 @@ async function countMatching(client: ApiClient, path: string, filter: object): P
     const body = JSON.stringify({ filter, cursor, dry_run: true });
     const response = await client.send({ method: 'POST', path, body, expectedField: 'matched' });
     if (!response.ok) return null;
-    matched += getCount(response.json, 'matched');
+    matched += getCountField(response.json, 'matched');
     cursor = readPage(response.json).nextCursor;
   } while (cursor !== null);
   return matched;
@@ -134,17 +134,17 @@ const formatResumeHint = (action: BulkAction, cursor: string): string =>
   action === 'run' ? `To continue, add --cursor ${cursor}` : 'Repeat the command to continue.';
 
 function printFailedItems(json: unknown, printedCount: number, terminal: Terminal): number {
-  const failed = getField(json, 'failed');
+  const failed = getJsonField(json, 'failed');
   if (!Array.isArray(failed)) return 0;
   for (const item of failed.slice(0, Math.max(0, PRINTED_FAILURES_MAX - printedCount)))
     terminal.err(
-      `task ${toPrintable(getText(item, 'task_id'))}: ${toPrintable(getText(getField(item, 'error'), 'detail'))}`,
+      `task ${escapeControlCharacters(getStringField(item, 'task_id'))}: ${escapeControlCharacters(getStringField(getJsonField(item, 'error'), 'detail'))}`,
     );
   return failed.length;
 }
 
-export const getCount = (json: unknown, key: string): number => {
-  const value = getField(json, key);
+export const getCountField = (json: unknown, key: string): number => {
+  const value = getJsonField(json, key);
   return typeof value === 'number' ? value : 0;
 };
 

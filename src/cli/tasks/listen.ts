@@ -1,11 +1,11 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type ActionRunner, type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addTaskServerOptions, openClient, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { exitImmediately, waitForStopOrClosedPipe } from '../process-exit.ts';
 import { describeListenError, formatHttpUrl } from '../serve/listen-address.ts';
-import { type Terminal, toPrintable, truncateText } from '../terminal.ts';
+import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
 import { forwardCallback } from './forward-callback.ts';
 
 export function addListenCommand(program: Command, run: ActionRunner): void {
@@ -95,7 +95,7 @@ async function listen(options: ListenOptions, context: CommandContext): Promise<
   const code = await (options.as === undefined
     ? listenAtPort(options, terminal, listener)
     : listenAsReceiver(options.as, options, context, listener));
-  if (code === EXIT.done) stats.print(terminal);
+  if (code === EXIT_CODES.done) stats.print(terminal);
   return code;
 }
 
@@ -116,7 +116,7 @@ async function listenAtPort(options: ListenOptions, terminal: Terminal, listener
   await waitForStopOrClosedPipe(terminal);
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 /** The number of concurrent callbacks, suitable for a small development server. */
@@ -133,10 +133,10 @@ async function listenAsReceiver(
   if (forward !== undefined && !/^https?:$/.test(URL.parse(forward)?.protocol ?? ''))
     return printUsageError(
       terminal,
-      `--forward is "${toPrintable(forward)}"; allowed: a URL such as http://127.0.0.1:3000`,
+      `--forward is "${escapeControlCharacters(forward)}"; allowed: a URL such as http://127.0.0.1:3000`,
     );
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const { server, token, namespace } = client;
   const { receive } = await import('../../client/receive.ts');
   const refused = Promise.withResolvers<ExitCode>();
@@ -148,17 +148,19 @@ async function listenAsReceiver(
       namespace: namespace ?? undefined,
       concurrency: RECEIVER_CONCURRENCY,
       onError(message, status) {
-        terminal.err(toPrintable(message));
-        if (status !== null && status < 500) refused.resolve(EXIT.refused);
+        terminal.err(escapeControlCharacters(message));
+        if (status !== null && status < 500) refused.resolve(EXIT_CODES.refused);
       },
     },
     listener,
   );
   void receiver.ready.then(() => {
-    const to = forward === undefined ? '' : `, forwarding to ${toPrintable(forward)}`;
+    const to = forward === undefined ? '' : `, forwarding to ${escapeControlCharacters(forward)}`;
     terminal.err(`receiving callbacks for xcron://${name}/ from ${server}${to} · Ctrl-C to stop`);
   });
-  const stopped = waitForStopOrClosedPipe(terminal, () => exitImmediately(EXIT.unknown)).then(() => EXIT.done);
+  const stopped = waitForStopOrClosedPipe(terminal, () => exitImmediately(EXIT_CODES.unknown)).then(
+    () => EXIT_CODES.done,
+  );
   const code = await Promise.race([stopped, refused.promise]);
   await receiver.stop();
   return code;
@@ -183,7 +185,7 @@ async function handleCallback(
     response.writeHead(status).end(status === 204 || status === 304 ? undefined : '{}');
   } else {
     const problem = await forwardCallback(to, request, body, response);
-    if (problem !== null) terminal.err(`xcron: ${toPrintable(to)}: ${toPrintable(problem)}`);
+    if (problem !== null) terminal.err(`xcron: ${escapeControlCharacters(to)}: ${escapeControlCharacters(problem)}`);
   }
   const header = (name: string): string => String(request.headers[name] ?? '');
   const scheduledAtMs = Date.parse(header('xcron-scheduled-at'));
@@ -219,7 +221,7 @@ function formatCallback(received: ReceivedCallback, isForwarded: boolean): strin
   ];
   return parts
     .filter((part) => part !== '')
-    .map(toPrintable)
+    .map(escapeControlCharacters)
     .join('  ');
 }
 

@@ -1,9 +1,9 @@
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { taskPath } from '../client/task-requests.ts';
-import { getField, getText } from '../client/task-responses.ts';
-import { toPrintable } from '../terminal.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import type { ShowOptions } from './task-show.ts';
 
 export interface SkipOptions extends ShowOptions {
@@ -13,19 +13,21 @@ export interface SkipOptions extends ShowOptions {
 export async function skipRun(id: string, options: SkipOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const { at } = options;
-  const request = { method: 'POST', path: `${taskPath(id)}/skip`, body: JSON.stringify({ at }) } as const;
+  const request = { method: 'POST', path: `${buildTaskPath(id)}/skip`, body: JSON.stringify({ at }) } as const;
   const { response } = await sendWithRetries(client, request, at !== undefined);
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) {
     terminal.out(response.text.trimEnd());
-    return EXIT.done;
+    return EXIT_CODES.done;
   }
-  const nextAt = getText(response.json, 'next_at');
-  const next = nextAt === '' ? 'that was its last run' : `next at ${toPrintable(nextAt)}`;
-  terminal.out(`the run due at ${toPrintable(getText(response.json, 'skipped_at'))} is skipped; ${next}`);
-  return EXIT.done;
+  const nextAt = getStringField(response.json, 'next_at');
+  const next = nextAt === '' ? 'that was its last run' : `next at ${escapeControlCharacters(nextAt)}`;
+  terminal.out(
+    `the run due at ${escapeControlCharacters(getStringField(response.json, 'skipped_at'))} is skipped; ${next}`,
+  );
+  return EXIT_CODES.done;
 }
 
 export interface BackfillOptions extends ServerOptions {
@@ -44,33 +46,34 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   const { to, again = false, dryRun = false, stop = false } = options;
   if (stop === (options.from !== undefined)) return printUsageError(terminal, 'give either --from or --stop');
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   if (stop) return stopBackfill(id, client, context);
   let [runs, ranAlready] = [0, 0];
   const formatSummary = (): string => `${runs} ${runs === 1 ? 'run' : 'runs'} ${dryRun ? 'would be ' : ''}requested`;
   for (let from = options.from ?? ''; from !== ''; ) {
     const body = JSON.stringify({ from, to, again, dry_run: dryRun });
-    const request = { method: 'POST', path: `${taskPath(id)}/backfill`, body, expectedField: 'matched' } as const;
+    const request = { method: 'POST', path: `${buildTaskPath(id)}/backfill`, body, expectedField: 'matched' } as const;
     const { response } = await sendWithRetries(client, request, !again);
     if (!response.ok) {
       const exit = printFailure(terminal, response);
-      if (runs > 0) terminal.err(`${formatSummary()} before the error. To continue, give --from ${toPrintable(from)}`);
+      if (runs > 0)
+        terminal.err(`${formatSummary()} before the error. To continue, give --from ${escapeControlCharacters(from)}`);
       return exit;
     }
-    runs += Number(getText(response.json, 'matched'));
-    ranAlready += Number(getText(response.json, 'ran_already'));
-    const next = getField(response.json, 'next_from');
+    runs += Number(getStringField(response.json, 'matched'));
+    ranAlready += Number(getStringField(response.json, 'ran_already'));
+    const next = getJsonField(response.json, 'next_from');
     from = typeof next === 'string' ? next : '';
   }
   terminal.out(
     `${formatSummary()}${ranAlready === 0 ? '' : `; ${ranAlready} had run already (--again runs them, too)`}`,
   );
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 async function stopBackfill(id: string, client: ApiClient, { terminal }: CommandContext): Promise<ExitCode> {
-  const { response } = await sendWithRetries(client, { method: 'DELETE', path: `${taskPath(id)}/backfill` });
+  const { response } = await sendWithRetries(client, { method: 'DELETE', path: `${buildTaskPath(id)}/backfill` });
   if (!response.ok) return printFailure(terminal, response);
   terminal.out('stopped; runs that have already started continue');
-  return EXIT.done;
+  return EXIT_CODES.done;
 }

@@ -1,10 +1,10 @@
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
-import { taskPath } from '../client/task-requests.ts';
-import { getText, readTask } from '../client/task-responses.ts';
-import { toPrintable } from '../terminal.ts';
-import { type FilterOptions, getCount, hasTaskFilter, runBulkAction } from './bulk-change.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
+import { getStringField, readTask } from '../client/task-responses.ts';
+import { escapeControlCharacters } from '../terminal.ts';
+import { getCountField, hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
 import { readBodyOption } from './task-request.ts';
 import type { ShowOptions } from './task-show.ts';
 
@@ -18,12 +18,12 @@ const PAST_TENSE: Readonly<Record<TaskAction, string>> = {
 };
 
 function buildActionRequest(action: TaskAction, id: string, body: string | null): ApiRequest {
-  const path = taskPath(id);
+  const path = buildTaskPath(id);
   if (action === 'cancel') return { method: 'DELETE', path };
   return { method: 'POST', path: `${path}/${action}`, ...(body === null ? {} : { body: `{"body":${body}}` }) };
 }
 
-interface ChangeOptions extends ShowOptions, FilterOptions {
+interface ChangeOptions extends ShowOptions, TaskFilterOptions {
   /** The callback body for a manual run. Only used by `run`. */
   readonly body?: string;
 }
@@ -32,7 +32,7 @@ interface ChangeOptions extends ShowOptions, FilterOptions {
  * Applies an action to the tasks one at a time. If the node rejects it for one task, the command continues with the
  * next. If the node is unavailable, the command stops.
  */
-export async function changeTasks(
+export async function applyTaskAction(
   action: TaskAction,
   ids: readonly string[],
   options: ChangeOptions,
@@ -44,25 +44,25 @@ export async function changeTasks(
   if (hasTaskFilter(options) || options.dryRun === true)
     return printUsageError(terminal, 'give either task ids or a filter such as --tag, not both');
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const body = options.body === undefined ? null : readBodyOption(options.body);
   if (body?.ok === false) return printUsageError(terminal, body.error);
-  let exit: ExitCode = EXIT.done;
+  let exit: ExitCode = EXIT_CODES.done;
   for (const id of ids) {
     const response = await client.send(buildActionRequest(action, id, body?.value ?? null));
     if (!response.ok) {
-      exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? toPrintable(id) : ''));
-      if (exit === EXIT.unavailable) return exit;
+      exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? escapeControlCharacters(id) : ''));
+      if (exit === EXIT_CODES.unavailable) return exit;
       continue;
     }
     if (options.json === true) terminal.out(response.text.trimEnd());
     else {
       const { nextAt } = readTask(response.json);
-      const next = action === 'resume' && nextAt !== '' ? `, next at ${toPrintable(nextAt)}` : '';
-      terminal.out(`task ${toPrintable(id)} ${PAST_TENSE[action]}${next}`);
+      const next = action === 'resume' && nextAt !== '' ? `, next at ${escapeControlCharacters(nextAt)}` : '';
+      terminal.out(`task ${escapeControlCharacters(id)} ${PAST_TENSE[action]}${next}`);
     }
   }
-  if (action === 'run' && exit === EXIT.done) await warnIfSchedulingPaused(client, context);
+  if (action === 'run' && exit === EXIT_CODES.done) await warnIfSchedulingPaused(client, context);
   return exit;
 }
 
@@ -70,7 +70,7 @@ export async function changeTasks(
 export async function retryRuns(
   id: string | undefined,
   run: number | undefined,
-  options: FilterOptions,
+  options: TaskFilterOptions,
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
@@ -80,8 +80,8 @@ export async function retryRuns(
   if (run !== undefined && options.dryRun === true)
     return printUsageError(terminal, '--dry-run counts runs: omit the run number');
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
-  const path = taskPath(id);
+  if (client === null) return EXIT_CODES.usage;
+  const path = buildTaskPath(id);
   if (run === undefined) {
     // Fetch the task first: the filter accepts only ids, and a nonexistent task should be an error rather than "0
     // runs".
@@ -93,30 +93,30 @@ export async function retryRuns(
   }
   const response = await client.send({ method: 'POST', path: `${path}/executions/${run}/retry` });
   if (!response.ok) return printFailure(terminal, response);
-  terminal.out(`run ${run} of task ${toPrintable(id)} is being retried`);
-  return EXIT.done;
+  terminal.out(`run ${run} of task ${escapeControlCharacters(id)} is being retried`);
+  return EXIT_CODES.done;
 }
 
-async function retryMatching(options: FilterOptions, context: CommandContext): Promise<ExitCode> {
+async function retryMatching(options: TaskFilterOptions, context: CommandContext): Promise<ExitCode> {
   const { waiting, target } = options;
   if (waiting === true && target !== undefined)
     return printUsageError(context.terminal, 'for runs that wait for a target, use "xcron target retry URL"');
   const exit = await runBulkAction('retry', options, context);
-  return waiting === true && exit === EXIT.done ? runBulkAction('hurry', options, context) : exit;
+  return waiting === true && exit === EXIT_CODES.done ? runBulkAction('hurry', options, context) : exit;
 }
 
 /** Retries the waiting runs of a task immediately. Returns whether there were any. */
 async function retryWaiting(
   client: ApiClient,
   taskId: string,
-  { dryRun: isDryRun }: FilterOptions,
+  { dryRun: isDryRun }: TaskFilterOptions,
   { terminal }: CommandContext,
 ): Promise<boolean> {
   const body = JSON.stringify({ filter: { ids: [taskId] }, dry_run: isDryRun === true });
   const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk/retry', body });
   // Failures are ignored: an older node lacks this route, and any other error is reported by the following request for
   // the failed runs.
-  const isWaiting = response.ok && getCount(response.json, isDryRun === true ? 'matched' : 'done') > 0;
+  const isWaiting = response.ok && getCountField(response.json, isDryRun === true ? 'matched' : 'done') > 0;
   if (isWaiting) terminal.out(`waiting runs ${isDryRun === true ? 'would be' : 'are'} retried now`);
   return isWaiting;
 }
@@ -124,7 +124,7 @@ async function retryWaiting(
 /** Warns if all scheduling is paused, because that also holds back manual runs. */
 async function warnIfSchedulingPaused(client: ApiClient, { terminal }: CommandContext): Promise<void> {
   const status = await client.send({ method: 'GET', path: '/v1/cluster' });
-  if (status.ok && getText(status.json, 'scheduling') === 'paused')
+  if (status.ok && getStringField(status.json, 'scheduling') === 'paused')
     terminal.err('All scheduling is paused: the callback is sent after "xcron cluster resume".');
 }
 

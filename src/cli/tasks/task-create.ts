@@ -1,4 +1,4 @@
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatNamespaceFlag,
   openClient,
@@ -6,8 +6,8 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { getField, readTask } from '../client/task-responses.ts';
-import { toPrintable } from '../terminal.ts';
+import { getJsonField, readTask } from '../client/task-responses.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
 export interface CreateOptions extends ServerOptions, TaskFieldOptions {
@@ -18,7 +18,7 @@ export interface CreateOptions extends ServerOptions, TaskFieldOptions {
 export async function createTask(options: CreateOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const request = buildTaskRequestBody(options);
   if (!request.ok) return printUsageError(terminal, request.error);
   const key = options.idempotencyKey;
@@ -33,21 +33,23 @@ export async function createTask(options: CreateOptions, context: CommandContext
     const exit = printFailure(terminal, response);
     if (response.code === 'key_taken')
       terminal.err(
-        `Change that task with "xcron task update key:${toPrintable(options.key ?? '')}${formatNamespaceFlag(client)} …".`,
+        `Change that task with "xcron task update key:${escapeControlCharacters(options.key ?? '')}${formatNamespaceFlag(client)} …".`,
       );
     return exit;
   }
   if (options.json === true) {
     terminal.out(response.text.trimEnd());
-    return EXIT.done;
+    return EXIT_CODES.done;
   }
   const task = readTask(response.json);
   const next = task.nextAt === '' ? 'never again' : task.nextAt;
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';
-  if (getField(response.json, 'expect') && !getField(response.json, 'on_failure'))
+  if (getJsonField(response.json, 'expect') && !getJsonField(response.json, 'on_failure'))
     terminal.err(
       'xcron: add --on-failure URL: otherwise no notification is sent, unless the nodes have --on-failure-url',
     );
-  terminal.out(`task ${toPrintable(task.id)}${replayNote} · next at ${toPrintable(next)} · ${toPrintable(task.url)}`);
-  return EXIT.done;
+  terminal.out(
+    `task ${escapeControlCharacters(task.id)}${replayNote} · next at ${escapeControlCharacters(next)} · ${escapeControlCharacters(task.url)}`,
+  );
+  return EXIT_CODES.done;
 }

@@ -1,8 +1,8 @@
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
-import { taskPath, toQueryString } from '../client/task-requests.ts';
-import { getField, getText } from '../client/task-responses.ts';
-import { formatTable, toPrintable } from '../terminal.ts';
+import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { escapeControlCharacters, formatTable } from '../terminal.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
 import type { ShowOptions } from './task-show.ts';
@@ -28,24 +28,26 @@ export async function previewSchedule(
   if (isTask && Object.values({ timezone, ...extraParams }).some((value) => value !== undefined))
     return printUsageError(terminal, 'a task has its own schedule: of these options, only --count applies to it');
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const path = isTask
-    ? `${taskPath(line)}/preview${toQueryString({ count })}`
+    ? `${buildTaskPath(line)}/preview${toQueryString({ count })}`
     : `/v1/schedule/preview${toQueryString({ format: line, timezone, count, ...extraParams })}`;
   const response = await client.send({ method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) {
     terminal.out(response.text.trimEnd());
-    return EXIT.done;
+    return EXIT_CODES.done;
   }
-  const description = getText(response.json, 'text');
-  if (description !== '') terminal.out(toPrintable(description));
-  const next = getField(response.json, 'next');
+  const description = getStringField(response.json, 'text');
+  if (description !== '') terminal.out(escapeControlCharacters(description));
+  const next = getJsonField(response.json, 'next');
   const fires: readonly unknown[] = Array.isArray(next) ? next : [];
-  const rows = fires.map((fire) => ['at', 'local', 'note'].map((key) => toPrintable(getText(fire, key))));
-  const note = getText(response.json, 'note');
-  if (note !== '') terminal.err(toPrintable(note));
+  const rows = fires.map((fire) =>
+    ['at', 'local', 'note'].map((key) => escapeControlCharacters(getStringField(fire, key))),
+  );
+  const note = getStringField(response.json, 'note');
+  if (note !== '') terminal.err(escapeControlCharacters(note));
   if (rows.length === 0) terminal.err('the schedule never fires again');
   else for (const row of formatTable(['AT', 'LOCAL', ''], rows)) terminal.out(row);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }

@@ -2,20 +2,20 @@ import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/outage.ts';
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { taskPath, toQueryString } from '../client/task-requests.ts';
+import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import {
   type ExecutionView,
-  getField,
-  getText,
+  getJsonField,
+  getStringField,
   readExecution,
   readPage,
   readTask,
   type TaskView,
 } from '../client/task-responses.ts';
-import { formatTable, type Terminal, toPrintable, truncateText } from '../terminal.ts';
+import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
 
 export interface ShowOptions extends ServerOptions {
   readonly json?: true;
@@ -36,7 +36,7 @@ const RESPONSE_SHOWN_CHARS_MAX = 60;
 export async function listTasks(options: ListOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   if (options.limit < 1 || options.limit > PAGE_ITEMS_MAX) {
     return printUsageError(
       terminal,
@@ -64,29 +64,30 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       // Print the header row only once.
       for (const line of shown === 0 ? lines : lines.slice(1)) terminal.out(line);
     }
-    if (terminal.stdoutClosed.aborted) return EXIT.done;
+    if (terminal.stdoutClosed.aborted) return EXIT_CODES.done;
     shown += page.items.length;
   } while (options.all === true && cursor !== null);
-  if (options.json === true) return EXIT.done;
+  if (options.json === true) return EXIT_CODES.done;
   if (shown === 0) terminal.err('no tasks');
   else if (cursor !== null) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
-const formatCell = (value: string, fallback: string): string => (value === '' ? fallback : toPrintable(value));
+const formatCell = (value: string, fallback: string): string =>
+  value === '' ? fallback : escapeControlCharacters(value);
 
 /** Formats the name of a task, prefixed with its namespace if the list spans several namespaces. */
 function formatTaskName({ namespace, name, key }: TaskView, selectedNamespace: string | null): string {
   const shown = formatCell(truncateText(name === '' && key !== '' ? `key:${key}` : name, NAME_SHOWN_CHARS_MAX), '-');
-  return namespace === '' || selectedNamespace !== null ? shown : `${toPrintable(namespace)}/${shown}`;
+  return namespace === '' || selectedNamespace !== null ? shown : `${escapeControlCharacters(namespace)}/${shown}`;
 }
 
 function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string | null): readonly string[] {
   const rows = tasks.map((task) => [
-    toPrintable(task.id),
-    toPrintable(task.state),
+    escapeControlCharacters(task.id),
+    escapeControlCharacters(task.state),
     formatCell(task.nextAt, '-'),
-    toPrintable(task.schedule),
+    escapeControlCharacters(task.schedule),
     formatTaskName(task, selectedNamespace),
     formatCell(`${task.lastRun.state} ${task.lastRun.response}`.trim(), '-'),
   ]);
@@ -95,17 +96,17 @@ function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string |
 
 export async function showTask(id: string, options: ShowOptions, context: CommandContext): Promise<ExitCode> {
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
-  const response = await client.send({ method: 'GET', path: taskPath(id) });
+  if (client === null) return EXIT_CODES.usage;
+  const response = await client.send({ method: 'GET', path: buildTaskPath(id) });
   if (!response.ok) return printFailure(context.terminal, response);
   if (options.json === true) {
     context.terminal.out(response.text.trimEnd());
-    return EXIT.done;
+    return EXIT_CODES.done;
   }
   const task = readTask(response.json);
   const downTarget = task.state === 'scheduled' ? await findDownTarget(task, client) : undefined;
   printTask(context.terminal, task, downTarget, formatFieldRows(response.json));
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 /**
@@ -115,17 +116,19 @@ export async function showTask(id: string, options: ShowOptions, context: Comman
 async function findDownTarget({ url }: TaskView, client: ApiClient): Promise<unknown> {
   const response = await client.send({ method: 'GET', path: '/v1/targets' });
   const targets = response.ok ? readPage(response.json).items : [];
-  const checks = response.ok ? getField(response.json, 'health_checks') : undefined;
-  const prefixes = Array.isArray(checks) ? checks.map((check) => getText(check, 'prefix')) : [];
+  const checks = response.ok ? getJsonField(response.json, 'health_checks') : undefined;
+  const prefixes = Array.isArray(checks) ? checks.map((check) => getStringField(check, 'prefix')) : [];
   const covers = (name: string): boolean =>
     targetCoversUrl(name, url) ||
     (prefixes.includes(name) && isPathOfOrigin(`${parseTargetKeys(url).location}/`, name));
-  return targets.find((target) => getText(target, 'state') === 'down' && covers(getText(target, 'target')));
+  return targets.find(
+    (target) => getStringField(target, 'state') === 'down' && covers(getStringField(target, 'target')),
+  );
 }
 
 /** Describes the outage that explains why a due task is not running. */
 const describeOutage = (target: unknown): string =>
-  `has been down since ${getText(target, 'since')} (${getText(target, 'reason')}), so runs may be delayed`;
+  `has been down since ${getStringField(target, 'since')} (${getStringField(target, 'reason')}), so runs may be delayed`;
 
 function formatLastRun({ lastRun: { state, at, response, attempts } }: TaskView): string {
   const attemptCount = Number(attempts) > 1 ? `${attempts} attempts` : '';
@@ -139,7 +142,7 @@ type Row = readonly [label: string, value: string];
  */
 const formatFieldRows = (response: unknown): readonly Row[] =>
   TASK_FIELD_ENTRIES.flatMap(([name, { label, show }]) => {
-    const value = formatFieldValue(getField(response, name));
+    const value = formatFieldValue(getJsonField(response, name));
     const isShown = value !== '' && (label === undefined || value !== formatFieldValue(show(undefined)));
     return isShown ? [[name.replaceAll('_', ' '), value]] : [];
   });
@@ -174,16 +177,16 @@ export async function showHistory(
 ): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   if (options.limit < 1 || options.limit > EXECUTION_PAGE_ITEMS_MAX) {
     return printUsageError(terminal, `--limit is ${options.limit}; allowed: 1 to ${EXECUTION_PAGE_ITEMS_MAX}`);
   }
-  const path = `${taskPath(id)}/executions${toQueryString({ limit: String(options.limit) })}`;
+  const path = `${buildTaskPath(id)}/executions${toQueryString({ limit: String(options.limit) })}`;
   const response = await client.send({ method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) {
     terminal.out(response.text.trimEnd());
-    return EXIT.done;
+    return EXIT_CODES.done;
   }
   const page = readPage(response.json);
   const executions = page.items.map(readExecution);
@@ -198,7 +201,7 @@ export async function showHistory(
   if (reason !== null) terminal.err(reason);
   if (executions.some(({ attempts }) => attempts.some(({ response }) => TIMEOUT_ERRORS.has(response))))
     terminal.err(TIMEOUT_HINT);
-  return EXIT.done;
+  return EXIT_CODES.done;
 }
 
 /**
@@ -207,11 +210,11 @@ export async function showHistory(
  */
 function describeLatestFailure(executions: readonly unknown[]): string | null {
   for (const execution of executions) {
-    const attempts = getField(execution, 'attempts');
+    const attempts = getJsonField(execution, 'attempts');
     const last: unknown = Array.isArray(attempts) ? attempts.at(-1) : undefined;
-    const reason = getText(last, 'status') === '' ? getText(last, 'excerpt') : '';
+    const reason = getStringField(last, 'status') === '' ? getStringField(last, 'excerpt') : '';
     if (reason !== '')
-      return `Run ${toPrintable(getText(execution, 'run'))}, ${toPrintable(getText(last, 'error'))}: ${toPrintable(reason)}`;
+      return `Run ${escapeControlCharacters(getStringField(execution, 'run'))}, ${escapeControlCharacters(getStringField(last, 'error'))}: ${escapeControlCharacters(reason)}`;
   }
   return null;
 }

@@ -1,8 +1,8 @@
-import { type CommandContext, EXIT, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { taskPath } from '../client/task-requests.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import { readTask } from '../client/task-responses.ts';
-import { toPrintable } from '../terminal.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
 export interface UpdateOptions extends ServerOptions, TaskFieldOptions {
@@ -13,14 +13,22 @@ export interface UpdateOptions extends ServerOptions, TaskFieldOptions {
 export async function updateTask(id: string, options: UpdateOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT.usage;
+  if (client === null) return EXIT_CODES.usage;
   const request = buildTaskRequestBody(options, true);
   if (!request.ok) return printUsageError(terminal, request.error);
   if (request.value === '{}') return printUsageError(terminal, 'give at least one change, such as --schedule @daily');
-  const response = await client.send({ method: 'PATCH', path: taskPath(id), body: request.value, expectedField: 'id' });
+  const response = await client.send({
+    method: 'PATCH',
+    path: buildTaskPath(id),
+    body: request.value,
+    expectedField: 'id',
+  });
   if (!response.ok) return printFailure(terminal, response);
   const { nextAt } = readTask(response.json);
   if (options.json === true) terminal.out(response.text.trimEnd());
-  else terminal.out(`task ${toPrintable(id)} changed${nextAt === '' ? '' : `, next at ${toPrintable(nextAt)}`}`);
-  return EXIT.done;
+  else
+    terminal.out(
+      `task ${escapeControlCharacters(id)} changed${nextAt === '' ? '' : `, next at ${escapeControlCharacters(nextAt)}`}`,
+    );
+  return EXIT_CODES.done;
 }

@@ -11,13 +11,17 @@ import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
 import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
 import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
-import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS, RETRY_AFTER_MS } from '../../service/limits.ts';
+import {
+  FEATURE_LEVEL_POLL_INTERVAL_MS,
+  FEATURE_LEVEL_TIMEOUT_MS,
+  UNAVAILABLE_RETRY_AFTER_MS,
+} from '../../service/limits.ts';
 import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
-import { type CommandId, commandResultKey } from '../../tasks/command.ts';
+import { type CommandId, formatCommandResultKey } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
-import { operationOf } from '../../tasks/evolve.ts';
+import { findOperationRecord } from '../../tasks/evolve.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import {
   type AdminOperationOutcome,
@@ -34,7 +38,7 @@ import {
   OperationResultRecorder,
   type OperationResultRecorderOptions,
 } from './executor.ts';
-import { chooseSuccessor, type OperationContext, validateOperation } from './validate.ts';
+import { chooseSuccessor, type OperationValidationContext, validateOperation } from './validate.ts';
 
 /**
  * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
@@ -56,7 +60,7 @@ const featureLevelTooLow = (level: number): OperationOutcome => ({
 const unavailable = (reason: UnavailableReason): OperationOutcome => ({
   outcome: 'unavailable',
   reason,
-  retryAfterMs: RETRY_AFTER_MS,
+  retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
 });
 const TOO_LARGE: OperationOutcome = {
   outcome: 'refused',
@@ -204,13 +208,13 @@ export class AdminService {
     // only the leader knows which nodes are alive.
     const isFresh = await replica.readBarrier();
     if (!isFresh || replica.core.leading === null) return { respond: async () => unavailable('no_leader') };
-    const earlier = operationOf(meta(), requestId);
+    const earlier = findOperationRecord(meta(), requestId);
     const isRepeated = isRaftOperation(requested) && earlier !== undefined && isWithinDedupWindow(earlier, meta());
     const ended = isRepeated
       ? (recordedOutcomeOf(earlier) ?? (this.#isTransferToSelf(earlier) ? OPERATION_DONE : null))
       : null;
     if (ended !== null) return { respond: () => this.#executor.waitForEffect(requested, ended) };
-    const view: OperationContext = {
+    const view: OperationValidationContext = {
       self: nodeIdOf(replica.core.self),
       members: replica.core.configuration.members,
       meta: meta(),
@@ -281,7 +285,7 @@ export class AdminService {
       const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
       replica.propose(
         {
-          requires: [{ type: 'key-is-free', key: commandResultKey(audit.requestId) }],
+          requires: [{ type: 'key-is-free', key: formatCommandResultKey(audit.requestId) }],
           events: [audit, ...events],
           by,
         },

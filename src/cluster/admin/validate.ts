@@ -5,12 +5,12 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { isExpired } from '../../tasks/grant.ts';
 import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
-import { CALENDARS_CHARS_MAX, CALENDARS_MAX, LIMITS_MAX } from '../../tasks/named-limits.ts';
+import { CALENDARS_CHARS_MAX, CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
-import { TOKENS_MAX, tokenOf } from '../../tasks/tokens.ts';
+import { findStoredToken, TOKENS_MAX } from '../../tasks/tokens.ts';
 
 /** The input for validating an admin operation on the leader. Validation is a pure function of it. */
-export interface OperationContext {
+export interface OperationValidationContext {
   readonly self: string;
   readonly members: readonly Member[];
   readonly meta: StateMeta;
@@ -19,23 +19,27 @@ export interface OperationContext {
   readonly isAlive: (nodeId: string) => boolean;
 }
 
-export type OperationVerdict =
+export type OperationValidationResult =
   /** The operation is a no-op. */
   | { readonly kind: 'already' }
   | { readonly kind: 'refused'; readonly code: OperationRefusalCode; readonly message: string }
   /** `events` are written in the same entry as the audit record, and take effect with it. */
   | { readonly kind: 'go'; readonly events: readonly TaskEvent[] };
 
-const NO_CHANGE: OperationVerdict = { kind: 'already' };
-const approve = (...events: readonly TaskEvent[]): OperationVerdict => ({ kind: 'go', events });
-const refuse = (code: OperationRefusalCode, message: string): OperationVerdict => ({ kind: 'refused', code, message });
+const NO_CHANGE: OperationValidationResult = { kind: 'already' };
+const approve = (...events: readonly TaskEvent[]): OperationValidationResult => ({ kind: 'go', events });
+const refuse = (code: OperationRefusalCode, message: string): OperationValidationResult => ({
+  kind: 'refused',
+  code,
+  message,
+});
 
 /**
  * Chooses the next leader if the operator named none: the voter with the longest log among those that are alive and not
  * drained.
  */
 export function chooseSuccessor(
-  { self, members, meta, isAlive }: OperationContext,
+  { self, members, meta, isAlive }: OperationValidationContext,
   matchIndexOf: (nodeId: string) => LogIndex,
 ): string | null {
   const eligible = members.filter(
@@ -46,10 +50,13 @@ export function chooseSuccessor(
   return best?.nodeId ?? null;
 }
 
-export function validateOperation(operation: ClusterOperation, view: OperationContext): OperationVerdict {
+export function validateOperation(
+  operation: ClusterOperation,
+  view: OperationValidationContext,
+): OperationValidationResult {
   const { members, meta, self, isAlive } = view;
   const named = 'nodeId' in operation ? members.filter(({ nodeId }) => nodeId === operation.nodeId) : [];
-  const memberNotFound = (nodeId: string): OperationVerdict =>
+  const memberNotFound = (nodeId: string): OperationValidationResult =>
     refuse(
       'member_not_found',
       `${nodeId} is not a member; the members are ${members.map((member) => member.nodeId).join(', ')}`,
@@ -110,8 +117,8 @@ export function validateOperation(operation: ClusterOperation, view: OperationCo
       const { concurrency, rate } = { ...(Object.hasOwn(limits, name) ? limits[name] : {}), ...requested };
       const limit = { ...(concurrency === undefined ? {} : { concurrency }), ...(rate === undefined ? {} : { rate }) };
       if (JSON.stringify(limits[name]) === JSON.stringify(limit)) return NO_CHANGE;
-      if (!Object.hasOwn(limits, name) && Object.keys(limits).length >= LIMITS_MAX)
-        return refuse('operation_refused', `there are already ${LIMITS_MAX} limits, which is the maximum`);
+      if (!Object.hasOwn(limits, name) && Object.keys(limits).length >= CONFIGURED_LIMITS_MAX)
+        return refuse('operation_refused', `there are already ${CONFIGURED_LIMITS_MAX} limits, which is the maximum`);
       return approve({ type: 'LimitSet', name, limit });
     }
     case 'remove-limit':
@@ -129,7 +136,7 @@ export function validateOperation(operation: ClusterOperation, view: OperationCo
     case 'create-token':
       return validateCreateToken(operation, view);
     case 'revoke-token':
-      return tokenOf(meta, operation.name) === undefined
+      return findStoredToken(meta, operation.name) === undefined
         ? NO_CHANGE
         : approve({ type: 'TokenRevoked', name: operation.name });
     case 'compact-log':
@@ -145,14 +152,14 @@ export function validateOperation(operation: ClusterOperation, view: OperationCo
 function validateSetTarget(
   operation: Extract<ClusterOperation, { type: 'set-target' }>,
   { targets = {}, healthChecks = {} }: StateMeta,
-): OperationVerdict {
+): OperationValidationResult {
   const { target, healthCheck } = operation;
   const known = targets[target]?.concurrency ?? null;
   const { concurrency = known } = operation;
-  if (known === null && concurrency !== null && Object.keys(targets).length >= LIMITS_MAX)
+  if (known === null && concurrency !== null && Object.keys(targets).length >= CONFIGURED_LIMITS_MAX)
     return refuse(
       'operation_refused',
-      `${LIMITS_MAX} targets already have their own concurrency limit, which is the maximum`,
+      `${CONFIGURED_LIMITS_MAX} targets already have their own concurrency limit, which is the maximum`,
     );
   if (healthCheck === undefined || healthCheck.url === (healthChecks[healthCheck.prefix] ?? null))
     return concurrency === known ? NO_CHANGE : approve({ type: 'TargetSet', target, concurrency });
@@ -167,7 +174,7 @@ function validateSetTarget(
 function validateSetCalendar(
   { name, days = '' }: Extract<ClusterOperation, { type: 'set-calendar' }>,
   { calendars = {} }: StateMeta,
-): OperationVerdict {
+): OperationValidationResult {
   const others = Object.entries(calendars).filter(([other]) => other !== name);
   if (calendars[name] === days) return NO_CHANGE;
   if (others.length >= CALENDARS_MAX)
@@ -182,10 +189,10 @@ function validateSetCalendar(
 
 function validateCreateToken(
   operation: Extract<ClusterOperation, { type: 'create-token' }>,
-  { meta, nowMs }: OperationContext,
-): OperationVerdict {
+  { meta, nowMs }: OperationValidationContext,
+): OperationValidationResult {
   const { type: _, hash = '', ...granted } = operation;
-  const known = tokenOf(meta, granted.name);
+  const known = findStoredToken(meta, granted.name);
   if (known?.hash === hash) return NO_CHANGE;
   if (known !== undefined && !isExpired(known, nowMs))
     return refuse('token_exists', `token ${granted.name} already exists: revoke it first, or choose another name`);
@@ -194,7 +201,10 @@ function validateCreateToken(
   return approve({ type: 'TokenCreated', hash, ...granted });
 }
 
-function checkMajority(removed: string, { members, isAlive }: OperationContext): OperationVerdict | null {
+function checkMajority(
+  removed: string,
+  { members, isAlive }: OperationValidationContext,
+): OperationValidationResult | null {
   const remaining = members.filter(({ nodeId, kind }) => kind === 'voter' && nodeId !== removed);
   // Raft itself refuses to remove the last voter.
   const alive = remaining.filter(({ nodeId }) => isAlive(nodeId)).length;
@@ -207,12 +217,12 @@ function checkMajority(removed: string, { members, isAlive }: OperationContext):
 }
 
 /** Lists the nodes that can be assigned claims. */
-const listSenders = ({ members, meta, isAlive }: OperationContext): readonly string[] =>
+const listSenders = ({ members, meta, isAlive }: OperationValidationContext): readonly string[] =>
   members
     .filter(({ nodeId, kind }) => kind !== 'learner' && isAlive(nodeId) && meta.drained?.includes(nodeId) !== true)
     .map(({ nodeId }) => nodeId);
 
-function checkLastSenderRemoval(removed: string, view: OperationContext): OperationVerdict | null {
+function checkLastSenderRemoval(removed: string, view: OperationValidationContext): OperationValidationResult | null {
   const { drained = [] } = view.meta;
   const [last, ...others] = listSenders(view);
   if (drained.length === 0 || last !== removed || others.length > 0) return null;
@@ -222,7 +232,7 @@ function checkLastSenderRemoval(removed: string, view: OperationContext): Operat
   );
 }
 
-function checkLastSenderDrain(drained: string, view: OperationContext): OperationVerdict | null {
+function checkLastSenderDrain(drained: string, view: OperationValidationContext): OperationValidationResult | null {
   if (listSenders(view).some((nodeId) => nodeId !== drained)) return null;
   return refuse(
     'would_leave_no_sender',

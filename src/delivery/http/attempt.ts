@@ -4,21 +4,21 @@ import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } 
 import type { Clock, Timer } from '../../clock.ts';
 import { InvariantBroken } from '../../invariant.ts';
 import type { CallbackErrorCode, CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
-import { callbackErrorCodeOf, formatErrorDetail } from './callback-error.ts';
+import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
 import { buildRequestHeaders } from './callback-headers.ts';
 import type { Connection } from './connection-pools.ts';
 import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
 import { type ExposedSecrets, redactSecrets } from './redact-secrets.ts';
 import {
   createExcerptReader,
-  EXCERPT_BYTES_MAX,
   type ExcerptReader,
   parseRetryAfterMs,
-  redirectUrlOf,
+  RESPONSE_EXCERPT_BYTES_MAX,
+  resolveRedirectUrl,
   SUCCESS_EXCERPT_BYTES_MAX,
   truncateToBytes,
 } from './response.ts';
-import type { Secrets } from './secrets.ts';
+import type { SecretStore } from './secrets.ts';
 
 export interface AttemptTransition {
   readonly key: string;
@@ -35,7 +35,7 @@ interface AttemptOptions {
   readonly connection: Connection;
   readonly clock: Clock;
   readonly userAgent: string;
-  readonly secrets: Secrets;
+  readonly secrets: SecretStore;
   readonly connectMsMax: number;
   readonly responseBytesMax: number;
   readonly mayStillSend: () => boolean;
@@ -133,7 +133,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #redact(text: string): string {
     return this.#exposedSecrets === null
       ? text
-      : truncateToBytes(redactSecrets(text, this.#exposedSecrets), EXCERPT_BYTES_MAX);
+      : truncateToBytes(redactSecrets(text, this.#exposedSecrets), RESPONSE_EXCERPT_BYTES_MAX);
   }
 
   /**
@@ -187,7 +187,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
     if (this.#isSuccess) return;
     this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs());
-    this.#redirectUrl = redirectUrlOf(headers.location, this.#options.request.url);
+    this.#redirectUrl = resolveRedirectUrl(headers.location, this.#options.request.url);
   }
 
   onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
@@ -210,7 +210,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     // The worker disconnected before anything was written. Another worker may be connected.
     if (this.#state === 'waiting' && this.#options.connection.isReceiver === true) this.cancel('given_back');
     if (!this.#isFinished)
-      this.#fail('failed', callbackErrorCodeOf(error, this.#state !== 'waiting'), formatErrorDetail(error));
+      this.#fail('failed', classifyCallbackError(error, this.#state !== 'waiting'), formatErrorDetail(error));
   }
 
   #transitionOn(event: AttemptEvent['type']): AttemptState {
@@ -259,7 +259,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (lines.length === 0) return null;
     return truncateToBytes(
       this.#redact(lines.join('\n')),
-      this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : EXCERPT_BYTES_MAX,
+      this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX,
     );
   }
 

@@ -24,7 +24,7 @@ export const TRACKED_TARGETS_MAX = 1_000;
 const DECAY_INTERVAL_REQUESTS = 10_000;
 
 /** Counts requests per target, and lists the busiest targets for the metrics. */
-export class BusiestTargets {
+export class TargetRequestCounter {
   readonly #byTarget = new Map<string, TargetCounters>();
   /** The targets that were last listed. They are never evicted, so that their counters stay monotonic. */
   #listed: ReadonlySet<string> = new Set();

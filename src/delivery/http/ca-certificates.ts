@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 
 /** The environment variables that OpenSSL also uses for the locations of trusted certificate authorities. */
-export interface TrustEnvironment {
+export interface CaCertificateEnvVars {
   readonly SSL_CERT_FILE?: string | undefined;
   /** Directories, separated by colons. */
   readonly SSL_CERT_DIR?: string | undefined;
@@ -28,7 +28,7 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
  * uses the system store only with a startup flag. `getCACertificates('system')` reads some 300 files synchronously, so
  * it is only the fallback when none of the bundles exists.
  */
-export async function createTrustedTlsContext(environment: TrustEnvironment): Promise<SecureContext> {
+export async function createTrustedTlsContext(environment: CaCertificateEnvVars): Promise<SecureContext> {
   const nodeCertificates = getCACertificates('default');
   const known = new Set(nodeCertificates.map(stripWhitespace));
   const added = (await readSystemCertificates(environment)).filter(
@@ -44,7 +44,7 @@ const stripWhitespace = (certificate: string): string => certificate.replace(/\s
 async function readSystemCertificates({
   SSL_CERT_FILE: file,
   SSL_CERT_DIR: folders,
-}: TrustEnvironment): Promise<readonly string[]> {
+}: CaCertificateEnvVars): Promise<readonly string[]> {
   const texts: string[] = [];
   for (const path of file ? [file] : CA_BUNDLES) {
     const text = await readFile(path, 'latin1').catch(() => null);

@@ -13,7 +13,7 @@ const codeOf = (error: Error): string | null => {
   return typeof code === 'string' ? code : null;
 };
 
-export function callbackErrorCodeOf(error: Error, sent: boolean): CallbackErrorCode {
+export function classifyCallbackError(error: Error, sent: boolean): CallbackErrorCode {
   if (error instanceof ConnectFailure) return error.code;
   const code = codeOf(error);
   if (!sent) {

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { ok, type Result, refused } from '../../result.ts';
-import { type AddressRules, checkAddress, OWN_PORT_REASON } from './ssrf-guard.ts';
+import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './ssrf-guard.ts';
 
 /**
  * The maximum length of the percent-encoded URL. Proxies and servers commonly accept 8 KiB for the request line, and
@@ -108,7 +108,7 @@ export function checkCallbackUrl(text: string, rules: AddressRules): Result<Call
       'a worker name must not contain a dot: the worker is in the same namespace as the task',
     );
   }
-  const reason = hostDenyReason(parsed.value.hostname, parsed.value.port, rules);
+  const reason = findHostDenyReason(parsed.value.hostname, parsed.value.port, rules);
   if (reason !== null) {
     const { hostname, port } = parsed.value;
     const remedy = /own HTTP|callback_deny/.test(reason)
@@ -126,17 +126,17 @@ export const isLocalhost = (hostname: string): boolean => /(^|\.)localhost\.?$/i
  * Returns why a host is denied, based on its name or literal address. Null if it is allowed, or if that depends on a
  * DNS lookup.
  */
-export function hostDenyReason(hostname: string, port: number, rules: AddressRules): string | null {
+export function findHostDenyReason(hostname: string, port: number, rules: AddressRules): string | null {
   if (isIP(hostname) !== 0) return addressDenyReason(hostname, port, rules);
   const name = hostname.toLowerCase().replace(/\.$/, '');
   if (rules.own.some((own) => own.port === port && own.host.toLowerCase().replace(/\.$/, '') === name)) {
-    return OWN_PORT_REASON;
+    return CLUSTER_PORT_DENY_REASON;
   }
   if (isLocalhost(name)) {
     const reasons = ['127.0.0.1', '::1'].map((address) => addressDenyReason(address, port, rules));
     // One allowed loopback address is enough. But if either is the cluster's own port, the host is denied, because the
     // connection might end up there.
-    if (reasons.includes(OWN_PORT_REASON)) return OWN_PORT_REASON;
+    if (reasons.includes(CLUSTER_PORT_DENY_REASON)) return CLUSTER_PORT_DENY_REASON;
     return reasons.includes(null) ? null : (reasons[0] ?? null);
   }
   return null;

@@ -4,7 +4,7 @@ import { ConnectFailure } from './callback-error.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
 import type { SenderLimits } from './limits.ts';
-import { installHeadNormalizer, type ResponseReader } from './response.ts';
+import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
 
 /**
  * One connection pool per origin. undici's own Pool is not used, because it binds a request to a connection only when
@@ -63,7 +63,7 @@ interface PooledConnection extends Connection {
   /** How long the connection may be idle and still be reused. */
   idleTimeoutMs: number;
   connecting: PendingConnection | null;
-  responseReader: ResponseReader | null;
+  responseReader: ResponseHeadNormalizer | null;
 }
 
 type PoolLimits = Pick<

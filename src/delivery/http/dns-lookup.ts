@@ -4,9 +4,9 @@ import type { Clock } from '../../clock.ts';
 
 type LookupCallback = (error: Error | null, addresses: readonly LookupAddress[]) => void;
 /** The interface of `dns.lookup` with `all: true`. */
-export type Lookup = (hostname: string, options: { readonly all: true }, callback: LookupCallback) => void;
+export type DnsLookup = (hostname: string, options: { readonly all: true }, callback: LookupCallback) => void;
 /** `isAwaited` returns whether the caller still needs the result. A lookup that no caller needs is not started. */
-export type SharedLookup = (hostname: string, isAwaited: () => boolean, callback: LookupCallback) => void;
+export type SharedDnsLookup = (hostname: string, isAwaited: () => boolean, callback: LookupCallback) => void;
 
 interface PendingLookup {
   readonly hostname: string;
@@ -39,8 +39,8 @@ const SLOW_NAMES_MAX = 1_000;
  *
  * Results are not cached. Each connection resolves the name again and checks the addresses.
  */
-export function createSharedLookup(options: {
-  readonly lookup: Lookup;
+export function createSharedDnsLookup(options: {
+  readonly lookup: DnsLookup;
   readonly probeNameServers: NameServerProbe;
   readonly clock: Clock;
   /**
@@ -48,7 +48,7 @@ export function createSharedLookup(options: {
    * prioritized.
    */
   readonly concurrency: number;
-}): SharedLookup {
+}): SharedDnsLookup {
   const { lookup, probeNameServers, clock, concurrency } = options;
   const reservedMax = Math.floor(concurrency / 2);
   const slowPoolMax = Math.floor(reservedMax / 4);

@@ -1,11 +1,11 @@
-import { YoungMap } from '../../young-map.ts';
-import { freeTargetSlots } from './slots.ts';
+import { YoungGenerationMap } from '../../young-map.ts';
+import { countFreeTargetSlots } from './slots.ts';
 
 /**
  * The sender's local fair queue, which decides which attempt gets the next free slot. Each target has a FIFO queue, and
  * targets are served round robin. The leader divides the node's slots among targets and namespaces
  * (`src/scheduler/limits/concurrency-limiter.ts`). At each target, every named limit and every class of slow paths (see
- * `PathSpeeds`) has its own lane, which may use three quarters of the slots that other lanes leave free.
+ * `PathLatencyTracker`) has its own lane, which may use three quarters of the slots that other lanes leave free.
  */
 interface FairQueue<T> {
   /** `limit` is the name of the task's limit or lane. Omit it for the default lane. */
@@ -26,7 +26,7 @@ interface FairQueue<T> {
 }
 
 interface LaneQueue<T> {
-  readonly waiting: YoungMap<string, T>;
+  readonly waiting: YoungGenerationMap<string, T>;
   inFlight: number;
 }
 
@@ -53,7 +53,7 @@ export function createFairQueue<T>(limits: {
     const slots = limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
     for (const [limit, lane] of target.lanes) {
       const inLane = limit === DEFAULT_LANE ? null : lane.inFlight;
-      const free = freeTargetSlots({ slots, inFlight: target.inFlight, inLane });
+      const free = countFreeTargetSlots({ slots, inFlight: target.inFlight, inLane });
       if (lane.waiting.size > 0 && free > 0) return [limit, lane];
     }
     return null;
@@ -78,7 +78,7 @@ export function createFairQueue<T>(limits: {
       }
       let lane = target.lanes.get(limit);
       if (lane === undefined) {
-        lane = { waiting: new YoungMap(), inFlight: 0 };
+        lane = { waiting: new YoungGenerationMap(), inFlight: 0 };
         target.lanes.set(limit, lane);
       }
       lane.waiting.set(key, item);

@@ -2,11 +2,11 @@ import { type LookupAddress, lookup as systemLookup } from 'node:dns';
 import { connect, isIP, type Socket } from 'node:net';
 import { buildConnector } from 'undici';
 import type { Clock, Timer } from '../../clock.ts';
-import { createTrustedTlsContext, type TrustEnvironment } from './ca-certificates.ts';
+import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
 import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
-import { hostDenyReason, isLocalhost } from './callback-url.ts';
-import { createNameServerProbe, createSharedLookup, type Lookup, type SharedLookup } from './dns-lookup.ts';
+import { findHostDenyReason, isLocalhost } from './callback-url.ts';
+import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type SharedDnsLookup } from './dns-lookup.ts';
 import { type AddressRules, checkAddress, type SsrfGuard } from './ssrf-guard.ts';
 
 /** TCP sends keep-alive probes after a connection has been idle for a minute. */
@@ -35,14 +35,14 @@ export function createGuardedConnector(options: {
   readonly clock: Clock;
   readonly guard: SsrfGuard;
   readonly lookupsMax: number;
-  readonly lookup?: Lookup;
-  readonly environment?: TrustEnvironment;
+  readonly lookup?: DnsLookup;
+  readonly environment?: CaCertificateEnvVars;
   readonly proxy?: CallbackProxy | null;
 }): GuardedConnector {
   const { clock, guard, proxy = null } = options;
   const resolve = createGuardedLookup(
-    createSharedLookup({
-      lookup: options.lookup ?? (systemLookup as Lookup),
+    createSharedDnsLookup({
+      lookup: options.lookup ?? (systemLookup as DnsLookup),
       probeNameServers: createNameServerProbe(),
       clock,
       concurrency: options.lookupsMax,
@@ -74,7 +74,7 @@ export function createGuardedConnector(options: {
       }
     };
 
-    const reason = hostDenyReason(hostname, port, guard.rules());
+    const reason = findHostDenyReason(hostname, port, guard.rules());
     if (reason !== null) {
       // undici sets its own state after this call returns, so the callback must be asynchronous.
       queueMicrotask(() => finish(new ConnectFailure('blocked_address', `${hostname} port ${port}: ${reason}`)));
@@ -188,7 +188,7 @@ const LOOPBACK_ADDRESSES = ['::1', '127.0.0.1'];
  * Returns only the addresses that the guard allows. This check happens at each connection, so it also stops DNS
  * rebinding, where a name first resolves to a public address and later to 127.0.0.1.
  */
-function createGuardedLookup(lookup: SharedLookup): GuardedLookup {
+function createGuardedLookup(lookup: SharedDnsLookup): GuardedLookup {
   return ({ hostname, port, rules }, isAwaited, callback) => {
     const filterAllowed = (addresses: readonly string[]): void => {
       const currentRules = rules();

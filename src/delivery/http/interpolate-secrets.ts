@@ -13,7 +13,7 @@ import {
   PARTIAL_SECRET_CHARS_MIN,
   SECRET_REFERENCE_PREFIX,
 } from './redact-secrets.ts';
-import { SECRET_NAME, type Secrets } from './secrets.ts';
+import { SECRET_NAME_REGEX, type SecretStore } from './secrets.ts';
 import { parseSigningKeys, signCallback } from './signatures.ts';
 
 /**
@@ -39,7 +39,7 @@ export function interpolateAndSign(
   path: string,
   startedAtMs: number,
   userAgent: string,
-  secrets: Secrets,
+  secrets: SecretStore,
 ): Result<PreparedRequest, string> {
   const exposed: ExposedSecrets = new Map();
   const headers = interpolateHeaders(request.headers, secrets, exposed);
@@ -71,9 +71,12 @@ const secretNamesIn = (value: string): readonly string[] =>
   value.includes(SECRET_REFERENCE_PREFIX) ? [...value.matchAll(REFERENCE)].map(([, name = '']) => name) : [];
 
 /** Validates the secret references in a value. Returns the error, or null if all of them resolve. */
-export function validateSecretReferences(value: string, secrets: Secrets): string | null {
+export function validateSecretReferences(value: string, secrets: SecretStore): string | null {
   const names = secretNamesIn(value);
-  if (names.length < value.split(SECRET_REFERENCE_PREFIX).length - 1 || names.some((name) => !SECRET_NAME.test(name)))
+  if (
+    names.length < value.split(SECRET_REFERENCE_PREFIX).length - 1 ||
+    names.some((name) => !SECRET_NAME_REGEX.test(name))
+  )
     return `reference a secret like this: ${formatSecretReference('billing-key')}`;
   for (const name of names) {
     const found = secrets.read(name);
@@ -90,9 +93,9 @@ export function needsSecrets({ signature, report, headers, url }: CallbackReques
 }
 
 /** Returns the secrets that a task's callback was sent with, as far as this node can still read them. */
-export function exposedSecretsOf(
+export function collectExposedSecrets(
   { url, headers, signature }: Pick<CallbackRequest, 'url' | 'headers'> & { readonly signature: string | undefined },
-  secrets: Secrets,
+  secrets: SecretStore,
 ): ExposedSecrets {
   const exposed: ExposedSecrets = new Map();
   interpolateHeaders(headers, secrets, exposed);
@@ -106,7 +109,7 @@ export function exposedSecretsOf(
 const markExposed = (exposed: ExposedSecrets, name: string, texts: readonly string[]): unknown =>
   exposed.set(name, [...new Set([...(exposed.get(name) ?? []), ...texts])]);
 
-function interpolateHeaders(headers: Headers, secrets: Secrets, exposed: ExposedSecrets): Result<Headers, string> {
+function interpolateHeaders(headers: Headers, secrets: SecretStore, exposed: ExposedSecrets): Result<Headers, string> {
   let missing: Result<never, string> | null = null;
   for (const name of Object.values(headers).flatMap(secretNamesIn)) {
     const found = secrets.read(name);
@@ -139,7 +142,7 @@ const PERCENT_ENCODED = /^(?:[\w.~/:-]|%[\da-f]{2})+$/i;
  * Interpolates percent-encoded secrets. In the path, `/` and `:` are kept, because services issue several path segments
  * as one secret.
  */
-function interpolatePath(path: string, secrets: Secrets, exposed: ExposedSecrets): Result<string, string> {
+function interpolatePath(path: string, secrets: SecretStore, exposed: ExposedSecrets): Result<string, string> {
   let missing: Result<never, string> | null = null;
   const queryAt = path.indexOf('?');
   const interpolated = path.replace(REFERENCE_IN_URL, (_, name: string, at: number) => {

@@ -58,7 +58,7 @@ export interface SenderLimits {
   readonly responseHeadBytesMax: number;
 }
 
-/** The default limits. `lookupConcurrencyOf` computes `lookupsMax`. */
+/** The default limits. `computeDnsLookupConcurrency` computes `lookupsMax`. */
 export const SENDER_LIMITS: Omit<SenderLimits, 'lookupsMax'> = {
   inFlightMax: 512,
   perTargetMax: 64,
@@ -98,7 +98,7 @@ const THREADS_MAX = 1_024;
  * Returns the number of concurrent DNS lookups. libuv uses half of its threads for them (deps/uv/src/threadpool.c in
  * Node's source). `xcron serve` has 32 threads, and other programs as many as UV_THREADPOOL_SIZE sets.
  */
-export function lookupConcurrencyOf(threads: string | undefined): number {
+export function computeDnsLookupConcurrency(threads: string | undefined): number {
   const requested = threads === undefined ? DEFAULT_THREADS : Number.parseInt(threads, 10) || 1;
   return Math.floor((Math.min(Math.max(requested, 1), THREADS_MAX) + 1) / 2);
 }

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../clock.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import type { Connection } from './connection-pools.ts';
 import { SENDER_LIMITS } from './limits.ts';
-import { installHeadNormalizer, type ResponseReader } from './response.ts';
+import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
 
 /** An idle connection is pinged after this long, because proxies close idle connections. */
 const PING_INTERVAL_MS = 20_000;
@@ -21,14 +21,14 @@ const NEVER_MS = 1_000_000_000;
  */
 type WorkersListener = (receiver: string, didCapacityChange: boolean) => void;
 
-/** The read-only view of `Receivers`: which workers are connected to this node. */
-export type LocalWorkers = Pick<Receivers, 'onChanged' | 'workers' | 'slotsOf'>;
+/** The read-only view of `ReceiverRegistry`: which workers are connected to this node. */
+export type LocalWorkers = Pick<ReceiverRegistry, 'onChanged' | 'workers' | 'slotsOf'>;
 
 /**
  * The workers that have opened reverse connections to this node, because they have no reachable address. Each
  * connection carries one callback at a time, so a free connection is a free slot. Several workers can share a name.
  */
-export class Receivers {
+export class ReceiverRegistry {
   readonly #clock: Clock;
   readonly #open = new Map<string, Set<WorkerConnection>>();
   /** Per name: since when at least one worker has been connected. */
@@ -185,7 +185,7 @@ class WorkerConnection implements Connection {
   readonly isAllowed: () => boolean;
   timer: Timer | null = null;
   readonly #socket: Duplex;
-  readonly #responseReader: ResponseReader;
+  readonly #responseReader: ResponseHeadNormalizer;
 
   constructor(
     receiver: string,

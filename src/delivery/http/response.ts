@@ -38,7 +38,7 @@ const FIELD = new RegExp(`^(${TOKEN_CHAR}+)[\\t ]*:(.*)$`, 's');
  * so undici still rejects a head that leaves the body length in doubt. Returns '' for an interim response, because
  * undici treats an unsolicited `100 Continue` as the end of the connection.
  */
-export function normalizeHead(head: string): string {
+export function normalizeResponseHead(head: string): string {
   if (INTERIM.test(head)) return '';
   const lines: string[] = [];
   // Allows an empty line before the head and lines that end with LF alone (RFC 9112 §2.2), spaces after a value (§5.1),
@@ -93,20 +93,20 @@ function normalizeFraming(fields: readonly string[]): readonly string[] {
   return [`${CONTENT_LENGTH_PREFIX} ${length}`, ...others.filter((field) => !isOf(TRANSFER_ENCODING_PREFIX)(field))];
 }
 
-export interface ResponseReader {
+export interface ResponseHeadNormalizer {
   /** Call this before a request is written. The next bytes on the socket are then the head of its response. */
   expectHead(): void;
 }
 
 /**
- * Patches the socket so that undici reads the result of `normalizeHead` for each response. All other bytes pass through
+ * Patches the socket so that undici reads the result of `normalizeResponseHead` for each response. All other bytes pass through
  * unchanged. At most `headBytesMax` bytes are buffered. `onInterim` is called for each interim (1xx) response.
  */
 export function installHeadNormalizer(
   socket: Duplex,
   headBytesMax: number,
   onInterim: () => void = () => {},
-): ResponseReader {
+): ResponseHeadNormalizer {
   const read = socket.read.bind(socket);
   let isHead = false;
   let lineIsEmpty = false;
@@ -136,7 +136,7 @@ export function installHeadNormalizer(
         isHead = false;
         return bytes;
       }
-      const normalized = normalizeHead(bytes.toString('latin1'));
+      const normalized = normalizeResponseHead(bytes.toString('latin1'));
       rest = rest.subarray(end);
       if (normalized === '') {
         onInterim();
@@ -192,7 +192,7 @@ function mayBeHttp([first]: readonly Buffer[]): boolean {
 /**
  * How much of a failed response is stored in the history: enough for an error message, and small enough for the log.
  */
-export const EXCERPT_BYTES_MAX = 1_024;
+export const RESPONSE_EXCERPT_BYTES_MAX = 1_024;
 /** The excerpt of a successful response is shorter, because most runs succeed and every node stores all of them. */
 export const SUCCESS_EXCERPT_BYTES_MAX = 200;
 
@@ -207,7 +207,7 @@ export interface ExcerptReader {
 
 /**
  * Keeps the first bytes of a body and decodes them as UTF-8. Invalid bytes become U+FFFD, and a character that crosses
- * the limit is dropped. The result again has at most EXCERPT_BYTES_MAX bytes, because U+FFFD is longer than the byte
+ * the limit is dropped. The result again has at most RESPONSE_EXCERPT_BYTES_MAX bytes, because U+FFFD is longer than the byte
  * that it replaces. Control characters are kept, since JSON can express them.
  */
 export function createExcerptReader(): ExcerptReader {
@@ -216,7 +216,7 @@ export function createExcerptReader(): ExcerptReader {
   let isTruncated = false;
   return {
     append(chunk) {
-      const remaining = EXCERPT_BYTES_MAX - keptBytes;
+      const remaining = RESPONSE_EXCERPT_BYTES_MAX - keptBytes;
       if (chunk.length > remaining) isTruncated = true;
       if (remaining === 0 || chunk.length === 0) return;
       // undici reuses the memory of its chunks, so the bytes are copied.
@@ -227,7 +227,7 @@ export function createExcerptReader(): ExcerptReader {
       if (keptBytes === 0) return null;
       const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
       const text = decoder.decode(Buffer.concat(kept), { stream: isTruncated || !complete });
-      return truncateToBytes(text, EXCERPT_BYTES_MAX);
+      return truncateToBytes(text, RESPONSE_EXCERPT_BYTES_MAX);
     },
   };
 }
@@ -246,7 +246,7 @@ export function truncateToBytes(text: string, bytesMax: number): string {
  * Returns the scheme, host and path of a redirect. The query and fragment are omitted, because they may contain a login
  * token.
  */
-export function redirectUrlOf(location: string | readonly string[] | undefined, from: string): string | null {
+export function resolveRedirectUrl(location: string | readonly string[] | undefined, from: string): string | null {
   const url = typeof location === 'string' ? URL.parse(location, from) : null;
   return url === null || !/^https?:$/.test(url.protocol) ? null : `${url.protocol}//${url.host}${url.pathname}`;
 }

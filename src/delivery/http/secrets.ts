@@ -10,7 +10,7 @@ import { groupWrappedLines } from './signatures.ts';
  * The secrets that tasks reference by name. Each is a file in one directory, or an environment variable. Files are
  * re-read on demand, so rotation needs no restart and no file watcher that could fail silently.
  */
-export interface Secrets {
+export interface SecretStore {
   /**
    * Returns the lines of a secret, or the reason why it is unavailable. The first line is the current value, and the
    * others are also accepted during a rotation.
@@ -18,7 +18,7 @@ export interface Secrets {
   read(name: string): Result<readonly string[], string>;
 }
 
-export const NO_SECRETS: Secrets = { read: (name) => refused(`secret "${name}" does not exist`) };
+export const EMPTY_SECRET_STORE: SecretStore = { read: (name) => refused(`secret "${name}" does not exist`) };
 
 interface SecretsOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -30,7 +30,7 @@ interface SecretsOptions {
 }
 
 /** No separators and no leading dot, which prevents path traversal. */
-export const SECRET_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/;
+export const SECRET_NAME_REGEX = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$/;
 const SECRET_NAME_DESCRIPTION =
   'up to 100 letters, digits, dots, dashes and underscores, and must not start with a dot or dash';
 const SECRET_BYTES_MAX = 16_384;
@@ -41,18 +41,19 @@ const CACHE_SIZE_MAX = 1_000;
 
 /** `billing-key` is XCRON_SECRET_BILLING_KEY. */
 const VARIABLE_PREFIX = 'XCRON_SECRET_';
-export const secretEnvVarOf = (name: string): string => `${VARIABLE_PREFIX}${name.replace(/[.-]/g, '_').toUpperCase()}`;
+export const toSecretEnvVarName = (name: string): string =>
+  `${VARIABLE_PREFIX}${name.replace(/[.-]/g, '_').toUpperCase()}`;
 
-export function createSecrets({ clock, directory, environment, onWarning }: SecretsOptions): Secrets {
+export function createSecretStore({ clock, directory, environment, onWarning }: SecretsOptions): SecretStore {
   const cache = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
   const loadSecret = (name: string): Result<readonly string[], string> => {
-    if (!SECRET_NAME.test(name)) return refused(`a secret’s name may have ${SECRET_NAME_DESCRIPTION}`);
+    if (!SECRET_NAME_REGEX.test(name)) return refused(`a secret’s name may have ${SECRET_NAME_DESCRIPTION}`);
     const inFile = directory === null ? null : readSecretFile(directory, name);
     if (inFile !== null) return inFile.ok ? parseSecret(name, inFile.value) : inFile;
-    const inVariable = environment[secretEnvVarOf(name)] ?? '';
+    const inVariable = environment[toSecretEnvVarName(name)] ?? '';
     if (inVariable !== '') return parseSecret(name, inVariable);
     const where = directory === null ? 'secrets_dir is not set' : 'secrets_dir has no such file';
-    return refused(`secret "${name}" does not exist: ${where}, and ${secretEnvVarOf(name)} is not set`);
+    return refused(`secret "${name}" does not exist: ${where}, and ${toSecretEnvVarName(name)} is not set`);
   };
   return {
     read(name) {

@@ -1,22 +1,22 @@
 import type { Clock, Timer } from '../../clock.ts';
 import { invariant } from '../../invariant.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { YoungMap } from '../../young-map.ts';
+import { YoungGenerationMap } from '../../young-map.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
-import { BusiestTargets, type TargetRequestStats } from './busiest-targets.ts';
-import type { TrustEnvironment } from './ca-certificates.ts';
+import { TargetRequestCounter, type TargetRequestStats } from './busiest-targets.ts';
+import type { CaCertificateEnvVars } from './ca-certificates.ts';
 import type { CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
 import { type CallbackUrl, createCachingUrlParser } from './callback-url.ts';
 import { createConnectionPools } from './connection-pools.ts';
 import { createConnectionProbes } from './connection-probes.ts';
-import type { Lookup } from './dns-lookup.ts';
+import type { DnsLookup } from './dns-lookup.ts';
 import { createFairQueue } from './fair-queue.ts';
 import { createGuardedConnector } from './guarded-connector.ts';
-import { lookupConcurrencyOf, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
-import type { Receivers } from './receivers.ts';
-import { NO_SECRETS, type Secrets } from './secrets.ts';
-import { PathSpeeds, slotsPerNode } from './slots.ts';
+import { computeDnsLookupConcurrency, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
+import type { ReceiverRegistry } from './receivers.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from './secrets.ts';
+import { computeSlotsPerNode, PathLatencyTracker } from './slots.ts';
 import type { SsrfGuard } from './ssrf-guard.ts';
 
 /**
@@ -81,9 +81,9 @@ export interface SenderOptions {
   readonly targets?: () => StateMeta['targets'];
   readonly userAgent: string;
   /** The connections that workers have opened. Defaults to none. */
-  readonly receivers?: Receivers;
+  readonly receivers?: ReceiverRegistry;
   /** Defaults to no secrets. */
-  readonly secrets?: Secrets | undefined;
+  readonly secrets?: SecretStore | undefined;
   /**
    * The clock for `webhook-timestamp`, if it differs from `clock`. Targets compare the timestamp with their own clocks.
    */
@@ -95,9 +95,9 @@ export interface SenderOptions {
   /** Without a proxy, targets are called directly. */
   readonly proxy?: CallbackProxy | null;
   /** Replaces the system's resolver. */
-  readonly lookup?: Lookup;
+  readonly lookup?: DnsLookup;
   /** Replaces the environment variables of the process that name trusted certificate authorities. */
-  readonly environment?: TrustEnvironment;
+  readonly environment?: CaCertificateEnvVars;
 }
 
 interface AcceptedAttempt {
@@ -114,8 +114,8 @@ interface AcceptedAttempt {
 }
 
 export function createSender(options: SenderOptions): Sender {
-  const { clock, sharedBy = () => 1, targets = () => undefined, secrets = NO_SECRETS, receivers } = options;
-  const lookupsMax = lookupConcurrencyOf(process.env.UV_THREADPOOL_SIZE);
+  const { clock, sharedBy = () => 1, targets = () => undefined, secrets = EMPTY_SECRET_STORE, receivers } = options;
+  const lookupsMax = computeDnsLookupConcurrency(process.env.UV_THREADPOOL_SIZE);
   const limits = validateSenderLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
   const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
   const pools = createConnectionPools(connector, limits, clock, options.proxy);
@@ -123,24 +123,24 @@ export function createSender(options: SenderOptions): Sender {
   const queue = createFairQueue<AcceptedAttempt>({
     inFlightMax: limits.inFlightMax,
     get perTargetMax() {
-      return slotsPerNode(limits.perTargetMax, sharedBy());
+      return computeSlotsPerNode(limits.perTargetMax, sharedBy());
     },
     concurrencyOf(origin) {
       if (receivers !== undefined && origin.startsWith(RECEIVER_PREFIX))
         return receivers.usableSlotsOf(origin.slice(RECEIVER_PREFIX.length));
       const own = targets()?.[origin];
-      return own && slotsPerNode(own.concurrency, sharedBy());
+      return own && computeSlotsPerNode(own.concurrency, sharedBy());
     },
   });
   const parseUrl = createCachingUrlParser();
-  const accepted = new YoungMap<string, AcceptedAttempt>();
-  const speeds = new PathSpeeds();
-  const busiest = new BusiestTargets();
+  const accepted = new YoungGenerationMap<string, AcceptedAttempt>();
+  const speeds = new PathLatencyTracker();
+  const busiest = new TargetRequestCounter();
   /** The single timer for queue timeouts, and its due time. */
   let waitTimer: { readonly atMs: number; readonly timer: Timer } | null = null;
   /** The waiting attempts, by the length of their timeout. Each map is therefore in deadline order. */
-  const shortWaits = new YoungMap<string, AcceptedAttempt>();
-  const longWaits = new YoungMap<string, AcceptedAttempt>();
+  const shortWaits = new YoungGenerationMap<string, AcceptedAttempt>();
+  const longWaits = new YoungGenerationMap<string, AcceptedAttempt>();
   let closed: Promise<void> | null = null;
   let drained: (() => void) | null = null;
 

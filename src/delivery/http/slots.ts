@@ -12,10 +12,10 @@ interface TargetLoad {
 }
 
 /** Returns each node's share of a target's slots. */
-export const slotsPerNode = (slots: number, nodes: number): number => Math.max(1, Math.floor(slots / nodes));
+export const computeSlotsPerNode = (slots: number, nodes: number): number => Math.max(1, Math.floor(slots / nodes));
 
 /** Returns how many more requests a target may get. */
-export const freeTargetSlots = ({ slots, inFlight, inLane }: TargetLoad): number =>
+export const countFreeTargetSlots = ({ slots, inFlight, inLane }: TargetLoad): number =>
   inLane === null ? slots - inFlight : Math.min(slots - inFlight, laneShareOf(slots - inFlight + inLane) - inLane);
 
 /**
@@ -27,10 +27,10 @@ const laneShareOf = (available: number): number => Math.max(1, Math.floor((3 / 4
  * A latency class of paths. Requests in a lane may use only part of the origin's slots, so that other paths are not
  * starved.
  */
-export type Lane = 'slow paths' | 'other paths';
+export type LatencyLane = 'slow paths' | 'other paths';
 
 /** A request that takes this long counts as slow. A target that is merely busy responds sooner. */
-export const SLOW_REQUEST_MS = 5_000;
+export const SLOW_REQUEST_THRESHOLD_MS = 5_000;
 /** A target that responds within this time frees its slots almost immediately. */
 const INSTANT_REQUEST_MS = 500;
 /** How long a path counts as fast after a request that was not slow. */
@@ -57,7 +57,7 @@ const TOUCH_INTERVAL_MS = 1_000;
  * repeatedly take all slots of their origin. A recently fast path may use all slots. Slow paths get a separate lane,
  * which leaves slots to others. While the origin has fast paths, paths of unknown speed get such a lane too.
  */
-export class PathSpeeds {
+export class PathLatencyTracker {
   /** When each path and origin was last fast, or slow. Oldest first. */
   readonly #fast = new Map<string, number>();
   readonly #slow = new Map<string, number>();
@@ -68,7 +68,7 @@ export class PathSpeeds {
   /** Records the duration of a request that ended at `nowMs`, by the monotonic clock. */
   record(origin: string, url: string, durationMs: number, nowMs: number): void {
     const path = pathOf(url);
-    if (durationMs >= SLOW_REQUEST_MS) {
+    if (durationMs >= SLOW_REQUEST_THRESHOLD_MS) {
       const family = this.#fast.delete(path) || this.#slow.has(path) ? null : pathFamilyOf(path);
       if (family !== null) setNewest(this.#slowFamilies, family, (this.#slowFamilies.get(family) ?? 0) + 1);
       setNewest(this.#slow, path, nowMs);
@@ -83,7 +83,7 @@ export class PathSpeeds {
   }
 
   /** Returns the lane for requests to this URL, or undefined if they may use all slots. */
-  laneOf(origin: string, url: string, nowMs: number): Lane | undefined {
+  laneOf(origin: string, url: string, nowMs: number): LatencyLane | undefined {
     const path = pathOf(url);
     if (this.#slow.has(path)) return 'slow paths';
     const hasSlowPaths = this.#slow.size > 0 && ageMs(this.#slow, slowKeyOf(origin), nowMs) < SLOW_TTL_MS;

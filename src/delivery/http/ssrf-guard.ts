@@ -27,7 +27,7 @@ type AddressVerdict = { readonly allowed: true } | { readonly allowed: false; re
  * The address and port of an xcron HTTP server. A wildcard host (`0.0.0.0`, `::`) means every address of this machine.
  * Host names are compared as text.
  */
-export interface OwnAddress {
+export interface ClusterHttpAddress {
   readonly host: string;
   readonly port: number;
 }
@@ -36,7 +36,7 @@ export interface AddressRules {
   readonly allowLoopback: boolean;
   readonly allow: CidrList;
   readonly deny: CidrList;
-  readonly own: readonly OwnAddress[];
+  readonly own: readonly ClusterHttpAddress[];
   /** The addresses of this machine's network interfaces. A wildcard in `own` stands for them. */
   readonly localAddresses: readonly string[];
 }
@@ -45,7 +45,7 @@ export interface CidrList {
   includes(address: string): boolean;
 }
 
-export const OWN_PORT_REASON = "one of the cluster's own HTTP ports";
+export const CLUSTER_PORT_DENY_REASON = "one of the cluster's own HTTP ports";
 
 const family = (address: string): 'ipv4' | 'ipv6' => (isIPv4(address) ? 'ipv4' : 'ipv6');
 
@@ -127,7 +127,7 @@ export function checkAddress(address: string, port: number, rules: AddressRules)
 
 function denyReason(address: string, port: number, rules: AddressRules): string | null {
   if (rules.own.some((own) => own.port === port && isOwn(address, own.host, rules.localAddresses))) {
-    return OWN_PORT_REASON;
+    return CLUSTER_PORT_DENY_REASON;
   }
   if (rules.deny.includes(address)) return 'denied by callback_deny';
   if (rules.allow.includes(address)) return null;
@@ -164,7 +164,7 @@ export function createSsrfGuard(options: {
   readonly allowLoopback: boolean;
   readonly allow: CidrList;
   readonly deny: CidrList;
-  readonly ownAddresses: () => readonly OwnAddress[];
+  readonly ownAddresses: () => readonly ClusterHttpAddress[];
 }): SsrfGuard {
   let local: { readonly addresses: readonly string[]; readonly atMs: number } | null = null;
   const localAddresses = (): readonly string[] => {
@@ -184,10 +184,10 @@ export function createSsrfGuard(options: {
   };
 }
 
-const hasWildcard = ({ host }: OwnAddress): boolean => WILDCARDS.has(host);
+const hasWildcard = ({ host }: ClusterHttpAddress): boolean => WILDCARDS.has(host);
 
 /** The 16 bytes of an IPv6 address without a zone. */
-export function ipv6Bytes(address: string): readonly number[] {
+export function parseIpv6Bytes(address: string): readonly number[] {
   invariant(isIPv6(address) && !address.includes('%'), 'I10', `not an IPv6 address: ${address}`);
   const dotted = address.lastIndexOf('.') > 0 ? address.slice(address.lastIndexOf(':') + 1) : null;
   const hex = dotted === null ? address : address.slice(0, -dotted.length) + groupsOfIpv4(dotted);
@@ -265,7 +265,7 @@ const UNWRAPPERS: readonly Unwrap[] = [
 function addressesToCheck(address: string): readonly string[] {
   if (isIPv4(address)) return [address];
   const [bare = address] = address.split('%');
-  const bytes = ipv6Bytes(bare);
+  const bytes = parseIpv6Bytes(bare);
   const ipv4 = unwrapMapped(bytes);
   if (ipv4 !== null) return [ipv4];
   return [bare, ...UNWRAPPERS.map((unwrap) => unwrap(bytes)).filter((inner) => inner !== null)];

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { isIPv4, isIPv6 } from 'node:net';
 import type { ClusterToken, TokenCheckResult, TokenVerifier } from '../../service/token-authenticator.ts';
 import type { Role } from '../../tasks/grant.ts';
-import { HEADERS_MAX, TOKEN_RETRY_AFTER_MS, URL_CHARS_MAX } from '../limits.ts';
+import { REQUEST_HEADERS_MAX, TOKEN_RETRY_AFTER_MS, URL_CHARS_MAX } from '../limits.ts';
 import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
 
 /**
@@ -102,8 +102,8 @@ export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorO
         return apiError('url_too_long', `${url.length} characters; at most ${URL_CHARS_MAX} are allowed`);
       }
       // `rawHeaders` has a name and a value for each header.
-      if (rawHeaders.length > HEADERS_MAX * 2) {
-        return apiError('head_too_large', `at most ${HEADERS_MAX} headers are allowed`);
+      if (rawHeaders.length > REQUEST_HEADERS_MAX * 2) {
+        return apiError('head_too_large', `at most ${REQUEST_HEADERS_MAX} headers are allowed`);
       }
       // node:http keeps the first of several Host headers, but a proxy may have used a different one.
       const hosts = rawHeaders.filter((name, at) => at % 2 === 0 && name.length === 4 && /^host$/i.test(name)).length;

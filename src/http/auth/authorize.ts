@@ -1,7 +1,7 @@
-import { createScopedNode, namespaceRefusal } from '../../service/scoped-node.ts';
+import { createMissingNamespaceRefusal, createScopedNode } from '../../service/scoped-node.ts';
 import { hasRole, type Role } from '../../tasks/grant.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
-import { type ApiError, apiError, fieldError, refusalError } from '../responses/api-error.ts';
+import { type ApiError, apiError, fieldError, refusalToApiError } from '../responses/api-error.ts';
 import type { HandlerDeps } from '../responses/respond.ts';
 import type { ApiContext, ApiRequest, ApiRoute } from '../route.ts';
 import type { Caller } from './authenticate.ts';
@@ -36,7 +36,7 @@ export function createHandlerDepsProvider(
 }
 
 /** Returns the minimum role for a route. */
-export const requiredRole = ({ role, method }: Pick<ApiRoute, 'role' | 'method'>): Role =>
+export const getRequiredRole = ({ role, method }: Pick<ApiRoute, 'role' | 'method'>): Role =>
   role ?? (method === 'GET' ? 'viewer' : 'editor');
 
 export function authorize(
@@ -45,14 +45,15 @@ export function authorize(
   { params, query }: Pick<ApiRequest, 'params' | 'query'>,
 ): ApiError | null {
   const pathNamespace = params.namespace;
-  const needed = requiredRole(route);
+  const needed = getRequiredRole(route);
   if (!hasRole(role, needed))
     return apiError('forbidden', `this request requires the role ${needed}, but your token has ${role}`);
   if (pathNamespace !== undefined && !isNamespace(pathNamespace))
     return fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE);
   // The query is not validated yet, so a parameter may be an array instead of a string.
   const isByKey = String(params.task_id ?? query.task_id).startsWith('key:') || query.key !== undefined;
-  if (isByKey && pathNamespace === undefined && namespace !== null) return refusalError(namespaceRefusal(namespace));
+  if (isByKey && pathNamespace === undefined && namespace !== null)
+    return refusalToApiError(createMissingNamespaceRefusal(namespace));
   const isOtherNamespace = pathNamespace !== undefined && namespace !== null && namespace !== pathNamespace;
   if (!isOtherNamespace && (route.coversAllTasks !== true || (tags === null && namespace === null))) return null;
   const scopeText = [

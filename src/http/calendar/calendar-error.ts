@@ -17,7 +17,7 @@ const ERROR_EXCERPT_CHARS_MAX = 60;
 
 export const DAY_MS = 86_400_000;
 
-export const calendarError = (message: string) => refused<CalendarError>({ message });
+export const refuseCalendar = (message: string) => refused<CalendarError>({ message });
 
 /**
  * Returns the date as days since the epoch, or null if it does not exist. Date.parse alone would turn 30 February into
@@ -29,6 +29,6 @@ export function toEpochDay(year: string, month: string, day: string): number | n
   return Number.isNaN(at) || formatEpochDay(at) !== date ? null : at;
 }
 
-export const tooManyEntriesError = (what: string) =>
-  calendarError(`the calendar has more than ${CALENDAR_ENTRIES_MAX} ${what}: remove the days that are in the past`);
+export const refuseTooManyEntries = (what: string) =>
+  refuseCalendar(`the calendar has more than ${CALENDAR_ENTRIES_MAX} ${what}: remove the days that are in the past`);
 export const truncateForMessage = (text: string): string => text.slice(0, ERROR_EXCERPT_CHARS_MAX).toWellFormed();

@@ -3,10 +3,10 @@ import type { DaySpan } from '../../schedule/types.ts';
 import {
   CALENDAR_ENTRIES_MAX,
   type CalendarResult,
-  calendarError,
   DAY_MS,
+  refuseCalendar,
+  refuseTooManyEntries,
   toEpochDay,
-  tooManyEntriesError,
   truncateForMessage,
 } from './calendar-error.ts';
 
@@ -83,14 +83,14 @@ function splitEvents(text: string): CalendarResult<readonly CalendarEvent[]> {
     } else {
       const isBegin = name === 'BEGIN';
       const isBroken = isBegin ? component === 'VEVENT' && inside?.name === 'VEVENT' : component !== inside?.name;
-      if (isBroken) return calendarError(describeUnclosedComponent(inside, `line ${line}`));
+      if (isBroken) return refuseCalendar(describeUnclosedComponent(inside, `line ${line}`));
       if (isBegin) open.push({ name: component, line });
       else open.pop();
       if (isBegin && component === 'VEVENT') events.push(new Map());
-      if (events.length > CALENDAR_ENTRIES_MAX) return tooManyEntriesError('events');
+      if (events.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('events');
     }
   }
-  return open.length === 0 ? ok(events) : calendarError(describeUnclosedComponent(open.at(-1), 'the end of the file'));
+  return open.length === 0 ? ok(events) : refuseCalendar(describeUnclosedComponent(open.at(-1), 'the end of the file'));
 }
 
 const describeUnclosedComponent = (
@@ -109,12 +109,12 @@ function describeEvent(event: CalendarEvent, { line }: Property): string {
 }
 
 const invalidPropertyError = (event: CalendarEvent, property: Property) =>
-  calendarError(
+  refuseCalendar(
     `${describeEvent(event, property)} has ${truncateForMessage(property.text)}, which cannot be read: correct it, or save the event as single days`,
   );
 
 const timeOfDayError = (event: CalendarEvent, property: Property) =>
-  calendarError(
+  refuseCalendar(
     `${describeEvent(event, property)} has a time of day: only all-day events are supported, so remove this event from the file`,
   );
 
@@ -186,7 +186,7 @@ function expandEvent(
   budget: { days: number },
 ): CalendarResult<readonly DaySpan[]> {
   const start = event.get('DTSTART')?.[0];
-  if (start === undefined) return calendarError('an event has no DTSTART: save the calendar again');
+  if (start === undefined) return refuseCalendar('an event has no DTSTART: save the calendar again');
   const from = parseDateTime(propertyValue(start));
   if (from === null) return invalidPropertyError(event, start);
   if (from.second !== 0) return timeOfDayError(event, start);
@@ -204,7 +204,7 @@ function expandEvent(
     if (rule === 'within-days') return timeOfDayError(event, property);
     const fromDay = window.fromDay - length.value;
     for (const day of expandRule(rule, from.day, { ...window, fromDay }, budget)) days.add(day);
-    if (budget.days < 0) return calendarError('the calendar has too many recurring events: save them as single days');
+    if (budget.days < 0) return refuseCalendar('the calendar has too many recurring events: save them as single days');
   }
   for (const day of excepted.value) days.delete(day);
   const remaining = [...days].filter((day) => replaced?.has(day) !== true);
@@ -220,12 +220,12 @@ function eventLengthDays(event: CalendarEvent, start: Property, from: DateTimeVa
   const through = parseDateTime(value);
   const seconds = through === null ? parseDurationSec(value) : (through.day - from.day) * DAY_SEC + through.second;
   if (seconds === null) return invalidPropertyError(event, end);
-  if (seconds < 0) return calendarError(`${describeEvent(event, end)} ends before it begins: correct its days`);
+  if (seconds < 0) return refuseCalendar(`${describeEvent(event, end)} ends before it begins: correct its days`);
   // Some generators use the last day itself as the end, and others its last minute or second.
   if (from.zone === null && seconds === 0) return ok(1);
   const days = Math.ceil(seconds / DAY_SEC);
   if (days > EVENT_DAYS_MAX)
-    return calendarError(`${describeEvent(event, end)} lasts more than ten years: correct its end`);
+    return refuseCalendar(`${describeEvent(event, end)} lasts more than ten years: correct its end`);
   return days > 0 && days * DAY_SEC - seconds <= 60 ? ok(days) : timeOfDayError(event, end);
 }
 

@@ -4,14 +4,14 @@ import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { decodeText, normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
 import { tryParseJson } from '../../try-parse-json.ts';
-import { describeJsonError, findJsonSpan, rawJsonItemsAt } from '../requests/json-body.ts';
+import { describeJsonError, extractRawJsonItems, findJsonSpan } from '../requests/json-body.ts';
 import {
   CALENDAR_ENTRIES_MAX,
   type CalendarResult,
-  calendarError,
   DAY_MS,
+  refuseCalendar,
+  refuseTooManyEntries,
   toEpochDay,
-  tooManyEntriesError,
   truncateForMessage,
 } from './calendar-error.ts';
 import { parseICalendar } from './icalendar.ts';
@@ -28,10 +28,10 @@ const YEARS_AHEAD = 10;
  */
 export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<readonly DaySpan[]> {
   if (bytes.length > BYTES_MAX)
-    return calendarError('the calendar is larger than 1 MiB: remove the days that are in the past');
+    return refuseCalendar('the calendar is larger than 1 MiB: remove the days that are in the past');
   const text = normalizeLineEndings(decodeText(bytes));
   if (JOINED_LINES.test(text))
-    return calendarError('the line breaks are missing: curl keeps them with --data-binary @FILE');
+    return refuseCalendar('the line breaks are missing: curl keeps them with --data-binary @FILE');
   const now = new Date(nowMs);
   const window: DaySpan = {
     fromDay: Date.UTC(now.getUTCFullYear() - 1, 0, 1) / DAY_MS,
@@ -40,10 +40,10 @@ export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<
   const spans = parseSpans(text, window);
   if (!spans.ok) return spans;
   const lastDay = spans.value.reduce((last, { throughDay }) => Math.max(last, throughDay), -Infinity);
-  if (lastDay === -Infinity) return calendarError('the calendar has no days: add one, such as 2027-12-24');
+  if (lastDay === -Infinity) return refuseCalendar('the calendar has no days: add one, such as 2027-12-24');
   // UTC-12 is the last time zone in which a day ends.
   if ((lastDay + 1.5) * DAY_MS <= nowMs)
-    return calendarError(
+    return refuseCalendar(
       `all days of the calendar are in the past: the last one was ${formatEpochDay(lastDay)}, so send a newer calendar`,
     );
   const days = mergeDaySpans(
@@ -52,19 +52,19 @@ export function parseCalendar(bytes: Uint8Array, nowMs: number): CalendarResult<
       .map(({ fromDay, throughDay }) => ({ fromDay: Math.max(fromDay, window.fromDay), throughDay })),
   );
   if (days.length <= SPANS_MAX) return ok(days);
-  return calendarError(
+  return refuseCalendar(
     `the calendar has ${days.length} separate days or ranges, and at most ${SPANS_MAX} are allowed: remove the days that repeat every week, and choose the weekdays in the schedule`,
   );
 }
 
 function parseSpans(text: string, window: DaySpan): CalendarResult<readonly DaySpan[]> {
-  if (text.trim() === '') return calendarError('the calendar is empty: send at least one day, such as 2027-12-24');
+  if (text.trim() === '') return refuseCalendar('the calendar is empty: send at least one day, such as 2027-12-24');
   if (text.includes('\0'))
-    return calendarError(
+    return refuseCalendar(
       'this is not a text file: unpack an archive, save a spreadsheet as CSV, or save text as UTF-8',
     );
   if (/^\s*</.test(text))
-    return calendarError('this is a web page, not a calendar: download the file that it links to');
+    return refuseCalendar('this is a web page, not a calendar: download the file that it links to');
   if (/^BEGIN:V/im.test(text)) return parseICalendar(text, window);
   // Detect JSON even after a comment or a Markdown code fence. The JSON error message then advises removing them.
   const first = text.split('\n').find((line) => !/^\s*(?:#|\/\/|```|$)/.test(line)) ?? '';
@@ -73,15 +73,15 @@ function parseSpans(text: string, window: DaySpan): CalendarResult<readonly DayS
 
 function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
   const value = tryParseJson(sent);
-  if (value === undefined) return calendarError(describeJsonError(sent));
+  if (value === undefined) return refuseCalendar(describeJsonError(sent));
   const text = Array.isArray(value) ? `{"days":${sent}}` : sent;
   let at = findJsonSpan(text, ['days'])?.start;
   if (at === undefined || text[at] !== '[')
-    return calendarError('the JSON has no list of days: send {"days": ["2027-12-24"]}');
+    return refuseCalendar('the JSON has no list of days: send {"days": ["2027-12-24"]}');
   const spans: DaySpan[] = [];
   let line = text.slice(0, at).split('\n').length;
-  const items = rawJsonItemsAt(text, ['days']);
-  if (items.length > CALENDAR_ENTRIES_MAX) return tooManyEntriesError('days');
+  const items = extractRawJsonItems(text, ['days']);
+  if (items.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('days');
   for (const item of items) {
     const start = text.indexOf(item, at);
     line += text.slice(at, start).split('\n').length - 1;
@@ -90,7 +90,7 @@ function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
     const span = typeof day === 'string' ? parseLine(day, `line ${line}`) : ok(null);
     if (!span.ok) return span;
     if (span.value === null)
-      return calendarError(`${truncateForMessage(item)} in line ${line} is not a date: write it as "2027-12-24"`);
+      return refuseCalendar(`${truncateForMessage(item)} in line ${line} is not a date: write it as "2027-12-24"`);
     spans.push(span.value);
   }
   return ok(spans);
@@ -99,7 +99,7 @@ function parseJsonDays(sent: string): CalendarResult<readonly DaySpan[]> {
 function parseDayList(text: string): CalendarResult<readonly DaySpan[]> {
   const spans: DaySpan[] = [];
   const lines = text.split('\n');
-  if (lines.length > CALENDAR_ENTRIES_MAX) return tooManyEntriesError('lines');
+  if (lines.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('lines');
   for (const [index, line] of lines.entries()) {
     // Spreadsheets save empty rows as `;;;`.
     if (/^\s*(?:#|\/\/)/.test(line) || !/[\p{L}\p{N}]/u.test(line)) continue;
@@ -108,8 +108,8 @@ function parseDayList(text: string): CalendarResult<readonly DaySpan[]> {
     if (!span.ok) return span;
     if (span.value !== null) spans.push(span.value);
     else if (spans.length > 0 || !isHeading(line)) {
-      if (line.includes(UNDECODABLE_MARKER)) return calendarError(`${location} is not UTF-8: save the file as UTF-8`);
-      return calendarError(`${location} has no date: write it as 2027-12-24, and begin a comment with #`);
+      if (line.includes(UNDECODABLE_MARKER)) return refuseCalendar(`${location} is not UTF-8: save the file as UTF-8`);
+      return refuseCalendar(`${location} has no date: write it as 2027-12-24, and begin a comment with #`);
     }
   }
   return ok(spans);
@@ -151,23 +151,23 @@ function parseLine(rawLine: string, location: string): CalendarResult<DaySpan | 
   for (const match of line.matchAll(DATE)) {
     const [date, year, , month = '', day = '', one = '', other = '', lastYear = ''] = match;
     if (year === undefined)
-      return calendarError(
+      return refuseCalendar(
         describeYearLastDate(date, location, [toEpochDay(lastYear, other, one), toEpochDay(lastYear, one, other)]),
       );
     const at = toEpochDay(year, month, day);
-    if (at === null) return calendarError(`${date} in ${location} does not exist: correct the date`);
+    if (at === null) return refuseCalendar(`${date} in ${location} does not exist: correct the date`);
     if (days.length > 1 || (days.length === 1 && !RANGE_SEPARATOR.test(line.slice(end, match.index))))
-      return calendarError(multipleDaysMessage);
+      return refuseCalendar(multipleDaysMessage);
     days.push(at);
     end = match.index + date.length;
     if (TIME.test(line.slice(end)))
-      return calendarError(`${date} in ${location} has a time of day: only full days are supported`);
+      return refuseCalendar(`${date} in ${location} has a time of day: only full days are supported`);
   }
   const [fromDay, throughDay = fromDay] = days;
   if (fromDay === undefined || throughDay === undefined) return ok(null);
-  if (PARTIAL_RANGE_END.test(line.slice(end))) return calendarError(multipleDaysMessage);
+  if (PARTIAL_RANGE_END.test(line.slice(end))) return refuseCalendar(multipleDaysMessage);
   if (throughDay < fromDay)
-    return calendarError(
+    return refuseCalendar(
       `the range in ${location} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
     );
   return ok({ fromDay, throughDay });

@@ -7,7 +7,7 @@ import { type ConnectionLimits, SMALL_RESPONSE_CHARS_MAX } from '../limits.ts';
  * page of tasks can be 4 MiB, so a client that opens many connections and never reads could exhaust the node's memory.
  * Responses that the socket accepts immediately, which includes all small ones, are not counted.
  */
-export interface ResponseBudget {
+export interface ResponseBufferBudget {
   readonly isFull: boolean;
   /** Charges the budget for a page under construction. A negative number releases the bytes. */
   add(bytes: number): void;
@@ -17,7 +17,10 @@ export interface ResponseBudget {
   track(response: ServerResponse, connection: Socket): void;
 }
 
-export function createResponseBudget({ stallTimeoutMs, bufferedBytesMax }: ConnectionLimits): ResponseBudget {
+export function createResponseBufferBudget({
+  stallTimeoutMs,
+  bufferedBytesMax,
+}: ConnectionLimits): ResponseBufferBudget {
   /**
    * Unread bytes are tracked per connection, because node:http emits no event for a queued pipelined response when its
    * connection closes.

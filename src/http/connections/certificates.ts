@@ -178,7 +178,7 @@ function computeFingerprint({ cert, key }: CertificateFiles): FilesFingerprint {
 const HANDSHAKE_HEADROOM = 0.25;
 
 /** Returns the HTTPS server factory for Fastify, with the same limits as Fastify's own HTTP server. */
-export const httpsServerFactory =
+export const createHttpsServerFactory =
   (options: ServerOptions, { headMs, requestMs, keepAliveMs, openMax }: ConnectionLimits) =>
   (handler: RequestListener): Server => {
     const server = createServer({ ...options, handshakeTimeout: headMs }, handler);

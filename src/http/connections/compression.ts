@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
 import { constants, createGzip, gzip } from 'node:zlib';
-import { COMPRESSED_CHARS_MIN } from '../limits.ts';
+import { COMPRESSION_THRESHOLD_CHARS } from '../limits.ts';
 
 /**
  * Whether the client is a browser that accepts gzip. Only responses to browsers are compressed: the dashboard polls the
@@ -18,7 +18,7 @@ interface Body {
 
 /** Responses with an ETag are never compressed, because the ETag identifies their exact bytes. */
 export const shouldCompress = ({ body, headers }: Body, requestHeaders: IncomingHttpHeaders): boolean =>
-  body.length >= COMPRESSED_CHARS_MIN && headers?.etag === undefined && isGzipBrowser(requestHeaders);
+  body.length >= COMPRESSION_THRESHOLD_CHARS && headers?.etag === undefined && isGzipBrowser(requestHeaders);
 
 /** The fastest gzip level shrinks the dashboard's responses 10 to 30 times. Higher levels gain little more. */
 const GZIP_LEVEL = 1;

@@ -5,7 +5,7 @@ import { invariant } from '../../invariant.ts';
 import type { Result } from '../../result.ts';
 import type { Authenticator, Caller } from '../auth/authenticate.ts';
 import { authorize } from '../auth/authorize.ts';
-import { FAST_PATH_HEAD_BYTES_MAX, HEADERS_MAX, REQUEST_BODY_BYTES_MAX } from '../limits.ts';
+import { FAST_PATH_HEAD_BYTES_MAX, REQUEST_BODY_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
 import type { JsonBody } from '../requests/json-body.ts';
 import type { ApiError } from '../responses/api-error.ts';
 import { type HandlerDeps, handleRequest } from '../responses/respond.ts';
@@ -42,7 +42,7 @@ interface FastPath {
 interface FastPathOptions {
   readonly handlerDepsFor: (caller: Caller) => HandlerDeps;
   /** The routes by path, including the base path. */
-  readonly routes: ReadonlyMap<string, FastRoute>;
+  readonly routes: ReadonlyMap<string, FastPathRoute>;
   readonly authenticator: Authenticator;
   readonly clock: Clock;
   readonly keepAliveMs: number;
@@ -95,7 +95,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
   const { routes, authenticator, clock, serializeResponse, isClosing, toHttp, handlerDepsFor } = options;
   /** The last validated request head and its route, cached because clients usually repeat the same head. */
   let head: FastPathRequestHead | null = null;
-  let fastRoute: FastRoute | undefined;
+  let fastRoute: FastPathRoute | undefined;
   let caller: Caller | null = null;
   /** Pipelined data that arrived before the response to the previous request was sent. */
   let pipelined: Buffer | null = null;
@@ -176,7 +176,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
 }
 
 /** A route that the fast path can serve, with Fastify's validator for its body. */
-export interface FastRoute {
+export interface FastPathRoute {
   readonly route: ApiRoute;
   readonly parse: (bytes: Buffer) => Result<JsonBody, ApiError>;
   /** The same validator that Fastify uses for this route. */
@@ -232,7 +232,7 @@ export function parseFastPathHead(received: Buffer): FastPathRequestHead | null 
   if (end < 0 || end > FAST_PATH_HEAD_BYTES_MAX) return null;
   const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
   const [, path] = REQUEST_LINE.exec(first) ?? [];
-  if (path === undefined || lines.length > HEADERS_MAX) return null;
+  if (path === undefined || lines.length > REQUEST_HEADERS_MAX) return null;
   const headers: Record<string, string> = {};
   const rawHeaders: string[] = [];
   for (const line of lines) {
@@ -259,7 +259,7 @@ export const startsWithBytes = (received: Buffer, bytes: Buffer): boolean =>
  */
 const { STATUS_CODES } = process.getBuiltinModule('node:http');
 
-export const statusText = (status: number): string => STATUS_CODES[status] ?? '';
+export const getStatusText = (status: number): string => STATUS_CODES[status] ?? '';
 
 /**
  * Serializes a response with the same headers that node:http would write, so that the fast path is invisible to
@@ -287,7 +287,7 @@ export function createResponseSerializer(clock: Clock, keepAliveMs: number): Res
       extraHeaders += `${name}: ${value}\r\n`;
     }
     return (
-      `HTTP/1.1 ${status} ${statusText(status)}\r\ncontent-type: ${contentType}\r\n` +
+      `HTTP/1.1 ${status} ${getStatusText(status)}\r\ncontent-type: ${contentType}\r\n` +
       `content-length: ${Buffer.byteLength(body)}\r\n${extraHeaders}Date: ${date}\r\n${closing ? 'Connection: close' : keepAliveHeaders}\r\n\r\n${body}`
     );
   };

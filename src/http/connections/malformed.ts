@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { HEAD_BYTES_MAX, HEADERS_MAX } from '../limits.ts';
+import { REQUEST_HEAD_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
 import { type ApiError, apiError, toProblemJson } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
-import { statusText } from './fast-path.ts';
+import { getStatusText } from './fast-path.ts';
 
 /**
  * Responds to input that cannot be parsed as HTTP. There is no response object, so the error is written to the socket,
@@ -69,7 +69,7 @@ export function closeWithError(socket: Duplex, error: ApiError): void {
   const { status } = ERROR_CATALOGUE[error.code];
   const body = toProblemJson(error);
   const head = [
-    `HTTP/1.1 ${status} ${statusText(status)}`,
+    `HTTP/1.1 ${status} ${getStatusText(status)}`,
     'content-type: application/problem+json; charset=utf-8',
     `content-length: ${Buffer.byteLength(body)}`,
     'connection: close',
@@ -82,7 +82,7 @@ function parserErrorToApiError(code: string | undefined): ApiError {
     case 'HPE_HEADER_OVERFLOW':
       return apiError(
         'head_too_large',
-        `the request line and headers have more than ${HEAD_BYTES_MAX} bytes in total, or there are more than ${HEADERS_MAX} headers`,
+        `the request line and headers have more than ${REQUEST_HEAD_BYTES_MAX} bytes in total, or there are more than ${REQUEST_HEADERS_MAX} headers`,
       );
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return apiError('request_timeout', 'the request was not fully received before the timeout');

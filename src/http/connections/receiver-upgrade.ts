@@ -27,7 +27,7 @@ const PROTOCOL = 'xcron';
 export const RECEIVERS_PATH = '/v1/receivers/';
 const PATH = /^\/v1(?:\/namespaces\/([^/?]+))?\/receivers\/([^/?]+)$/;
 export const RECEIVER_NAME_PATTERN = '^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$';
-export const RECEIVER_NAME = new RegExp(RECEIVER_NAME_PATTERN);
+export const RECEIVER_NAME_REGEX = new RegExp(RECEIVER_NAME_PATTERN);
 
 interface ReceiverUpgradeOptions {
   readonly server: Server;
@@ -109,7 +109,7 @@ function authorizeReceiver(
   pathNamespace?: string,
 ): ApiError | null {
   if (name === '') return apiError('route_not_found', `workers connect to ${RECEIVERS_PATH}NAME`);
-  if (!RECEIVER_NAME.test(name))
+  if (!RECEIVER_NAME_REGEX.test(name))
     return apiError('validation_failed', 'a worker name may contain only lowercase letters, digits and hyphens');
   if (role === 'admin') return null;
   if (role !== 'receiver' || receivers?.includes(name) !== true)

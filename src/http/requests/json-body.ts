@@ -253,13 +253,13 @@ export function findJsonSpan(text: string, path: readonly string[]): JsonSpan | 
   return span;
 }
 
-export function rawJsonAt(text: string, path: readonly string[]): string | null {
+export function extractRawJson(text: string, path: readonly string[]): string | null {
   const span = findJsonSpan(text, path);
   return span === null ? null : text.slice(span.start, span.end);
 }
 
 /** The exact text of each item in the array at a path; empty if there is no array. */
-export function rawJsonItemsAt(text: string, path: readonly string[]): string[] {
+export function extractRawJsonItems(text: string, path: readonly string[]): string[] {
   const span = findJsonSpan(text, path);
   if (span === null || text.charCodeAt(span.start) !== OPEN_ARRAY) return [];
   const items: string[] = [];

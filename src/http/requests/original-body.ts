@@ -1,6 +1,6 @@
 import { ok, type Result } from '../../result.ts';
 import type { ApiError } from '../responses/api-error.ts';
-import { findJsonSyntaxError, type JsonBody, parseJsonBody, rawJsonAt } from './json-body.ts';
+import { extractRawJson, findJsonSyntaxError, type JsonBody, parseJsonBody } from './json-body.ts';
 
 /**
  * Parses bodies of the createTask API as leniently as the original xcron, which was written in Go: field names are
@@ -11,7 +11,7 @@ import { findJsonSyntaxError, type JsonBody, parseJsonBody, rawJsonAt } from './
 const FIELD_NAMES = ['type', 'format', 'callback', 'task_id'] as const;
 const CALLBACK_FIELD_NAMES = ['url', 'body'] as const;
 
-export function parseOriginalBody(bytes: Buffer): Result<JsonBody, ApiError> {
+export function parseOriginalApiBody(bytes: Buffer): Result<JsonBody, ApiError> {
   const parsed = parseJsonBody(bytes);
   if (!parsed.ok && parsed.error.code !== 'json_malformed') return parsed;
   const body = parsed.ok ? parsed : parseIgnoringTrailingText(bytes);
@@ -39,14 +39,14 @@ function parseIgnoringTrailingText(bytes: Buffer): Result<JsonBody, ApiError> {
 
 /** Rebuilds the object at `path` with only the known field names, in lowercase. Values are copied verbatim. */
 function normalizeFields(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
-  if (!isObject(value) || hasOnlyKnownFields(value, names)) return rawJsonAt(text, path) ?? '';
+  if (!isObject(value) || hasOnlyKnownFields(value, names)) return extractRawJson(text, path) ?? '';
   const members = names.flatMap((name) => {
     const actualName = Object.hasOwn(value, name)
       ? name
       : Object.keys(value).findLast((key) => key.toLowerCase() === name);
     if (actualName === undefined) return [];
     const at = [...path, actualName];
-    return `${JSON.stringify(name)}:${name === 'callback' ? normalizeFields(text, value[actualName], at, CALLBACK_FIELD_NAMES) : rawJsonAt(text, at)}`;
+    return `${JSON.stringify(name)}:${name === 'callback' ? normalizeFields(text, value[actualName], at, CALLBACK_FIELD_NAMES) : extractRawJson(text, at)}`;
   });
   return `{${members.join(',')}}`;
 }

@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import type { DeadLetter, DuePosition, FailingTask, MissedCursor } from '../../node/api.ts';
+import type { DeadLetter, DuePosition, FailingTask, MissedRunsCursor } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import {
@@ -10,7 +10,7 @@ import {
   PAGE_ITEMS_MAX,
 } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
-import { pageJson } from '../responses/task-json.ts';
+import { serializePage } from '../responses/task-json.ts';
 import type { ApiResponse } from '../route.ts';
 import { CONSISTENCY_PARAMETER } from './shared-parameters.ts';
 
@@ -33,7 +33,7 @@ export const EXECUTION_PAGE_LIMITS: PageLimits = {
  * The schema of a numeric query parameter, which arrives as a string. `max` must be a power of ten, which keeps the
  * pattern short.
  */
-export function countParameterSchema(max: number, meaning: string) {
+export function buildCountParameterSchema(max: number, meaning: string) {
   const zeros = String(max).length - 1;
   return Type.Optional(
     Type.String({
@@ -44,10 +44,13 @@ export function countParameterSchema(max: number, meaning: string) {
 }
 
 /** Builds the query schema of a paginated list. */
-export const pageQuerySchema = ({ defaultSize, max }: PageLimits, filters: Record<string, TSchema> = {}): TSchema =>
+export const buildPageQuerySchema = (
+  { defaultSize, max }: PageLimits,
+  filters: Record<string, TSchema> = {},
+): TSchema =>
   Type.Object(
     {
-      limit: countParameterSchema(max, `the maximum number of items per page; the default is ${defaultSize}`),
+      limit: buildCountParameterSchema(max, `the maximum number of items per page; the default is ${defaultSize}`),
       cursor: Type.Optional(
         Type.String({ maxLength: CURSOR_CHARS_MAX, description: '`next_cursor` of the previous page.' }),
       ),
@@ -78,7 +81,7 @@ export function parsePageQuery<Position>(
  * Builds the response for one page. The caller fetches one item more than `limit` to detect a next page. `resumeCursor`
  * is the cursor for a scan that ended early.
  */
-export function pageResponse<Item>(
+export function buildPageResponse<Item>(
   items: readonly Item[],
   limit: number,
   json: (item: Item) => string,
@@ -88,7 +91,7 @@ export function pageResponse<Item>(
   const page = items.slice(0, limit);
   const last = page.at(-1);
   const next = items.length > limit && last !== undefined ? cursorOf(last) : resumeCursor;
-  return { status: 200, body: pageJson(page.map(json), next) };
+  return { status: 200, body: serializePage(page.map(json), next) };
 }
 
 /**
@@ -126,10 +129,10 @@ export function decodeDeadLetterCursor(cursor: string): DeadLetter | null {
   return position === null ? null : { endedAtMs: position.atMs, taskId: position.taskId, run: position.number };
 }
 
-export const encodeMissedCursor = ({ atMs, taskId, fromMs }: MissedCursor): string =>
+export const encodeMissedRunsCursor = ({ atMs, taskId, fromMs }: MissedRunsCursor): string =>
   encodeCursor('missed', `${atMs}-${taskId}-${fromMs}`);
 
-export function decodeMissedCursor(cursor: string): MissedCursor | null {
+export function decodeMissedRunsCursor(cursor: string): MissedRunsCursor | null {
   const position = decodePosition('missed', cursor);
   return position === null ? null : { atMs: position.atMs, taskId: position.taskId, fromMs: position.number };
 }
@@ -142,10 +145,10 @@ export function decodeDueCursor(cursor: string): DuePosition | null {
   return position === null ? null : { dueAtMs: position.atMs, taskId: position.taskId, run: position.number - 1 };
 }
 
-export const encodeFailingCursor = ({ sinceMs, taskId }: FailingTask): string =>
+export const encodeFailingTaskCursor = ({ sinceMs, taskId }: FailingTask): string =>
   encodeCursor('failing', `${sinceMs}-${taskId}-1`);
 
-export function decodeFailingCursor(cursor: string): FailingTask | null {
+export function decodeFailingTaskCursor(cursor: string): FailingTask | null {
   const position = decodePosition('failing', cursor);
   return position === null ? null : { sinceMs: position.atMs, taskId: position.taskId };
 }

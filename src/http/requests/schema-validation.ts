@@ -1,6 +1,6 @@
 import compilerOf from '@fastify/ajv-compiler';
 import type { FastifySchemaCompiler } from 'fastify';
-import { ERRORS_REPORTED_MAX } from '../limits.ts';
+import { VALIDATION_ERRORS_MAX } from '../limits.ts';
 import type { FieldError } from '../responses/api-error.ts';
 
 /** An error that Ajv reports for a value that does not match its schema. */
@@ -21,7 +21,7 @@ export const escapeJsonPointer = (name: string): string => name.replaceAll('~', 
  * echoed, because it may be a secret (invariant I11).
  */
 export function toFieldErrors(violations: readonly SchemaViolation[]): FieldError[] {
-  const reported = violations.slice(0, ERRORS_REPORTED_MAX).map(toFieldError);
+  const reported = violations.slice(0, VALIDATION_ERRORS_MAX).map(toFieldError);
   const omitted = violations.length - reported.length;
   if (omitted > 0) reported.push({ path: '', message: `and ${omitted} more` });
   return reported;

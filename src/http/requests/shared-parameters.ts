@@ -16,7 +16,7 @@ const KEY_PATTERN = /^[!-~]+$/;
  * The format of an Idempotency-Key. A bulk request derives one key per task by appending a suffix, which reduces the
  * maximum length.
  */
-export const idempotencyKeyFormat = (longestSuffix = '') => ({
+export const buildIdempotencyKeyFormat = (longestSuffix = '') => ({
   pattern: KEY_PATTERN.source,
   maxLength: IDEMPOTENCY_KEY_CHARS_MAX - longestSuffix.length,
 });
@@ -25,7 +25,7 @@ export const IDEMPOTENCY_HEADER: HeaderParameter = {
   name: 'Idempotency-Key',
   description:
     'Makes the request safe to retry for 24 hours: the same request with the same key returns the same task, and a different request with that key is rejected.',
-  form: idempotencyKeyFormat(),
+  form: buildIdempotencyKeyFormat(),
 };
 
 /**
@@ -48,7 +48,7 @@ export function parseIdempotencyKey(
   return ok({ key: `${header}${suffix}`, fingerprint: hash('sha256', `${methodAndPath}\n${bodyText}`, 'base64url') });
 }
 
-export const TRACE_HEADER: HeaderParameter = {
+export const TRACEPARENT_HEADER: HeaderParameter = {
   name: 'traceparent',
   description:
     'The trace context of the caller (W3C Trace Context). The callback of a one-off task or a manual run continues this trace.',
@@ -80,7 +80,7 @@ export const CONSISTENCY_PARAMETER: Readonly<Record<'consistency', TSchema>> = {
   ),
 };
 
-export const consistencyQuery = Type.Object(CONSISTENCY_PARAMETER, { additionalProperties: false });
+export const consistencyQuerySchema = Type.Object(CONSISTENCY_PARAMETER, { additionalProperties: false });
 
 /** Returns the consistency level that the query requests. The schema has already validated the value. */
 export const parseConsistency = (query: Readonly<Record<string, string>>): Consistency =>

@@ -7,9 +7,10 @@ import type { ApiRequest } from '../route.ts';
 /** Resolves the task that a request refers to by ID or by key. */
 
 /** Parses the `task_id` path parameter. Returns null if it is neither an ID nor a key. */
-export const taskNameFromPath = ({ params }: ApiRequest): TaskName | null => parseTaskName(params.task_id ?? '');
+export const parseTaskPathParameter = ({ params }: ApiRequest): TaskName | null => parseTaskName(params.task_id ?? '');
 
-export const requestedTaskNotFound = (request: ApiRequest): ApiError => taskNotFoundError(taskNameFromPath(request));
+export const requestedTaskNotFoundError = (request: ApiRequest): ApiError =>
+  taskNotFoundError(parseTaskPathParameter(request));
 
 export const taskNotFoundError = (name: TaskName | null): ApiError =>
   apiError('task_not_found', `no task has ${describeTaskName(name)}`);
@@ -18,7 +19,7 @@ export const findTask = (
   request: ApiRequest,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,
-): Promise<Task | ApiError> => findTaskByName(taskNameFromPath(request), node, consistency);
+): Promise<Task | ApiError> => findTaskByName(parseTaskPathParameter(request), node, consistency);
 
 async function findTaskByName(
   name: TaskName | null,
@@ -35,7 +36,7 @@ export const findTaskId = (
   request: ApiRequest,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,
-): Promise<TaskId | ApiError> => resolveTaskId(taskNameFromPath(request), node, consistency);
+): Promise<TaskId | ApiError> => resolveTaskId(parseTaskPathParameter(request), node, consistency);
 
 /**
  * Resolves a task name to an ID. An ID is returned without a lookup; the command that uses it checks that the task

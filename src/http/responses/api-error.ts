@@ -30,7 +30,7 @@ export function apiError(code: ErrorCode, detail: string, errors: readonly Field
 export const fieldError = (code: ErrorCode, path: string, message: string): ApiError =>
   apiError(code, path === '' ? message : `${path} ${message}`, [{ path, message }]);
 
-export const refusalError = ({ code, message, errors, taskId }: Refusal): ApiError => ({
+export const refusalToApiError = ({ code, message, errors, taskId }: Refusal): ApiError => ({
   ...apiError(code, message, errors),
   taskId: taskId ?? null,
 });
@@ -47,7 +47,7 @@ export function outcomeUnknownError(taskId: TaskId | null): ApiError {
   return { ...apiError('outcome_unknown', ERROR_CATALOGUE.outcome_unknown.meaning), taskId };
 }
 
-export function adminOperationError(outcome: Exclude<OperationOutcome, { readonly outcome: 'done' }>): ApiError {
+export function operationOutcomeToApiError(outcome: Exclude<OperationOutcome, { readonly outcome: 'done' }>): ApiError {
   switch (outcome.outcome) {
     case 'refused':
       return apiError(outcome.code, outcome.message);
@@ -58,10 +58,10 @@ export function adminOperationError(outcome: Exclude<OperationOutcome, { readonl
   }
 }
 
-export function submitError(outcome: Exclude<SubmitOutcome, { readonly outcome: 'committed' }>): ApiError {
+export function submitOutcomeToApiError(outcome: Exclude<SubmitOutcome, { readonly outcome: 'committed' }>): ApiError {
   switch (outcome.outcome) {
     case 'refused':
-      return refusalError(outcome.refusal);
+      return refusalToApiError(outcome.refusal);
     case 'unavailable':
       return unavailableError(outcome.reason, outcome.retryAfterMs);
     case 'unknown':

@@ -9,7 +9,7 @@ import {
   isStreamingResponse,
   type StreamingResponse,
 } from '../route.ts';
-import { ORIGINAL_API_PREFIX, originalApiErrorCode, toErrorEnvelope } from '../routes/original-api.ts';
+import { ORIGINAL_API_PREFIX, toErrorEnvelope, toOriginalApiErrorCode } from '../routes/original-api.ts';
 import { type ApiError, apiError, toProblemJson } from './api-error.ts';
 import { decryptRequestCursor, encryptResponseCursor } from './encrypted-cursors.ts';
 import { ERROR_CATALOGUE } from './error-catalogue.ts';
@@ -49,7 +49,7 @@ function runHandler(
 ): void {
   const { cursorKey } = context.caller;
   const finish = (outcome: ApiResponse | StreamingResponse | ApiError): void => {
-    if (isApiError(outcome)) onResponse(errorResponse(outcome, selectErrorFormat(route)));
+    if (isApiError(outcome)) onResponse(toErrorResponse(outcome, selectErrorFormat(route)));
     else
       onResponse(
         cursorKey === null || isStreamingResponse(outcome) ? outcome : encryptResponseCursor(outcome, cursorKey),
@@ -88,12 +88,12 @@ export type ErrorFormat = 'problem' | 'envelope';
  * Converts an error to a response. The original API reports errors with status 200, except for server-level errors such
  * as a missing token or a malformed request.
  */
-export function errorResponse(error: ApiError, format: ErrorFormat): ApiResponse {
+export function toErrorResponse(error: ApiError, format: ErrorFormat): ApiResponse {
   const { headers } = error;
   if (format === 'problem') {
     const { status } = ERROR_CATALOGUE[error.code];
     return { status, body: toProblemJson(error), contentType: 'application/problem+json; charset=utf-8', headers };
   }
-  const { status, wholeServer } = ERROR_CATALOGUE[originalApiErrorCode(error)];
+  const { status, wholeServer } = ERROR_CATALOGUE[toOriginalApiErrorCode(error)];
   return { status: wholeServer === true ? status : 200, body: toErrorEnvelope(error), headers };
 }

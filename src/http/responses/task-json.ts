@@ -1,13 +1,13 @@
 import { serializeDuration } from '../../duration.ts';
 import { callbackAtLastAttempt } from '../../tasks/callback-history.ts';
 import { overrideCallbackBody } from '../../tasks/callback-text.ts';
-import { formatSchedule, scheduleZoneOf } from '../../tasks/decide.ts';
+import { formatSchedule, getScheduleTimeZone } from '../../tasks/decide.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Attempt, Execution, JobProgress } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
-import { restrictionsOfSchedule } from '../../tasks/fields/stored-fields.ts';
+import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { jobDeadlineOf } from '../../tasks/job.ts';
+import { getJobDeadlineMs } from '../../tasks/job.ts';
 import { isReceiverUrl } from '../../tasks/receiver.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
 
@@ -19,12 +19,12 @@ import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../t
 const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
 const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
 
-export function taskJson(task: Task, newestRun: Execution | undefined): string {
+export function serializeTask(task: Task, newestRun: Execution | undefined): string {
   const { definition } = task;
   const { schedule, retry } = definition;
   return (
     `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
-    `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(scheduleZoneOf(schedule))}` +
+    `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(getScheduleTimeZone(schedule))}` +
     `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${callbackJson(definition.callback)}` +
     `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
     `${tableFieldsJson(definition)}` +
@@ -47,10 +47,10 @@ const FIELD_SERIALIZERS = TASK_FIELD_ENTRIES.map(([name, { member, show }]) => {
  * precomputed.
  */
 function tableFieldsJson(definition: TaskDefinition): string {
-  const restrictions = restrictionsOfSchedule(definition.schedule);
+  const restrictions = extractScheduleRestrictions(definition.schedule);
   const deadline =
     definition.completion === 'report' || isReceiverUrl(definition.callback.url)
-      ? { deadlineMs: jobDeadlineOf(definition) }
+      ? { deadlineMs: getJobDeadlineMs(definition) }
       : undefined;
   // Most tasks have neither restrictions nor a deadline, so the definition need not be copied.
   const fields: DraftFields = (restrictions ?? deadline) ? { ...definition, ...restrictions, ...deadline } : definition;
@@ -66,7 +66,7 @@ const backfillsJson = ({ backfills = [] }: Task): string =>
   `[${backfills.map(({ fromMs, throughMs }) => `{"next":${instant(fromMs)},"through":${instant(throughMs)}}`).join()}]`;
 
 const lastRunJson = (run: Execution | undefined): string =>
-  run === undefined ? 'null' : JSON.stringify(runSummary(run));
+  run === undefined ? 'null' : JSON.stringify(summarizeRun(run));
 
 /**
  * Maps the internal state `held` to `attempting`. A run that was claimed ahead of time becomes visible only at its due
@@ -76,7 +76,7 @@ const publicState = (state: Execution['state']): Exclude<Execution['state'], 'he
   state === 'held' ? 'attempting' : state;
 
 /** Summarizes an execution: its state and the result of its last finished attempt. */
-export function runSummary(run: Execution) {
+export function summarizeRun(run: Execution) {
   const { executionId: id, state, scheduledAtMs, endedAtMs, attempts } = run;
   const last = attempts.at(-1);
   // While an attempt is in flight, the summary shows the result of the previous attempt.
@@ -102,7 +102,7 @@ function callbackJson({ url, method, headers, body }: Callback): string {
 }
 
 /** Serializes a task for the original API. `requestedId` is the ID by which the client knows the task. */
-export function originalTaskJson(requestedId: TaskId, task: Task): string {
+export function serializeOriginalApiTask(requestedId: TaskId, task: Task): string {
   const { schedule, callback } = task.definition;
   const body = callback.body === null ? '' : `,"body":${callback.body}`;
   return (
@@ -112,11 +112,11 @@ export function originalTaskJson(requestedId: TaskId, task: Task): string {
   );
 }
 
-export const pageJson = (items: readonly string[], nextCursor: string | null): string =>
+export const serializePage = (items: readonly string[], nextCursor: string | null): string =>
   `{"items":[${items.join(',')}],"next_cursor":${JSON.stringify(nextCursor)}}`;
 
 /** The fields that identify the task of a run in a response. */
-export const taskReference = ({ taskId, definition, state }: Task) => ({
+export const toTaskReference = ({ taskId, definition, state }: Task) => ({
   id: taskId,
   namespace: definition.namespace ?? null,
   key: definition.key ?? null,
@@ -129,7 +129,7 @@ const API_FIELD_NAMES: ReadonlyMap<string, string> = new Map(
   TASK_FIELD_ENTRIES.map(([name, { member }]) => [member, name]),
 );
 
-export const apiFieldName = (field: string): string => API_FIELD_NAMES.get(field) ?? field;
+export const toApiFieldName = (field: string): string => API_FIELD_NAMES.get(field) ?? field;
 
 export const toTimestamp = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
 
@@ -137,10 +137,10 @@ export const toTimestamp = (ms: number | null): string | null => (ms === null ? 
  * Serializes an execution with the callback that was sent and the run's own body, if any. Bodies are returned byte for
  * byte.
  */
-export function executionDetailJson(execution: Execution, task: Task | undefined): string {
+export function serializeExecutionDetail(execution: Execution, task: Task | undefined): string {
   const { own } = execution;
   const sent = task === undefined || execution.attempts.length === 0 ? '' : `,"sent":${sentJson(execution, task)}`;
-  return `${executionJson(execution).slice(0, -1)}${sent}${own === undefined ? '' : `,"body":${own.body}`}}`;
+  return `${serializeExecution(execution).slice(0, -1)}${sent}${own === undefined ? '' : `,"body":${own.body}`}}`;
 }
 
 function sentJson(execution: Execution, task: Task): string {
@@ -150,7 +150,7 @@ function sentJson(execution: Execution, task: Task): string {
   return `{"task_version":${version},${callbackJson(overrideCallbackBody(sentCallback, execution.own)).slice(1)}`;
 }
 
-export function executionJson(execution: Execution): string {
+export function serializeExecution(execution: Execution): string {
   return JSON.stringify({
     id: execution.executionId,
     task_id: execution.taskId,
@@ -188,7 +188,16 @@ function attemptJson(record: Attempt) {
 const reportJson = (report: JobProgress | undefined) =>
   report === undefined ? null : { at: toTimestamp(report.atMs), progress: report.progress, message: report.message };
 
-export const taskRecordJson = ({ atMs, type, by, fromMs, throughMs, reason, changed, before }: TaskRecord): string =>
+export const serializeTaskRecord = ({
+  atMs,
+  type,
+  by,
+  fromMs,
+  throughMs,
+  reason,
+  changed,
+  before,
+}: TaskRecord): string =>
   JSON.stringify({
     at: toTimestamp(atMs),
     type,
@@ -196,6 +205,6 @@ export const taskRecordJson = ({ atMs, type, by, fromMs, throughMs, reason, chan
     ...(fromMs === undefined ? {} : { from: toTimestamp(fromMs) }),
     ...(throughMs === undefined ? {} : { through: toTimestamp(throughMs) }),
     reason,
-    ...(changed === undefined ? {} : { changed: changed.map(apiFieldName) }),
+    ...(changed === undefined ? {} : { changed: changed.map(toApiFieldName) }),
     before,
   });

@@ -11,12 +11,12 @@ import { healthRoutes } from './health.ts';
 import { manualRunRoutes } from './manual-runs.ts';
 import { originalApiRoutes } from './original-api.ts';
 import { overviewRoutes } from './overview.ts';
-import { connectReceiver } from './receivers.ts';
-import { reportRun } from './reports.ts';
+import { connectReceiverRoute } from './receivers.ts';
+import { reportRunRoute } from './reports.ts';
 import { schedulePreviewRoutes } from './schedule-previews.ts';
 import { statisticsRoute } from './statistics.ts';
 import { targetRoutes } from './targets.ts';
-import { putTask, taskRoutes, updateTask } from './tasks.ts';
+import { putTaskRoute, taskRoutes, updateTaskRoute } from './tasks.ts';
 import { tokenRoutes } from './tokens.ts';
 import { clusterTraceRoute } from './trace.ts';
 
@@ -25,13 +25,13 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...originalApiRoutes,
   ...taskRoutes,
   ...manualRunRoutes,
-  putTask,
+  putTaskRoute,
   ...bulkWriteRoutes,
   ...bulkActionRoutes,
-  updateTask,
+  updateTaskRoute,
   ...executionRoutes,
-  reportRun,
-  connectReceiver,
+  reportRunRoute,
+  connectReceiverRoute,
   ...failureRoutes,
   ...schedulePreviewRoutes,
   ...overviewRoutes,

@@ -1,12 +1,18 @@
 import { type Static, Type } from 'typebox';
 import type { ReadOutcome, SchedulerNode, SubmitOutcome } from '../../node/api.ts';
-import type { CancelTask, PauseTask, ResumeTask, RetryWaiting, RunTask } from '../../tasks/command.ts';
+import type { CancelTask, PauseTask, ResumeTask, RetryWaitingRuns, RunTask } from '../../tasks/command.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';
-import { ACTION_BATCH_TASKS, BULK_TASKS_MAX, CURSOR_CHARS_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import {
+  BULK_ACTION_BATCH_SIZE,
+  BULK_TASKS_MAX,
+  CURSOR_CHARS_MAX,
+  TAG_CHARS_MAX,
+  TASK_NAME_CHARS_MAX,
+} from '../limits.ts';
 import { decodeTaskCursor, encodeTaskCursor } from '../requests/pagination.ts';
 import {
+  buildIdempotencyKeyFormat,
   IDEMPOTENCY_HEADER,
-  idempotencyKeyFormat,
   NON_EMPTY_FILTER,
   parseIdempotencyKey,
 } from '../requests/shared-parameters.ts';
@@ -15,7 +21,7 @@ import {
   type ApiError,
   apiError,
   fieldError,
-  submitError,
+  submitOutcomeToApiError,
   toProblemJson,
   unavailableError,
 } from '../responses/api-error.ts';
@@ -37,7 +43,7 @@ const bulkActionBody = Type.Object(
         name: Type.Optional(
           Type.String({
             minLength: 1,
-            maxLength: NAME_CHARS_MAX,
+            maxLength: TASK_NAME_CHARS_MAX,
             description:
               'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
           }),
@@ -109,7 +115,7 @@ const RUN_KEY_HEADER = {
   ...IDEMPOTENCY_HEADER,
   description:
     'Makes the request safe to retry for 24 hours: with the same key, no task runs twice, regardless of the filter.',
-  form: idempotencyKeyFormat(`/${LARGEST_TASK_ID}`),
+  form: buildIdempotencyKeyFormat(`/${LARGEST_TASK_ID}`),
 };
 
 interface BulkAction {
@@ -184,7 +190,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     const stateFilter = onlyState === undefined || otherState !== undefined ? {} : { state: onlyState };
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
-      const batchSize = Math.min(ACTION_BATCH_TASKS, limit - scanned);
+      const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed =
         ids === undefined
           ? await context.node.listTasks({ ...stateFilter, ...criteria, forChange: true }, after, batchSize)
@@ -218,7 +224,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
   },
 });
 
-type ActionCommand = PauseTask | ResumeTask | CancelTask | RunTask | RetryWaiting;
+type ActionCommand = PauseTask | ResumeTask | CancelTask | RunTask | RetryWaitingRuns;
 type CommandBuilder = (taskId: TaskId) => ActionCommand;
 
 /**
@@ -286,7 +292,7 @@ async function submitBatch(
   return {
     done: outcomes.filter(({ outcome }) => outcome.outcome === 'committed').length,
     failed: outcomes.flatMap(({ taskId, outcome }) =>
-      isSubmitFailure(outcome) ? [{ taskId, error: submitError(outcome) }] : [],
+      isSubmitFailure(outcome) ? [{ taskId, error: submitOutcomeToApiError(outcome) }] : [],
     ),
     hasUnknownOutcome: outcomes.some(({ outcome }) => outcome.outcome === 'unknown'),
   };

@@ -1,35 +1,35 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
 import { invariant } from '../../invariant.ts';
-import type { BulkItemOutcome, PutResult, WriteCommand } from '../../node/api.ts';
+import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { TaskDraft } from '../../tasks/command.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { BULK_BATCH_TASKS, BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, PAGE_CHARS_MAX } from '../limits.ts';
-import { findOversizedContainer, type JsonBody, rawJsonItemsAt } from '../requests/json-body.ts';
+import { BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, BULK_WRITE_BATCH_SIZE, PAGE_CHARS_MAX } from '../limits.ts';
+import { extractRawJsonItems, findOversizedContainer, type JsonBody } from '../requests/json-body.ts';
 import { lazyValidatorCompiler, toFieldErrors } from '../requests/schema-validation.ts';
 import {
+  buildIdempotencyKeyFormat,
   IDEMPOTENCY_HEADER,
-  idempotencyKeyFormat,
   parseIdempotencyKey,
   parseTraceparent,
-  TRACE_HEADER,
+  TRACEPARENT_HEADER,
 } from '../requests/shared-parameters.ts';
 import { draftTask, formatFieldErrors } from '../requests/task-draft.ts';
-import { createTaskBody } from '../requests/task-schema.ts';
+import { taskCreateBodySchema } from '../requests/task-schema.ts';
 import {
   type ApiError,
   apiError,
   fieldError,
-  refusalError,
-  submitError,
+  refusalToApiError,
+  submitOutcomeToApiError,
   toProblemJson,
   unavailableError,
 } from '../responses/api-error.ts';
 import { problemSchema, taskSchema } from '../responses/schemas.ts';
-import { apiFieldName, taskJson } from '../responses/task-json.ts';
+import { serializeTask, toApiFieldName } from '../responses/task-json.ts';
 import type { ApiContext, ApiRoute } from '../route.ts';
-import { lastRun } from './tasks.ts';
+import { getLastRun } from './tasks.ts';
 
 /** Bulk writes. Tasks with a key are upserted, the others are created, and each task gets its own result. */
 
@@ -42,7 +42,7 @@ const bulkBody = Type.Object(
         'Each item is the body of a create request. A task with a key is created, changed or left unchanged, as with PUT.',
     }),
     idempotency_keys: Type.Optional(
-      Type.Array(Type.String(idempotencyKeyFormat()), {
+      Type.Array(Type.String(buildIdempotencyKeyFormat()), {
         maxItems: BULK_TASKS_MAX,
         uniqueItems: true,
         description:
@@ -75,7 +75,7 @@ const resultSchema = Type.Object(
 );
 
 const validateTaskBody = lazyValidatorCompiler({
-  schema: createTaskBody,
+  schema: taskCreateBodySchema,
   method: 'POST',
   url: '/v1/tasks',
   httpPart: 'body',
@@ -104,11 +104,11 @@ function parseWriteCommand(
   );
 }
 
-function resultJson({ result, changed, isOver: over }: PutResult, taskId: string | null, task?: string): string {
+function resultJson({ result, changed, isOver: over }: PutTaskResult, taskId: string | null, task?: string): string {
   const serialized = JSON.stringify({
     result,
     task_id: over === true ? null : taskId,
-    changed: changed.map(apiFieldName),
+    changed: changed.map(toApiFieldName),
     over,
   });
   return task === undefined ? serialized : `${serialized.slice(0, -1)},"task":${task}}`;
@@ -118,7 +118,7 @@ const refusedJson = (error: ApiError): string =>
   `{"result":"refused","task_id":${JSON.stringify(error.taskId)},"changed":[],"error":${toProblemJson(error)}}`;
 
 function outcomeJson(outcome: BulkItemOutcome, tasks: ReadonlyMap<TaskId, string>): string {
-  if (outcome.outcome !== 'committed') return refusedJson(submitError(outcome));
+  if (outcome.outcome !== 'committed') return refusedJson(submitOutcomeToApiError(outcome));
   const { taskId, put, created } = outcome;
   return resultJson(put ?? { result: created ? 'created' : 'unchanged', changed: [] }, taskId, tasks.get(taskId));
 }
@@ -130,7 +130,7 @@ const writeTasks: ApiRoute = {
   summary: 'Create or change many tasks with one request',
   isBulk: true,
   body: bulkBody,
-  headers: [{ ...IDEMPOTENCY_HEADER, form: idempotencyKeyFormat(`/${BULK_TASKS_MAX - 1}`) }, TRACE_HEADER],
+  headers: [{ ...IDEMPOTENCY_HEADER, form: buildIdempotencyKeyFormat(`/${BULK_TASKS_MAX - 1}`) }, TRACEPARENT_HEADER],
   success: {
     status: 200,
     description: 'The result for each task, in the same order. If one task is refused, the others are still written.',
@@ -142,7 +142,7 @@ const writeTasks: ApiRoute = {
     const { tasks, dry_run: isDryRun = false, idempotency_keys: keys } = json.value as Static<typeof bulkBody>;
     if (keys !== undefined && keys.length !== tasks.length)
       return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
-    const texts = rawJsonItemsAt(json.text, ['tasks']);
+    const texts = extractRawJsonItems(json.text, ['tasks']);
     // Each task has its own idempotency key, supplied or derived from the request's key, so the entire request is safe
     // to retry.
     const traced = parseTraceparent(headers);
@@ -157,8 +157,8 @@ const writeTasks: ApiRoute = {
     if (!longest.ok) return longest.error;
     const batches: Promise<readonly string[] | ApiError>[] = [];
     const inFlightKeys = new Set<string>();
-    for (let from = 0; from < tasks.length; from += BULK_BATCH_TASKS) {
-      const writes = tasks.slice(from, from + BULK_BATCH_TASKS).map((value, offset) => {
+    for (let from = 0; from < tasks.length; from += BULK_WRITE_BATCH_SIZE) {
+      const writes = tasks.slice(from, from + BULK_WRITE_BATCH_SIZE).map((value, offset) => {
         const at = from + offset;
         const write = parseWriteCommand({ value, text: texts[at] ?? '' }, context, traced);
         const idempotency = idempotencyOf(at);
@@ -248,7 +248,7 @@ async function serializeTasks(
   const views = await node.readTaskViews(tasks, 1, 'stale');
   for (const one of views.ok ? views.value : []) {
     if (budget.chars <= 0) break;
-    const text = taskJson(one.task, lastRun(one));
+    const text = serializeTask(one.task, getLastRun(one));
     budget.chars -= text.length;
     jsonById.set(one.task.taskId, text);
   }
@@ -262,7 +262,7 @@ async function dryRunWrites(
   const dryRun = await node.dryRun(validCommands(writes), requestContext);
   if (!dryRun.ok) return unavailableError(dryRun.reason, dryRun.retryAfterMs);
   return mergeResults(writes, dryRun.value, (result) =>
-    result.ok ? resultJson(result.value, null) : refusedJson(refusalError(result.error)),
+    result.ok ? resultJson(result.value, null) : refusedJson(refusalToApiError(result.error)),
   );
 }
 

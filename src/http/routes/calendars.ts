@@ -3,17 +3,17 @@ import type { Clock } from '../../clock.ts';
 import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
 import { qualifyCalendarName, serializeCalendarDays, stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
-import { namespaceRefusal } from '../../service/scoped-node.ts';
-import { CALENDAR_NAME_PATTERN, DAYS_PATTERN } from '../../tasks/fields/field-codecs.ts';
+import { createMissingNamespaceRefusal } from '../../service/scoped-node.ts';
+import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';
 import {
   type ApiError,
-  adminOperationError,
   apiError,
   fieldError,
-  refusalError,
+  operationOutcomeToApiError,
+  refusalToApiError,
   unavailableError,
 } from '../responses/api-error.ts';
 import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
@@ -60,7 +60,7 @@ const isError = (read: Calendars | ApiError): read is ApiError => 'failed' in re
 function authorizeChange({ caller: { tags, namespace } }: ApiContext, named: string | undefined): ApiError | null {
   if (tags !== null)
     return apiError('forbidden', 'a calendar applies to all tasks, but your token is scoped to certain tags');
-  return namespace !== null && named === undefined ? refusalError(namespaceRefusal(namespace)) : null;
+  return namespace !== null && named === undefined ? refusalToApiError(createMissingNamespaceRefusal(namespace)) : null;
 }
 
 const RESCHEDULE_POLL_INTERVAL_MS = 10;
@@ -82,7 +82,7 @@ const setCalendar: ApiRoute = {
   path: '/v1/calendars/{name}',
   params,
   summary: 'Create or replace a holiday calendar; the tasks that use it are rescheduled immediately',
-  body: Type.Array(Type.String({ pattern: DAYS_PATTERN }), {
+  body: Type.Array(Type.String({ pattern: DATE_OR_RANGE_PATTERN }), {
     minItems: 1,
     maxItems: 1_000,
     description:
@@ -112,7 +112,7 @@ const setCalendar: ApiRoute = {
     const qualifiedName = qualifyCalendarName(namespace, localName);
     const text = serializeCalendarDays(read.value);
     const outcome = await node.operate({ type: 'set-calendar', name: qualifiedName, days: text }, requestContext, null);
-    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
     await waitForReschedule(node, clock, qualifiedName);
     return { status: 200, body: JSON.stringify({ ...calendarJson(qualifiedName, text), changed: outcome.changed }) };
   },
@@ -197,7 +197,7 @@ const removeCalendar: ApiRoute = {
     const inUseError = await checkNotInUse(qualifiedName, calendars, node);
     if (inUseError !== null) return inUseError;
     const outcome = await node.operate({ type: 'remove-calendar', name: qualifiedName }, requestContext, null);
-    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
     return { status: 200, body: JSON.stringify({ name: localName, removed: true }) };
   },
 };

@@ -5,7 +5,7 @@ import { clusterStatusSchema, toClusterStatusJson } from '../../admin/read-opera
 import { ok, type Result } from '../../result.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
-import { idempotencyKeyFormat, parseIdempotencyKey } from '../requests/shared-parameters.ts';
+import { buildIdempotencyKeyFormat, parseIdempotencyKey } from '../requests/shared-parameters.ts';
 import { type ApiError, apiError, outcomeUnknownError, unavailableError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
 import type { ApiRequest, ApiRoute, HeaderParameter } from '../route.ts';
@@ -29,7 +29,7 @@ const readCluster: ApiRoute = {
 const ADMIN_IDEMPOTENCY_HEADER: HeaderParameter = {
   name: 'Idempotency-Key',
   description: `Makes the operation safe to retry for ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes: the same request with the same key is executed only once. After that time, or with a different body, it counts as a new operation.`,
-  form: idempotencyKeyFormat(),
+  form: buildIdempotencyKeyFormat(),
 };
 
 export function createAdminRoute(operation: AdminOperation): ApiRoute {

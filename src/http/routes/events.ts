@@ -9,7 +9,7 @@ import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskName, TASK_NAME_PATTERN } from '../../tasks/task-name.ts';
 import {
   EVENT_HEARTBEAT_MS,
-  EVENT_RETRY_MS,
+  EVENT_STREAM_RECONNECT_MS,
   EVENTS_RETRY_AFTER_MS,
   EVENTS_STALL_TIMEOUT_MS,
   TOKEN_POLL_INTERVAL_MS,
@@ -153,7 +153,7 @@ export class EventStream implements EventSubscriber {
     this.#subscription = subscription;
     this.#output = output;
     output.onDrained(() => this.#onDrained());
-    this.#write(`retry: ${EVENT_RETRY_MS}\nid: ${subscription.id}\n\n`);
+    this.#write(`retry: ${EVENT_STREAM_RECONNECT_MS}\nid: ${subscription.id}\n\n`);
     this.#scheduleHeartbeat();
     if (this.#isTokenValid !== null) this.#scheduleTokenPoll();
     // Register this last: if the client has already disconnected, the callback runs immediately and cleans up

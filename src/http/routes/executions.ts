@@ -1,17 +1,22 @@
-import { taskHistoryOf } from '../../tasks/evolve.ts';
+import { buildTaskHistory } from '../../tasks/evolve.ts';
 import {
+  buildPageQuerySchema,
+  buildPageResponse,
   decodeExecutionCursor,
   EXECUTION_PAGE_LIMITS,
   encodeExecutionCursor,
-  pageQuerySchema,
-  pageResponse,
   parsePageQuery,
 } from '../requests/pagination.ts';
-import { consistencyQuery, parseConsistency } from '../requests/shared-parameters.ts';
-import { findTask, findTaskId, requestedTaskNotFound } from '../requests/task-lookup.ts';
+import { consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
+import { findTask, findTaskId, requestedTaskNotFoundError } from '../requests/task-lookup.ts';
 import { apiError, unavailableError } from '../responses/api-error.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../responses/schemas.ts';
-import { executionDetailJson, executionJson, pageJson, taskRecordJson } from '../responses/task-json.ts';
+import {
+  serializeExecution,
+  serializeExecutionDetail,
+  serializePage,
+  serializeTaskRecord,
+} from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 
 /** Routes for the history of a task: its executions with their attempts, and its own events. */
@@ -21,7 +26,7 @@ const listExecutions: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions',
   summary: 'List the runs of a task with their attempts, newest first',
-  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS),
   success: { status: 200, description: 'One page.', schema: pageSchema(executionSchema) },
   errors: ['task_not_found', 'cursor_refused'],
   async handle(request, { node }) {
@@ -33,8 +38,8 @@ const listExecutions: ApiRoute = {
     const { limit, after } = page.value;
     const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    if (read.value === undefined) return requestedTaskNotFound(request);
-    return pageResponse(read.value, limit, executionJson, ({ run }) => encodeExecutionCursor(run));
+    if (read.value === undefined) return requestedTaskNotFoundError(request);
+    return buildPageResponse(read.value, limit, serializeExecution, ({ run }) => encodeExecutionCursor(run));
   },
 };
 
@@ -43,7 +48,7 @@ const readExecution: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions/{run}',
   summary: 'Read one run with its attempts',
-  query: consistencyQuery,
+  query: consistencyQuerySchema,
   success: { status: 200, description: 'The run.', schema: executionSchema },
   errors: ['execution_not_found'],
   async handle(request, { node }) {
@@ -56,7 +61,7 @@ const readExecution: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return missing;
     const task = await node.readTask(taskId, 'stale');
-    return { status: 200, body: executionDetailJson(read.value, task.ok ? task.value : undefined) };
+    return { status: 200, body: serializeExecutionDetail(read.value, task.ok ? task.value : undefined) };
   },
 };
 
@@ -65,13 +70,13 @@ const listEvents: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}/events',
   summary: 'List the events of the task itself, oldest first (only the newest 50 are kept)',
-  query: consistencyQuery,
+  query: consistencyQuerySchema,
   success: { status: 200, description: 'All retained events.', schema: pageSchema(taskRecordSchema) },
   errors: ['task_not_found'],
   async handle(request, { node }) {
     const task = await findTask(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
-    return { status: 200, body: pageJson(taskHistoryOf(task).map(taskRecordJson), null) };
+    return { status: 200, body: serializePage(buildTaskHistory(task).map(serializeTaskRecord), null) };
   },
 };
 

@@ -1,12 +1,12 @@
 import type { RunFailure } from '../../node/api.ts';
-import { DELIVERIES, type Delivery } from '../../tasks/fields/choices.ts';
+import { DELIVERY_GUARANTEES, type DeliveryGuarantee } from '../../tasks/fields/choices.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { FAILURES_GROUPED_MAX } from '../limits.ts';
 import {
+  buildPageQuerySchema,
   decodeDeadLetterCursor,
   EXECUTION_PAGE_LIMITS,
   encodeDeadLetterCursor,
-  pageQuerySchema,
   parsePageQuery,
 } from '../requests/pagination.ts';
 import { parseConsistency } from '../requests/shared-parameters.ts';
@@ -14,9 +14,9 @@ import { failureCausesSchema } from '../responses/schemas.ts';
 import { toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 import {
-  callbackOriginOf,
-  FAILURE_FILTER,
-  failureReasonOf,
+  FAILURE_FILTER_PARAMETERS,
+  formatFailureReason,
+  getCallbackOrigin,
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
@@ -48,12 +48,12 @@ function countRun(to: RunCounter, taskId: TaskId): void {
  */
 const mayBeRetried = ({ state }: Task): boolean => state === 'scheduled' || state === 'completed';
 
-export const listFailureCauses: ApiRoute = {
+export const failureCausesRoute: ApiRoute = {
   id: 'listFailureCauses',
   method: 'GET',
   path: '/v1/dead-letters/causes',
   summary: `List the causes of dead letters across all tasks, grouped by target and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
-  query: pageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER),
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: failureCausesSchema },
   errors: ['cursor_refused'],
   async handle({ query }, { node }) {
@@ -63,7 +63,7 @@ export const listFailureCauses: ApiRoute = {
     if (!range.ok) return range.error;
     const { limit, after } = page.value;
     const causes = new Map<string, Cause>();
-    const retriable: Readonly<Record<Delivery, RunCounter>> = {
+    const retriable: Readonly<Record<DeliveryGuarantee, RunCounter>> = {
       at_least_once: createRunCounter(),
       at_most_once: createRunCounter(),
     };
@@ -73,8 +73,8 @@ export const listFailureCauses: ApiRoute = {
       after,
       consistency: parseConsistency(query),
       visit(failure, task) {
-        const target = callbackOriginOf(task);
-        const name = `${target} ${failureReasonOf(failure)}`;
+        const target = getCallbackOrigin(task);
+        const name = `${target} ${formatFailureReason(failure)}`;
         const existing = causes.get(name);
         if (existing === undefined && causes.size === limit) return false;
         const cause = existing ?? { ...createRunCounter(), target, newest: failure, firstAtMs: failure.endedAtMs };
@@ -88,13 +88,13 @@ export const listFailureCauses: ApiRoute = {
     if (!next.ok) return next.error;
     const items = [...causes.values()].map(({ target, newest, runs, tasks, firstAtMs }) => ({
       target,
-      reason: failureReasonOf(newest),
+      reason: formatFailureReason(newest),
       runs,
       tasks: tasks.size,
       first_at: toTimestamp(firstAtMs),
       last_at: toTimestamp(newest.endedAtMs),
     }));
-    const sums = DELIVERIES.map((delivery) => {
+    const sums = DELIVERY_GUARANTEES.map((delivery) => {
       const { runs, tasks } = retriable[delivery];
       return [delivery, { runs, tasks: tasks.size }];
     });

@@ -1,19 +1,19 @@
 import { Type } from 'typebox';
 import type { Consistency, DeadLetter, RunFailure, SchedulerNode } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { DELIVERIES } from '../../tasks/fields/choices.ts';
+import { DELIVERY_GUARANTEES } from '../../tasks/fields/choices.ts';
 import { matchesTagFilter } from '../../tasks/notification.ts';
 import { parseTargetKeys } from '../../tasks/outage.ts';
-import { effectiveCallbackUrl } from '../../tasks/receiver.ts';
+import { resolveCallbackUrl } from '../../tasks/receiver.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, NAME_CHARS_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX, TASK_NAME_CHARS_MAX } from '../limits.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../requests/task-schema.ts';
 import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
 
 /** The filter for dead letters (permanently failed runs), shared by the list routes and the bulk retry. */
 
-export const FAILURE_FILTER = {
+export const FAILURE_FILTER_PARAMETERS = {
   task_id: Type.Optional(Type.String({ maxLength: 19, description: 'Runs of this task.' })),
   tag: Type.Optional(
     Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Runs of tasks with this tag.' }),
@@ -21,7 +21,7 @@ export const FAILURE_FILTER = {
   name: Type.Optional(
     Type.String({
       minLength: 1,
-      maxLength: NAME_CHARS_MAX,
+      maxLength: TASK_NAME_CHARS_MAX,
       description:
         'Runs of tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
     }),
@@ -45,7 +45,7 @@ export const FAILURE_FILTER = {
   ),
   delivery: Type.Optional(
     enumSchema(
-      DELIVERIES,
+      DELIVERY_GUARANTEES,
       'Runs of tasks with this `delivery`. `at_least_once` excludes the runs that must not be sent twice.',
     ),
   ),
@@ -53,11 +53,11 @@ export const FAILURE_FILTER = {
   to: Type.Optional(instantSchema('Runs that failed before this time.')),
 };
 
-export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER]?: string };
+export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER_PARAMETERS]?: string };
 
 /** Returns the scheme, host and port of the task's callback, or the name of its worker. */
-export const callbackOriginOf = ({ definition }: Task): string =>
-  parseTargetKeys(effectiveCallbackUrl(definition)).origin;
+export const getCallbackOrigin = ({ definition }: Task): string =>
+  parseTargetKeys(resolveCallbackUrl(definition)).origin;
 
 export function matchesFailureFilter(
   task: Task,
@@ -68,13 +68,13 @@ export function matchesFailureFilter(
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase())) &&
-    (target === undefined || effectiveCallbackUrl(definition).startsWith(target)) &&
+    (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
-    (origin === undefined || callbackOriginOf(task) === origin)
+    (origin === undefined || getCallbackOrigin(task) === origin)
   );
 }
 
-export const failureReasonOf = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
+export const formatFailureReason = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
   status === null ? (error ?? 'unknown') : String(status);
 
 interface FailureRange {
@@ -127,7 +127,7 @@ export async function scanFailures(
     for (const failure of read.value) {
       if (failure.endedAtMs < range.fromMs) return ok(null);
       const task = tasks.get(failure.taskId) ?? null;
-      const matchesReason = filter.reason === undefined || filter.reason === failureReasonOf(failure);
+      const matchesReason = filter.reason === undefined || filter.reason === formatFailureReason(failure);
       if (matchesReason && task !== null && matchesFailureFilter(task, filter) && !visit(failure, task))
         return ok(below);
       below = failure;

@@ -2,21 +2,27 @@ import { type Static, Type } from 'typebox';
 import type { DeadLetter, ExecutionWithTask, MissedTimesWithTask, RunFailure, SchedulerNode } from '../../node/api.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
-import { ACTION_BATCH_TASKS, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../limits.ts';
+import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../limits.ts';
 import {
+  buildPageQuerySchema,
+  buildPageResponse,
   decodeDeadLetterCursor,
-  decodeMissedCursor,
+  decodeMissedRunsCursor,
   EXECUTION_PAGE_LIMITS,
   encodeDeadLetterCursor,
-  encodeMissedCursor,
-  pageQuerySchema,
-  pageResponse,
+  encodeMissedRunsCursor,
   parsePageQuery,
 } from '../requests/pagination.ts';
 import { NON_EMPTY_FILTER, parseConsistency } from '../requests/shared-parameters.ts';
 import { findTaskId } from '../requests/task-lookup.ts';
 import { emptyBodySchema } from '../requests/task-schema.ts';
-import { type ApiError, apiError, fieldError, submitError, unavailableError } from '../responses/api-error.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  submitOutcomeToApiError,
+  unavailableError,
+} from '../responses/api-error.ts';
 import {
   deadLetterSchema,
   failureGroupSchema,
@@ -24,19 +30,19 @@ import {
   pageSchema,
   taskSchema,
 } from '../responses/schemas.ts';
-import { executionJson, pageJson, taskReference, toTimestamp } from '../responses/task-json.ts';
+import { serializeExecution, serializePage, toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
-import { listFailureCauses } from './failure-causes.ts';
+import { failureCausesRoute } from './failure-causes.ts';
 import {
-  callbackOriginOf,
-  FAILURE_FILTER,
-  failureReasonOf,
+  FAILURE_FILTER_PARAMETERS,
+  formatFailureReason,
+  getCallbackOrigin,
   matchesFailureFilter,
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
 import { serializeRunWithTask } from './overview.ts';
-import { taskResponse } from './tasks.ts';
+import { buildTaskResponse } from './tasks.ts';
 
 /** Routes for failures across all tasks: dead letters, their retries, and missed due times. */
 
@@ -47,7 +53,7 @@ const listDeadLetters: ApiRoute = {
   method: 'GET',
   path: '/v1/dead-letters',
   summary: 'List the dead letters (permanently failed runs) of all tasks, most recent first',
-  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS),
   success: { status: 200, description: 'One page.', schema: pageSchema(deadLetterSchema) },
   errors: ['cursor_refused'],
   async handle({ query }, { node }) {
@@ -57,7 +63,13 @@ const listDeadLetters: ApiRoute = {
     const read = await node.listDeadLetters(after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
-    return pageResponse(rows, limit, serializeRunWithTask, encodeRowCursor, through && encodeDeadLetterCursor(through));
+    return buildPageResponse(
+      rows,
+      limit,
+      serializeRunWithTask,
+      encodeRowCursor,
+      through && encodeDeadLetterCursor(through),
+    );
   },
 };
 
@@ -78,7 +90,7 @@ const listFailureGroups: ApiRoute = {
   method: 'GET',
   path: '/v1/dead-letters/groups',
   summary: `List dead letters, grouped by task and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
-  query: pageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER),
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: pageSchema(failureGroupSchema) },
   errors: ['cursor_refused'],
   async handle({ query }, { node }) {
@@ -94,7 +106,7 @@ const listFailureGroups: ApiRoute = {
       after,
       consistency: parseConsistency(query),
       visit(failure, task) {
-        const key = `${failure.taskId} ${failureReasonOf(failure)}`;
+        const key = `${failure.taskId} ${formatFailureReason(failure)}`;
         const existing = groups.get(key);
         if (existing === undefined && groups.size === limit) return false;
         if (existing === undefined) groups.set(key, { task, newest: failure, count: 1, firstAtMs: failure.endedAtMs });
@@ -107,17 +119,17 @@ const listFailureGroups: ApiRoute = {
     });
     if (!next.ok) return next.error;
     const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
-    return { status: 200, body: pageJson(items, next.value && encodeDeadLetterCursor(next.value)) };
+    return { status: 200, body: serializePage(items, next.value && encodeDeadLetterCursor(next.value)) };
   },
 };
 
 async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<string> {
   const run = await node.readExecution(newest.taskId, newest.run, 'stale');
-  const execution = run.ok && run.value !== undefined ? executionJson(run.value) : 'null';
+  const execution = run.ok && run.value !== undefined ? serializeExecution(run.value) : 'null';
   const summary = JSON.stringify({
-    task: taskReference(task),
-    target: callbackOriginOf(task),
-    reason: failureReasonOf(newest),
+    task: toTaskReference(task),
+    target: getCallbackOrigin(task),
+    reason: formatFailureReason(newest),
     count,
     first_at: toTimestamp(firstAtMs),
     last_at: toTimestamp(newest.endedAtMs),
@@ -146,7 +158,9 @@ const retryRun: ApiRoute = {
     const { run = '' } = request.params;
     if (!/^[1-9][0-9]{0,14}$/.test(run)) return apiError('run_not_failed', 'the task has no run with this number');
     const outcome = await node.submit({ type: 'RetryRun', taskId, run: Number(run), version: null }, requestContext);
-    return outcome.outcome === 'committed' ? taskResponse(node, outcome.task, 202) : submitError(outcome);
+    return outcome.outcome === 'committed'
+      ? buildTaskResponse(node, outcome.task, 202)
+      : submitOutcomeToApiError(outcome);
   },
 };
 
@@ -155,7 +169,7 @@ const retryAllBody = Type.Object(
     filter: Type.Object(
       {
         all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
-        ...FAILURE_FILTER,
+        ...FAILURE_FILTER_PARAMETERS,
       },
       NON_EMPTY_FILTER,
     ),
@@ -192,7 +206,7 @@ const retryAllResponse = Type.Object(
 
 /** Whether the last attempt failed for this reason, in the form that the grouped list shows. */
 const hasFailureReason = ({ attempts }: Execution, reason: string | undefined): boolean =>
-  reason === undefined || failureReasonOf(attempts.at(-1) ?? { status: null, error: null }) === reason;
+  reason === undefined || formatFailureReason(attempts.at(-1) ?? { status: null, error: null }) === reason;
 
 const retryDeadLetters: ApiRoute = {
   id: 'retryDeadLetters',
@@ -217,7 +231,7 @@ const retryDeadLetters: ApiRoute = {
       return apiError('cursor_refused', 'the cursor does not belong to this action');
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
-      const batchSize = Math.min(ACTION_BATCH_TASKS, limit - scanned);
+      const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed = await context.node.listDeadLetters(below, batchSize);
       const respond = (at: DeadLetter | null): ApiResponse => {
         const next = at === null ? null : encodeDeadLetterCursor(at);
@@ -266,7 +280,7 @@ async function retryAll(
   const failed = outcomes.find(({ outcome }) => outcome === 'unavailable' || outcome === 'unknown');
   return {
     done: outcomes.filter(({ outcome }) => outcome === 'committed').length,
-    failure: failed === undefined || failed.outcome === 'committed' ? null : submitError(failed),
+    failure: failed === undefined || failed.outcome === 'committed' ? null : submitOutcomeToApiError(failed),
   };
 }
 
@@ -280,29 +294,29 @@ const listMissed: ApiRoute = {
   path: '/v1/missed',
   summary:
     'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task)',
-  query: pageQuerySchema(EXECUTION_PAGE_LIMITS),
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS),
   success: { status: 200, description: 'One page.', schema: pageSchema(missedRunsSchema) },
   errors: ['cursor_refused'],
   async handle({ query }, { node }) {
-    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedCursor);
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
     const read = await node.listMissed(after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
-    return pageResponse(
+    return buildPageResponse(
       rows,
       limit,
       missedJson,
-      ({ missed }) => encodeMissedCursor(missed),
-      through && encodeMissedCursor(through),
+      ({ missed }) => encodeMissedRunsCursor(missed),
+      through && encodeMissedRunsCursor(through),
     );
   },
 };
 
 const missedJson = ({ task, missed }: MissedTimesWithTask): string =>
   JSON.stringify({
-    task: taskReference(task),
+    task: toTaskReference(task),
     at: toTimestamp(missed.atMs),
     from: toTimestamp(missed.fromMs),
     through: toTimestamp(missed.throughMs),
@@ -311,7 +325,7 @@ const missedJson = ({ task, missed }: MissedTimesWithTask): string =>
 
 export const failureRoutes: readonly ApiRoute[] = [
   listDeadLetters,
-  listFailureCauses,
+  failureCausesRoute,
   listFailureGroups,
   retryRun,
   retryDeadLetters,

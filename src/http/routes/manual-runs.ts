@@ -6,7 +6,7 @@ import {
   type BackfillRequest,
   type BackfillScan,
   EMPTY_BACKFILL_SCAN,
-  replannedAtMs,
+  findLastReplanMs,
   scanBackfillDueTimes,
 } from '../../tasks/backfill.ts';
 import type { DecisionContext } from '../../tasks/decide.ts';
@@ -14,17 +14,28 @@ import { nextPollAtMs } from '../../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import { isFutureRun } from '../../tasks/preclaim.ts';
 import type { Task } from '../../tasks/task.ts';
-import { BACKFILL_BATCH_TIMES, BACKFILL_TIMES_MAX, EXECUTION_PAGE_ITEMS_MAX, UPDATE_ATTEMPTS_MAX } from '../limits.ts';
+import {
+  BACKFILL_BATCH_SIZE,
+  BACKFILL_DUE_TIMES_MAX,
+  EXECUTION_PAGE_ITEMS_MAX,
+  UPDATE_ATTEMPTS_MAX,
+} from '../limits.ts';
 import { IF_MATCH_HEADER, parsePreconditions } from '../requests/preconditions.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
-import { draftRunBody, INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339, parseRunBodyOverride } from '../requests/task-draft.ts';
 import { findTask, toClientView } from '../requests/task-lookup.ts';
 import { emptyBodySchema, instantSchema } from '../requests/task-schema.ts';
-import { type ApiError, apiError, fieldError, submitError, unavailableError } from '../responses/api-error.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  submitOutcomeToApiError,
+  unavailableError,
+} from '../responses/api-error.ts';
 import { taskSchema } from '../responses/schemas.ts';
 import { toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
-import { taskResponse } from './tasks.ts';
+import { buildTaskResponse } from './tasks.ts';
 
 /** Routes for manual runs: run now, skip the next run, and backfill. */
 
@@ -80,7 +91,7 @@ const runTask: ApiRoute = {
     const task = await findTask(request, node);
     if ('failed' in task) return task;
     const { taskId } = task;
-    const bodyOverride = json === null ? undefined : draftRunBody(json, task);
+    const bodyOverride = json === null ? undefined : parseRunBodyOverride(json, task);
     if (bodyOverride?.ok === false) return bodyOverride.error;
     const methodAndPath = `POST /v1/tasks/${taskId}/run`;
     const idempotency = parseIdempotencyKey(headers['idempotency-key'], methodAndPath, json?.text ?? '');
@@ -96,8 +107,8 @@ const runTask: ApiRoute = {
       },
       requestContext,
     );
-    if (outcome.outcome !== 'committed') return submitError(outcome);
-    return taskResponse(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
+    return buildTaskResponse(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
   },
 };
 
@@ -162,7 +173,7 @@ const skipRun: ApiRoute = {
       // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
       // it.
       const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
-      if (!isNoLongerNext || (atMs !== null && attempt > 0)) return submitError(outcome);
+      if (!isNoLongerNext || (atMs !== null && attempt > 0)) return submitOutcomeToApiError(outcome);
     }
     return apiError(
       'update_contended',
@@ -218,8 +229,8 @@ const backfillBody = Type.Object(
     limit: Type.Optional(
       Type.Integer({
         minimum: 1,
-        maximum: BACKFILL_TIMES_MAX,
-        description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_TIMES_MAX}.`,
+        maximum: BACKFILL_DUE_TIMES_MAX,
+        description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_DUE_TIMES_MAX}.`,
       }),
     ),
     dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
@@ -277,11 +288,12 @@ const backfillTask: ApiRoute = {
       if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
       const { fromMs: sinceMs, again } = range.value;
       const command = { type: 'BackfillTask', taskId: task.taskId, version: null, sinceMs, again } as const;
-      const scanResult = { spans: found.spans, replannedAtMs: replannedAtMs(task) };
+      const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task) };
       const outcome = await node.submit({ ...command, ...scanResult }, requestContext);
       if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
       // A version mismatch means that a concurrent request has backfilled part of the range, so try again.
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
+        return submitOutcomeToApiError(outcome);
     }
     return apiError(
       'update_contended',
@@ -293,7 +305,7 @@ const backfillTask: ApiRoute = {
 type BackfillRange = BackfillRequest & { readonly limit: number };
 
 function parseBackfillRange(
-  { from, to, again = false, limit = BACKFILL_TIMES_MAX }: Static<typeof backfillBody>,
+  { from, to, again = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
   nowMs: number,
 ): Result<BackfillRange, ApiError> {
   const fromMs = parseRfc3339(from);
@@ -312,8 +324,8 @@ async function scanDueTimes(
   { nowMs, planner }: Pick<DecisionContext, 'nowMs' | 'planner'>,
 ): Promise<BackfillScan> {
   let found = EMPTY_BACKFILL_SCAN;
-  for (let scanned = 0; scanned < limit; scanned += BACKFILL_BATCH_TIMES) {
-    const until = Math.min(limit, scanned + BACKFILL_BATCH_TIMES);
+  for (let scanned = 0; scanned < limit; scanned += BACKFILL_BATCH_SIZE) {
+    const until = Math.min(limit, scanned + BACKFILL_BATCH_SIZE);
     found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, limit: until }, found);
     // The scan has reached the end of the range, or the maximum number of separate spans.
     if (found.nextFromMs === null || found.count + found.ranAlready < until) break;
@@ -350,10 +362,11 @@ const stopBackfill: ApiRoute = {
     for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
-      if (task.backfills === undefined) return taskResponse(node, task);
+      if (task.backfills === undefined) return buildTaskResponse(node, task);
       const outcome = await node.submit({ type: 'StopBackfill', taskId: task.taskId, version: null }, requestContext);
-      if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
+      if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
+        return submitOutcomeToApiError(outcome);
     }
     return apiError(
       'update_contended',

@@ -187,7 +187,7 @@ const EVENT_LOOP_LAG_METRICS = ['', '_min', '_max', '_mean', '_stddev', '_p50', 
 const HOUR_MS = 3_600_000;
 
 /** Sources of metrics outside the node. A member is null if it does not apply. */
-export interface MetricsEnvironment {
+export interface ExternalMetricSources {
   readonly dataDirectory: string | null;
   readonly certificateExpiresAtMs: (() => number) | null;
 }
@@ -195,7 +195,7 @@ export interface MetricsEnvironment {
 export function createMetricsRegistry(
   node: SchedulerNode,
   version: string,
-  { dataDirectory, certificateExpiresAtMs }: MetricsEnvironment,
+  { dataDirectory, certificateExpiresAtMs }: ExternalMetricSources,
 ): Registry {
   const registry = new Registry();
   const readNode = cachePerScrape(() => node.metrics());

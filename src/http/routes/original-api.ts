@@ -2,14 +2,14 @@ import { randomUUID } from 'node:crypto';
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
-import { type JsonBody, rawJsonAt } from '../requests/json-body.ts';
+import { extractRawJson, type JsonBody } from '../requests/json-body.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
 import { draftOriginalApiTask } from '../requests/task-draft.ts';
 import { toClientView } from '../requests/task-lookup.ts';
-import { originalCreateBody, originalDeleteBody } from '../requests/task-schema.ts';
-import { type ApiError, apiError, submitError, unavailableError } from '../responses/api-error.ts';
+import { originalApiCreateBodySchema, originalApiDeleteBodySchema } from '../requests/task-schema.ts';
+import { type ApiError, apiError, submitOutcomeToApiError, unavailableError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from '../responses/error-catalogue.ts';
-import { originalTaskJson } from '../responses/task-json.ts';
+import { serializeOriginalApiTask } from '../responses/task-json.ts';
 import type { ApiResponse, ApiRoute } from '../route.ts';
 
 /**
@@ -28,7 +28,7 @@ const envelope = (data: string): ApiResponse => ({
  * The message is for humans and covers all fields, so it uses the general title.
  */
 export function toErrorEnvelope(error: ApiError): string {
-  const { number } = ERROR_CATALOGUE[originalApiErrorCode(error)];
+  const { number } = ERROR_CATALOGUE[toOriginalApiErrorCode(error)];
   const { title } = ERROR_CATALOGUE[error.code];
   const message = error.detail === '' ? title : `${title}: ${error.detail}`;
   const data = error.taskId === null ? {} : { data: { task_id: error.taskId } };
@@ -36,7 +36,7 @@ export function toErrorEnvelope(error: ApiError): string {
 }
 
 /** Maps a validation error to the field-specific error code that clients of the original API expect. */
-export function originalApiErrorCode(error: ApiError): ErrorCode {
+export function toOriginalApiErrorCode(error: ApiError): ErrorCode {
   if (error.code !== 'validation_failed') return error.code;
   const [first] = error.errors;
   if (first?.path === '/type') return 'type_refused';
@@ -59,7 +59,7 @@ const createTask: ApiRoute = {
   method: 'POST',
   path: '/xcron/createTask',
   summary: 'Create a task (createTask API)',
-  body: originalCreateBody,
+  body: originalApiCreateBodySchema,
   headers: [IDEMPOTENCY_HEADER],
   success: { status: 200, description: 'Created.', schema: envelopeSchema({ task_id: TASK_ID }) },
   errors: [
@@ -84,7 +84,7 @@ const createTask: ApiRoute = {
       { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
       requestContext,
     );
-    if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitError(outcome));
+    if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
     return envelope(`{"task_id":"${outcome.task.taskId}"}`);
   },
 };
@@ -107,7 +107,7 @@ const deleteTask: ApiRoute = {
   method: 'POST',
   path: '/xcron/deleteTask',
   summary: 'Delete a task (createTask API)',
-  body: originalDeleteBody,
+  body: originalApiDeleteBodySchema,
   success: { status: 200, description: 'Deleted.', schema: envelopeSchema({ task_id: TASK_ID }) },
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
   async handle({ json }, { node, requestContext }) {
@@ -121,7 +121,7 @@ const deleteTask: ApiRoute = {
       if (!migrated.ok) return unavailableError(migrated.reason, migrated.retryAfterMs);
       if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
     }
-    if (outcome.outcome !== 'committed') return submitError(outcome);
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
     return envelope(`{"task_id":"${taskId.value}"}`);
   },
 };
@@ -132,7 +132,7 @@ const deleteTask: ApiRoute = {
  */
 function readTaskId(json: JsonBody): Result<TaskId, ApiError> {
   const { task_id: parsed } = json.value as { readonly task_id: string | number };
-  const text = typeof parsed === 'string' ? parsed : (rawJsonAt(json.text, ['task_id']) ?? '');
+  const text = typeof parsed === 'string' ? parsed : (extractRawJson(json.text, ['task_id']) ?? '');
   const taskId = parseTaskId(text);
   if (taskId !== null) return ok(taskId);
   return refused(apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits'));
@@ -176,7 +176,7 @@ const queryTask: ApiRoute = {
     if (read.value === undefined || read.value.state === 'cancelled') {
       return apiError('task_not_found', `no task has the id ${taskId}, or it was deleted`);
     }
-    return envelope(originalTaskJson(taskId, await toClientView(read.value, node)));
+    return envelope(serializeOriginalApiTask(taskId, await toClientView(read.value, node)));
   },
 };
 

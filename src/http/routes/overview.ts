@@ -1,10 +1,10 @@
 import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../node/api.ts';
-import { countParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
-import { CONSISTENCY_PARAMETER, consistencyQuery, parseConsistency } from '../requests/shared-parameters.ts';
+import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
+import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { unavailableError } from '../responses/api-error.ts';
 import { deadLetterSchema } from '../responses/schemas.ts';
-import { executionJson, taskReference } from '../responses/task-json.ts';
+import { serializeExecution, toTaskReference } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 
 /** Routes for the overview: running executions, and the forecast for the next 24 hours. */
@@ -19,7 +19,7 @@ const listRunning: ApiRoute = {
   summary: 'List the in-progress runs of all tasks, longest-running first',
   query: Type.Object(
     {
-      limit: countParameterSchema(
+      limit: buildCountParameterSchema(
         EXECUTION_PAGE_LIMITS.max,
         `the maximum number of runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
       ),
@@ -49,7 +49,7 @@ const listRunning: ApiRoute = {
 };
 
 export function serializeRunWithTask({ task, execution }: ExecutionWithTask): string {
-  return `{"task":${JSON.stringify(taskReference(task))},"execution":${executionJson(execution)}}`;
+  return `{"task":${JSON.stringify(toTaskReference(task))},"execution":${serializeExecution(execution)}}`;
 }
 
 const readForecast: ApiRoute = {
@@ -58,7 +58,7 @@ const readForecast: ApiRoute = {
   path: '/v1/schedule/forecast',
   coversAllTasks: true,
   summary: 'Read how many runs of all tasks are due in each minute of the next 24 hours',
-  query: consistencyQuery,
+  query: consistencyQuerySchema,
   success: {
     status: 200,
     description: 'Numbers of runs. They are recomputed at most every 2 seconds.',

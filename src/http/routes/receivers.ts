@@ -8,7 +8,7 @@ import type { ApiRoute } from '../route.ts';
  * Documents the receiver endpoint, and rejects requests without the Upgrade header, which a proxy may have removed.
  * Real upgrades are handled in `receiver-upgrade.ts`.
  */
-export const connectReceiver: ApiRoute = {
+export const connectReceiverRoute: ApiRoute = {
   id: 'connectReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}`,

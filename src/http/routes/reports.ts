@@ -40,7 +40,7 @@ const reportBody = Type.Object(
  * Lets a target report the progress or result of a run. The callback's report token authenticates the request; targets
  * should not hold API tokens.
  */
-export const reportRun: ApiRoute = {
+export const reportRunRoute: ApiRoute = {
   id: 'reportExecution',
   method: 'POST',
   path: '/v1/executions/{execution_id}/report',

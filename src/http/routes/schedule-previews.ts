@@ -10,8 +10,8 @@ import {
   decideChange,
   decideCreate,
   decideUpdate,
+  getScheduleTimeZone,
   SCHEDULE_FIELDS,
-  scheduleZoneOf,
 } from '../../tasks/decide.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
@@ -20,12 +20,12 @@ import { previewRuns, type UpcomingRun } from '../../tasks/preview.ts';
 import { planPut } from '../../tasks/put.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { PREVIEW_COUNT_DEFAULT, PREVIEW_COUNT_MAX } from '../limits.ts';
-import { countParameterSchema } from '../requests/pagination.ts';
+import { buildCountParameterSchema } from '../requests/pagination.ts';
 import {
-  draftTiming,
+  draftPreviewTask,
   parseTimingQuery,
-  previewBody,
-  previewQuery,
+  previewBodySchema,
+  previewQuerySchemas,
   type TimingInput,
 } from '../requests/preview-draft.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
@@ -42,7 +42,7 @@ import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts'
  * a range.
  */
 const PLACEHOLDER_TASK_ID = '1' as TaskId;
-const COUNT_PARAMETER = countParameterSchema(
+const COUNT_PARAMETER = buildCountParameterSchema(
   PREVIEW_COUNT_MAX,
   `how many times to show; the default is ${PREVIEW_COUNT_DEFAULT}`,
 );
@@ -64,7 +64,7 @@ const previewSchedule: ApiRoute = {
   path: '/v1/schedule/preview',
   summary: 'Show when a schedule would fire, with a human-readable description',
   query: Type.Object(
-    { ...previewQuery, from: FROM_PARAMETER, count: COUNT_PARAMETER },
+    { ...previewQuerySchemas, from: FROM_PARAMETER, count: COUNT_PARAMETER },
     { additionalProperties: false },
   ),
   success: PREVIEW_SUCCESS,
@@ -86,12 +86,12 @@ const previewNewTask: ApiRoute = {
   path: '/v1/schedule/preview',
   summary: 'Show when a new task would fire; takes the same body as a create request',
   query: Type.Object({ from: FROM_PARAMETER, count: COUNT_PARAMETER }, { additionalProperties: false }),
-  body: previewBody,
+  body: previewBodySchema,
   success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
   handle({ query, json }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    return previewDraft(json.value as Static<typeof previewBody>, query, context);
+    return previewDraft(json.value as Static<typeof previewBodySchema>, query, context);
   },
 };
 
@@ -103,7 +103,7 @@ function previewDraft(
   const { from } = query;
   const nowMs = from === undefined ? clock.nowMs() : parseRfc3339(from);
   if (nowMs === null) return fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE);
-  const draft = draftTiming(timing, defaults);
+  const draft = draftPreviewTask(timing, defaults);
   if (!draft.ok) return draft.error;
   const context = createPreviewContext(nowMs, planner);
   const created = simulateCreate(draft.value, context);
@@ -147,7 +147,7 @@ const previewTask: ApiRoute = {
   path: '/v1/tasks/{task_id}/preview',
   summary: 'Show when a task fires next, or would fire after a change of its schedule',
   query: Type.Object(
-    { ...previewQuery, format: NEW_SCHEDULE_PARAMETER, count: COUNT_PARAMETER },
+    { ...previewQuerySchemas, format: NEW_SCHEDULE_PARAMETER, count: COUNT_PARAMETER },
     { additionalProperties: false },
   ),
   success: PREVIEW_SUCCESS,
@@ -161,14 +161,14 @@ const previewTask: ApiRoute = {
     const context = createPreviewContext(clock.nowMs(), node.planner);
     let task = await toClientView(found, node);
     if (format !== undefined) {
-      const draft = draftTiming(parseTimingQuery(request.query), defaults);
+      const draft = draftPreviewTask(parseTimingQuery(request.query), defaults);
       if (!draft.ok) return renameScheduleErrors(draft.error);
       const changed = simulateUpdate(draft.value, task, context);
       if (!changed.ok) return renameScheduleErrors(refusalResponse(changed.error, draft.value));
       task = changed.value;
     }
     const { resumed, note } = simulateResume(task, context, node.status().schedulingPaused);
-    const timezone = scheduleZoneOf(task.definition.schedule) ?? defaults.timezone;
+    const timezone = getScheduleTimeZone(task.definition.schedule) ?? defaults.timezone;
     return previewResponse(
       computePreviewTimes(resumed, context, { count: parseCount(request.query), timezone }),
       describeTiming(task),

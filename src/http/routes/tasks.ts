@@ -14,27 +14,27 @@ import { checkConditions } from '../../tasks/conditions.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
-import { NAMED_BY_KEY_PATTERN, TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
+import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../tasks/task-name.ts';
 import {
   FAILING_TASKS_SCAN_MAX,
   LIST_SCAN_MAX,
-  NAME_CHARS_MAX,
-  PAGE_BATCH_ITEMS,
   PAGE_CHARS_MAX,
+  PAGE_READ_BATCH_SIZE,
   RECENT_RUNS_MAX,
   SEARCH_CHARS_MAX,
   TAG_CHARS_MAX,
+  TASK_NAME_CHARS_MAX,
   UPDATE_ATTEMPTS_MAX,
 } from '../limits.ts';
 import {
-  countParameterSchema,
+  buildCountParameterSchema,
+  buildPageQuerySchema,
   decodeDueCursor,
-  decodeFailingCursor,
+  decodeFailingTaskCursor,
   decodeTaskCursor,
   encodeDueCursor,
-  encodeFailingCursor,
+  encodeFailingTaskCursor,
   encodeTaskCursor,
-  pageQuerySchema,
   parsePageQuery,
   TASK_PAGE_LIMITS,
 } from '../requests/pagination.ts';
@@ -46,28 +46,28 @@ import {
   parsePreconditions,
 } from '../requests/preconditions.ts';
 import {
-  consistencyQuery,
+  consistencyQuerySchema,
   IDEMPOTENCY_HEADER,
   parseConsistency,
   parseIdempotencyKey,
   parseTraceparent,
-  TRACE_HEADER,
+  TRACEPARENT_HEADER,
 } from '../requests/shared-parameters.ts';
-import { draftChanges, draftTask } from '../requests/task-draft.ts';
-import { findTask, findTaskId, taskNameFromPath } from '../requests/task-lookup.ts';
-import { createTaskBody, emptyBodySchema, enumSchema, updateTaskBody } from '../requests/task-schema.ts';
+import { draftTask, draftTaskChanges } from '../requests/task-draft.ts';
+import { findTask, findTaskId, parseTaskPathParameter } from '../requests/task-lookup.ts';
+import { emptyBodySchema, enumSchema, taskCreateBodySchema, taskUpdateBodySchema } from '../requests/task-schema.ts';
 import {
   type ApiError,
   apiError,
   backpressureError,
   fieldError,
-  refusalError,
-  submitError,
+  refusalToApiError,
+  submitOutcomeToApiError,
   unavailableError,
 } from '../responses/api-error.ts';
 import type { ErrorCode } from '../responses/error-catalogue.ts';
 import { taskPageSchema, taskSchema } from '../responses/schemas.ts';
-import { pageJson, runSummary, taskJson, toTimestamp } from '../responses/task-json.ts';
+import { serializePage, serializeTask, summarizeRun, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
 
 /** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
@@ -89,7 +89,7 @@ const FIELD_ERROR_CODES: readonly ErrorCode[] = [
 type Headers = Readonly<Record<string, string>>;
 
 /** Builds the response for a task after a write or a linearizable read. */
-export async function taskResponse(
+export async function buildTaskResponse(
   node: Pick<SchedulerNode, 'readTaskViews'>,
   task: Task,
   status = 200,
@@ -103,7 +103,7 @@ export async function taskResponse(
 }
 
 function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
-  const body = taskJson(view.task, lastRun(view));
+  const body = serializeTask(view.task, getLastRun(view));
   return { status, body, headers: { etag: computeTaskEtag(view.task, body), ...headers } };
 }
 
@@ -112,8 +112,8 @@ const createTask: ApiRoute = {
   method: 'POST',
   path: '/v1/tasks',
   summary: 'Create a task',
-  body: createTaskBody,
-  headers: [IDEMPOTENCY_HEADER, TRACE_HEADER],
+  body: taskCreateBodySchema,
+  headers: [IDEMPOTENCY_HEADER, TRACEPARENT_HEADER],
   success: {
     status: 201,
     description:
@@ -143,16 +143,16 @@ const createTask: ApiRoute = {
       { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
       requestContext,
     );
-    if (outcome.outcome !== 'committed') return submitError(outcome);
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
     const { task, created } = outcome;
     const location = `${basePath}/v1/tasks/${task.taskId}`;
     return created
       ? toTaskResponse({ task, runs: [] }, 201, { location })
-      : taskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
+      : buildTaskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
   },
 };
 
-export const putTask: ApiRoute = {
+export const putTaskRoute: ApiRoute = {
   id: 'putTask',
   method: 'PUT',
   path: '/v1/tasks/{task_id}',
@@ -161,14 +161,14 @@ export const putTask: ApiRoute = {
     'Missing fields get their default values; a paused task stays paused',
   params: {
     task_id: Type.String({
-      pattern: NAMED_BY_KEY_PATTERN,
+      pattern: TASK_KEY_REF_PATTERN,
       maxLength: 'key:'.length + TASK_KEY_CHARS_MAX,
       description:
         '`key:` followed by the key of the task, such as `key:nightly-report`. A `key` in the body must be the same.',
     }),
   },
-  body: createTaskBody,
-  headers: [IF_MATCH_HEADER, CREATE_ONLY_HEADER, TRACE_HEADER],
+  body: taskCreateBodySchema,
+  headers: [IF_MATCH_HEADER, CREATE_ONLY_HEADER, TRACEPARENT_HEADER],
   success: {
     status: 200,
     description: 'The task existed. It was changed, or it already matched and nothing was written.',
@@ -184,7 +184,7 @@ export const putTask: ApiRoute = {
   async handle(request, { node, rules, defaults, requestContext, basePath }) {
     const { json, headers } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const named = taskNameFromPath(request);
+    const named = parseTaskPathParameter(request);
     if (named === null || typeof named === 'string') {
       const detail =
         'PUT needs the key of a task, as in PUT /v1/tasks/key:nightly-report; a key has 1 to 200 characters, no control characters, and no spaces at the beginning or end';
@@ -201,23 +201,23 @@ export const putTask: ApiRoute = {
       { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceparent(headers) }, version: version.value },
       requestContext,
     );
-    if (outcome.outcome !== 'committed') return submitError(outcome);
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
     const { task, created, put } = outcome;
     const result = put?.result ?? (created ? 'created' : 'changed');
-    return taskResponse(node, task, result === 'created' ? 201 : 200, {
+    return buildTaskResponse(node, task, result === 'created' ? 201 : 200, {
       location: `${basePath}/v1/tasks/${task.taskId}`,
       'xcron-result': result,
     });
   },
 };
 
-export const updateTask: ApiRoute = {
+export const updateTaskRoute: ApiRoute = {
   id: 'updateTask',
   method: 'PATCH',
   path: '/v1/tasks/{task_id}',
   summary: 'Change the given fields of a task; null removes a field (RFC 7396)',
-  body: updateTaskBody,
-  headers: [IF_MATCH_HEADER, TRACE_HEADER],
+  body: taskUpdateBodySchema,
+  headers: [IF_MATCH_HEADER, TRACEPARENT_HEADER],
   success: {
     status: 200,
     description: 'The task as it is now.',
@@ -247,14 +247,15 @@ export const updateTask: ApiRoute = {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
       const { taskId, version } = task;
-      const changes = draftChanges(json, task, defaults, rules);
+      const changes = draftTaskChanges(json, task, defaults, rules);
       if (!changes.ok) return changes.error;
       const preconditionError = checkConditions(expected.value, task);
-      if (preconditionError !== null) return refusalError(preconditionError);
+      if (preconditionError !== null) return refusalToApiError(preconditionError);
       const traced = { ...changes.value, ...parseTraceparent(request.headers) };
       const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
-      if (outcome.outcome === 'committed') return taskResponse(node, outcome.task);
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch') return submitError(outcome);
+      if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
+      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
+        return submitOutcomeToApiError(outcome);
     }
     return apiError(
       'update_contended',
@@ -268,7 +269,7 @@ const readTask: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}',
   summary: 'Read a task',
-  query: consistencyQuery,
+  query: consistencyQuerySchema,
   headers: [IF_NONE_MATCH_HEADER],
   success: { status: 200, description: 'The task.', schema: taskSchema, headers: ETAG_HEADER },
   errors: ['task_not_found'],
@@ -286,7 +287,7 @@ const listTasks: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks',
   summary: 'List tasks',
-  query: pageQuerySchema(TASK_PAGE_LIMITS, {
+  query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
     tag: Type.Optional(Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Tasks with this tag.' })),
     key: Type.Optional(
@@ -299,7 +300,7 @@ const listTasks: ApiRoute = {
     name: Type.Optional(
       Type.String({
         minLength: 1,
-        maxLength: NAME_CHARS_MAX,
+        maxLength: TASK_NAME_CHARS_MAX,
         description:
           'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
       }),
@@ -324,7 +325,7 @@ const listTasks: ApiRoute = {
         '`true` lists tasks whose newest run has failed or is failing, starting with the task that began to fail most recently. The list may lag by a second.',
       ),
     ),
-    runs: countParameterSchema(
+    runs: buildCountParameterSchema(
       RECENT_RUNS_MAX,
       'the maximum number of `recent_runs` per task; by default, none are included',
     ),
@@ -342,7 +343,7 @@ const listTasks: ApiRoute = {
     };
     const display = { runs: Number(query.runs ?? 0), consistency: parseConsistency(query) };
     if (query.failing !== undefined) {
-      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingCursor);
+      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingTaskCursor);
       if (!page.ok) return page.error;
       return listFailing(context, { ...display, limit: page.value.limit, filter }, page.value.after);
     }
@@ -372,7 +373,7 @@ async function listPage(
   try {
     for (;;) {
       // Read one extra task to detect whether another page follows.
-      const batchSize = Math.min(limit - items.length + 1, PAGE_BATCH_ITEMS);
+      const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
       const read = await node.listTasks(filter, after, batchSize, consistency);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // The tasks were just read on this node, so a stale read of their runs is current enough.
@@ -380,7 +381,7 @@ async function listPage(
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const one of views.value) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
-          return { status: 200, body: pageJson(items, after === null ? null : encodeTaskCursor(after)) };
+          return { status: 200, body: serializePage(items, after === null ? null : encodeTaskCursor(after)) };
         }
         const text = listedTaskJson(one, runs);
         chars += text.length;
@@ -388,7 +389,7 @@ async function listPage(
         after = one.task.taskId;
         items.push(text);
       }
-      if (read.value.length < batchSize) return { status: 200, body: pageJson(items, null) };
+      if (read.value.length < batchSize) return { status: 200, body: serializePage(items, null) };
       if (responseBudget.isFull) return backpressureError();
     }
   } finally {
@@ -436,7 +437,7 @@ async function listFailing(
     return { ok: true, value: { rows, through: found.value.through } };
   };
   const [page, totals] = await Promise.all([
-    listInBatches(context, options, after, read, encodeFailingCursor),
+    listInBatches(context, options, after, read, encodeFailingTaskCursor),
     after === null ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency) : null,
   ]);
   if ('failed' in page || totals?.ok !== true) return page;
@@ -471,7 +472,7 @@ async function listInBatches<Position>(
   let position = after;
   try {
     for (;;) {
-      const batchSize = Math.min(PAGE_BATCH_ITEMS, limit - items.length);
+      const batchSize = Math.min(PAGE_READ_BATCH_SIZE, limit - items.length);
       const batch = await read(position, batchSize);
       if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
       const { rows, through } = batch.value;
@@ -489,7 +490,7 @@ async function listInBatches<Position>(
       scanned += batchSize;
       const isPageDone = items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX;
       if (position === null || isPageDone)
-        return { status: 200, body: pageJson(items, position === null ? null : cursorOf(position)) };
+        return { status: 200, body: serializePage(items, position === null ? null : cursorOf(position)) };
       if (responseBudget.isFull) return backpressureError();
     }
   } finally {
@@ -502,15 +503,15 @@ function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingS
   const more = {
     ...(runs === 0
       ? {}
-      : { recent_runs: newest.map((execution) => ({ run: execution.run, ...runSummary(execution) })) }),
+      : { recent_runs: newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) })) }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
-  const text = taskJson(task, lastRun({ task, runs: newest }));
+  const text = serializeTask(task, getLastRun({ task, runs: newest }));
   return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
 }
 
 /** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */
-export const lastRun = ({ task, runs: [newest] }: TaskView): Execution | undefined =>
+export const getLastRun = ({ task, runs: [newest] }: TaskView): Execution | undefined =>
   newest?.run === task.runCount ? newest : undefined;
 
 type TaskStateCommand = PauseTask | ResumeTask | CancelTask;
@@ -525,7 +526,7 @@ async function submitStateCommand(
   const taskId = await findTaskId(request, node);
   if (typeof taskId !== 'string') return taskId;
   const outcome = await node.submit({ type, taskId, version: version.value }, requestContext);
-  return outcome.outcome === 'committed' ? outcome.task : submitError(outcome);
+  return outcome.outcome === 'committed' ? outcome.task : submitOutcomeToApiError(outcome);
 }
 
 function createActionRoute(
@@ -546,7 +547,7 @@ function createActionRoute(
     errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown', ...errors],
     async handle(request, context) {
       const done = await submitStateCommand(type, request, context);
-      return 'failed' in done ? done : taskResponse(context.node, done);
+      return 'failed' in done ? done : buildTaskResponse(context.node, done);
     },
   };
 }
@@ -571,7 +572,7 @@ const deleteTask: ApiRoute = {
   errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown'],
   async handle(request, context) {
     const done = await submitStateCommand('CancelTask', request, context);
-    return 'failed' in done ? done : taskResponse(context.node, done);
+    return 'failed' in done ? done : buildTaskResponse(context.node, done);
   },
 };
 

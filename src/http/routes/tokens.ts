@@ -9,7 +9,13 @@ import { TAG_CHARS_MAX } from '../limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../requests/task-schema.ts';
-import { type ApiError, adminOperationError, apiError, fieldError, unavailableError } from '../responses/api-error.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  operationOutcomeToApiError,
+  unavailableError,
+} from '../responses/api-error.ts';
 import { generateCursorKey } from '../responses/encrypted-cursors.ts';
 import type { ApiRoute } from '../route.ts';
 
@@ -169,7 +175,7 @@ const createToken: ApiRoute = {
     };
     const hash = hashToken(token);
     const outcome = await node.operate({ type: 'create-token', name, hash, ...grant }, requestContext, null);
-    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
     const scope = { tags: grant.tags ?? null, namespace: namespace ?? null, receivers: grant.receivers ?? null };
     const response = { token, name, role, ...scope, expires_at: formatTimestamp(expiresAtMs) };
     return { status: 201, body: JSON.stringify(response), headers: { 'cache-control': 'no-store' } };
@@ -213,7 +219,7 @@ const revokeToken: ApiRoute = {
     const missing = apiError('token_not_found', `token ${JSON.stringify(name)} does not exist`);
     if (!new RegExp(NAME_PATTERN).test(name)) return missing;
     const outcome = await node.operate({ type: 'revoke-token', name }, requestContext, null);
-    if (outcome.outcome !== 'done') return adminOperationError(outcome);
+    if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
     return outcome.changed ? { status: 200, body: JSON.stringify({ name, revoked: true }) } : missing;
   },
 };

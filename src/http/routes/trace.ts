@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { createTraceHeader } from '../../admin/read-operations.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
-import type { TraceCursor, TraceSpan } from '../../trace/trace-page.ts';
+import type { TraceCursor, TraceTimeRange } from '../../trace/trace-page.ts';
 import { isCrossSiteRequest } from '../auth/authenticate.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
 import { instantSchema } from '../requests/task-schema.ts';
@@ -97,7 +97,7 @@ function parseSpan({
 }: {
   readonly from?: string;
   readonly to?: string;
-}): Result<TraceSpan, ApiError> | undefined {
+}): Result<TraceTimeRange, ApiError> | undefined {
   if (from === undefined && to === undefined) return undefined;
   const [fromMs, untilMs] = [
     from === undefined ? 0 : parseRfc3339(from),

@@ -2,14 +2,14 @@ import { createHash } from 'node:crypto';
 import { discoverCluster, PendingNode } from '../../cluster/discovery.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
-import { Statistics } from '../../observability/statistics.ts';
+import { StatisticsCollector } from '../../observability/statistics.ts';
 import { Tracer } from '../../observability/tracer.ts';
 import type { JoinIntent } from '../../raft/bootstrap.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
-import { maxPayloadWarning } from '../../transport/counts.ts';
-import type { NatsAccess } from '../../transport/nats-access.ts';
-import type { NatsEvents } from '../../transport/nats-transport.ts';
+import { getMaxPayloadWarning } from '../../transport/counts.ts';
+import type { NatsConnectionConfig } from '../../transport/nats-access.ts';
+import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import type { NodeEvents } from '../dependencies.ts';
@@ -20,12 +20,12 @@ const CLUSTER_ID_CHARS = 24;
 export interface PeeringOptions {
   /** The cluster name, under which the nodes exchange messages. */
   readonly cluster: string;
-  readonly access: NatsAccess;
+  readonly access: NatsConnectionConfig;
   readonly secret: string | null;
   /** The nodes that bootstrap the cluster together. Used only if the data directory is empty. */
   readonly peers: readonly NodeId[];
   readonly wants: JoinIntent;
-  readonly events: NatsEvents;
+  readonly events: NatsConnectionEvents;
 }
 
 interface BootstrapOrJoinOptions {
@@ -71,7 +71,7 @@ export function bootstrapOrJoin({ opened, peering, events, connect, start }: Boo
     describeWait: () => describeDiscoveryWait(peering, awaited, transport),
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
-    statistics: (window) => new Statistics(projection.entities).read(window, clock.nowMs()),
+    statistics: (window) => new StatisticsCollector(projection.entities).read(window, clock.nowMs()),
     tracer: new Tracer(directory.identity.nodeId, clock),
     planner: schedulePlanner,
     failed: (error) => events.failed('storage', error),
@@ -92,7 +92,7 @@ function describeDiscoveryWait(
   transport: Transport,
 ): string {
   const transportProblem = transport.connectionProblem();
-  const payloadProblem = maxPayloadWarning(transport.counts());
+  const payloadProblem = getMaxPayloadWarning(transport.counts());
   if (wants === 'found' && payloadProblem !== null)
     return `cluster ${cluster} cannot be bootstrapped: ${payloadProblem}`;
   const description =

@@ -4,7 +4,7 @@ import { toActorClock } from '../../clock.ts';
 import { PendingNode } from '../../cluster/discovery.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
-import { Statistics } from '../../observability/statistics.ts';
+import { StatisticsCollector } from '../../observability/statistics.ts';
 import { Tracer } from '../../observability/tracer.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
@@ -13,7 +13,7 @@ import { StateFetcher } from '../../recovery/state-transfer.ts';
 import { parseRpcMessage } from '../../rpc/messages.ts';
 import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
-import { lastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
+import { readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
 import { finishSnapshotInstall, writeInstallMarker } from '../../store/snapshots/snapshot-install.ts';
 import { INITIAL_STATE_META } from '../../store/state/projection.ts';
@@ -52,7 +52,7 @@ export function readOtherMembers(directory: DataDirectory): KnownMembers | null 
   try {
     const log = openLogStore(directory, { verifyFrom: 1 });
     try {
-      const configuration = lastIncludedAt(log, log.lastIndex)?.configuration ?? { members: [] };
+      const configuration = readLastIncludedAt(log, log.lastIndex)?.configuration ?? { members: [] };
       const others = allMemberIds(configuration).filter((one) => one !== memberId(nodeId, instance));
       return others.length === 0 ? null : { others, fromIndex: log.base.index };
     } finally {
@@ -64,7 +64,7 @@ export function readOtherMembers(directory: DataDirectory): KnownMembers | null 
   }
 }
 
-export async function fetchStateFirst(
+export async function fetchStateBeforeStart(
   options: FetchStateOptions,
   { others, fromIndex }: KnownMembers,
 ): Promise<SchedulerNode> {
@@ -112,7 +112,7 @@ export async function fetchStateFirst(
       `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatTransportProblem(transport)}`,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
-    statistics: (window) => new Statistics(EMPTY_ENTITIES).read(window, clock.nowMs()),
+    statistics: (window) => new StatisticsCollector(EMPTY_ENTITIES).read(window, clock.nowMs()),
     tracer,
     planner: schedulePlanner,
     failed: (error) => events.failed('storage', error),

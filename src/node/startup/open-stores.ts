@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { type Clock, systemClock, type Timer } from '../../clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, IndexedConfiguration } from '../../raft/types.ts';
-import { rebuildStateIn } from '../../recovery/rebuild-state.ts';
+import { rebuildStateInOpenDirectory } from '../../recovery/rebuild-state.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { isCorruptionError, type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
@@ -73,7 +73,7 @@ async function openState(options: OpenStoresOptions, directory: DataDirectory, c
     if (!isCorruptionError(error)) throw error;
     options.events.stateRepair(error);
     // If the rebuild fails too, the original error is the more informative one.
-    await rebuildStateIn(directory).catch(() => {
+    await rebuildStateInOpenDirectory(directory).catch(() => {
       throw error;
     });
     const projection = await openProjection({ directory: directory.path, clock });
@@ -129,7 +129,7 @@ function checkLogMatchesState(log: LogStore, projection: Projection, dataDirecto
  * understate this if the `identity` file was restored from a backup.
  */
 function checkFeatureLevel(log: LogStore, directory: DataDirectory): void {
-  const latest = configurationsOf(log).at(-1)?.configuration;
+  const latest = readRaftConfigurations(log).at(-1)?.configuration;
   if (latest === undefined) return;
   const level = featureLevelOf(latest);
   if (level > ENTRY_VERSION)
@@ -140,7 +140,7 @@ function checkFeatureLevel(log: LogStore, directory: DataDirectory): void {
 }
 
 /** Returns the configurations in the log, oldest first. The first is the one in effect at the start of the log. */
-export function configurationsOf(log: LogStore): readonly IndexedConfiguration[] {
+export function readRaftConfigurations(log: LogStore): readonly IndexedConfiguration[] {
   const configurations: IndexedConfiguration[] = [];
   let entry = log.lastOfKind('configuration', log.lastIndex);
   while (entry !== undefined) {
@@ -155,7 +155,7 @@ export function configurationsOf(log: LogStore): readonly IndexedConfiguration[]
  * Whether a node has never belonged to a cluster. The term is checked too, because a node can vote before it has
  * entries.
  */
-export const isLogPristine = ({ lastIndex, base, hardState }: LogStore): boolean =>
+export const isLogUninitialized = ({ lastIndex, base, hardState }: LogStore): boolean =>
   lastIndex === 0 && base.index === 0 && hardState.term === 0;
 
 /**

@@ -2,11 +2,11 @@ import { existsSync, statSync } from 'node:fs';
 import { systemClock } from '../../clock.ts';
 import { createCallbackProxy, type ProxyOptions } from '../../delivery/http/callback-proxy.ts';
 import { scaleSenderLimits } from '../../delivery/http/limits.ts';
-import { Receivers } from '../../delivery/http/receivers.ts';
-import type { Secrets } from '../../delivery/http/secrets.ts';
+import { ReceiverRegistry } from '../../delivery/http/receivers.ts';
+import type { SecretStore } from '../../delivery/http/secrets.ts';
 import { createSender } from '../../delivery/http/sender.ts';
 import type { SsrfGuard } from '../../delivery/http/ssrf-guard.ts';
-import { BASE_IN_FLIGHT } from '../../delivery/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { createOnlineBackup } from '../../recovery/online-backup.ts';
 import { createStateRepairer } from '../../recovery/repair-workspace.ts';
@@ -20,39 +20,39 @@ import { snapshotPath } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { NotificationFormat } from '../../tasks/fields/choices.ts';
-import type { NatsAccess, NatsCredential } from '../../transport/nats-access.ts';
-import type { NatsEvents } from '../../transport/nats-transport.ts';
+import type { NatsConnectionConfig, NatsCredential } from '../../transport/nats-access.ts';
+import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import { noopTransport, type Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import { HOUSEKEEPING_INITIAL_DELAY_MS, STOP_TIMEOUT_MS } from '../limits.ts';
 import { Node } from '../node.ts';
 import { watchSystemTzdata } from '../system-tzdata.ts';
 import { bootstrapOrJoin, type PeeringOptions } from './bootstrap-or-join.ts';
-import { fetchStateFirst, readOtherMembers } from './fetch-state-first.ts';
+import { fetchStateBeforeStart, readOtherMembers } from './fetch-state-first.ts';
 import {
   bootstrapSingleNode,
-  configurationsOf,
-  isLogPristine,
+  isLogUninitialized,
   type OpenedStores,
   type OpenStoresOptions,
   openStores,
   RAFT_GROUP_ID,
+  readRaftConfigurations,
   startLogMaintenance,
 } from './open-stores.ts';
 
 export { qualifyReceiverName } from '../../tasks/receiver.ts';
-export type { NatsAccess, NatsCredential, NatsEvents, PeeringOptions };
-export { Receivers };
+export type { NatsConnectionConfig, NatsConnectionEvents, NatsCredential, PeeringOptions };
+export { ReceiverRegistry };
 
 export interface StartNodeOptions extends OpenStoresOptions {
   readonly nodeId: string;
   readonly guard: SsrfGuard;
   readonly userAgent: string;
   /** The secrets that tasks may reference. */
-  readonly secrets?: Secrets;
+  readonly secrets?: SecretStore;
   readonly httpUrl: () => string | null;
   /** The receivers that connect to this node. */
-  readonly receivers?: Receivers;
+  readonly receivers?: ReceiverRegistry;
   /** The proxy for callbacks. Null if they are sent directly. */
   readonly proxy?: ProxyOptions | null;
   /** How this node connects to its peers. Null for a standalone node. */
@@ -63,7 +63,7 @@ export interface StartNodeOptions extends OpenStoresOptions {
   readonly lookAheadMs?: number;
   /** The timestamp to send to targets, if it should differ from cluster time. */
   readonly timestampMs?: () => number;
-  /** This node's limit of requests in flight. Absent: BASE_IN_FLIGHT. */
+  /** This node's limit of requests in flight. Absent: FALLBACK_MAX_IN_FLIGHT. */
   readonly maxInFlight?: number;
   /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
@@ -112,7 +112,7 @@ async function startWithoutState(
   const connect = async (): Promise<Transport> =>
     (await loadNatsConnector(peering, { directory, clock }))(() => directory.identity.clusterId);
   const restart = (): Promise<SchedulerNode> => startNode(restartOptions);
-  return fetchStateFirst({ directory, clock, events, why: error, connect, restart }, members);
+  return fetchStateBeforeStart({ directory, clock, events, why: error, connect, restart }, members);
 }
 
 async function startWithStores(options: StartNodeOptions, opened: OpenedStores): Promise<SchedulerNode> {
@@ -122,7 +122,7 @@ async function startWithStores(options: StartNodeOptions, opened: OpenedStores):
   try {
     const connect = peering === null ? null : await loadNatsConnector(peering, opened);
     const isSingleNode = peering === null || (peering.peers.length === 0 && peering.wants === 'found');
-    if (isLogPristine(log)) {
+    if (isLogUninitialized(log)) {
       if (peering !== null && connect !== null && !isSingleNode)
         return bootstrapOrJoin({ opened, peering, events, connect, start });
       bootstrapSingleNode(opened, featureLevel);
@@ -176,7 +176,7 @@ async function loadNatsConnector(
 function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, transport: Transport): SchedulerNode {
   const { directory, log, projection, clock } = opened;
   const { events, guard, userAgent, secrets, httpUrl, peering, receivers, proxy = null } = options;
-  const { maxInFlight = BASE_IN_FLIGHT } = options;
+  const { maxInFlight = FALLBACK_MAX_IN_FLIGHT } = options;
   const { path, identity } = directory;
   const { state } = groupPaths(path, RAFT_GROUP_ID);
   const sender = createSender({
@@ -200,7 +200,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
   const node = new Node({
     identity,
-    configurations: configurationsOf(log),
+    configurations: readRaftConfigurations(log),
     wants: peering?.wants ?? 'found',
     featureLevel: options.featureLevel ?? ENTRY_VERSION,
     lookAheadMs: options.lookAheadMs ?? 0,

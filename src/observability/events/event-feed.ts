@@ -3,8 +3,8 @@ import { termAt } from '../../raft/raft-log.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
-import { FEED_INTERVAL_MS, FEED_TIME_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
-import { type EventIdProblem, type EventPosition, parseEventId } from './feed-event.ts';
+import { FEED_PUBLISH_INTERVAL_MS, FEED_TIME_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
+import { type EventIdErrorCode, type EventPosition, parseEventId } from './feed-event.ts';
 import {
   EntryEventCache,
   type EntryEventCacheOptions,
@@ -17,7 +17,7 @@ import {
  * Publishes the events of applied entries to subscribers. Followers and the leader publish the same events. The feed
  * stores only a log position per subscriber, so a slow subscriber costs no memory (invariant I10); if compaction passes
  * that position, the subscriber gets a gap. The feed is nearly free without subscribers, and otherwise uses at most
- * FEED_TIME_SLICE_MS of every FEED_INTERVAL_MS.
+ * FEED_TIME_SLICE_MS of every FEED_PUBLISH_INTERVAL_MS.
  */
 interface EventFeedOptions extends EntryEventCacheOptions {
   readonly clock: Clock;
@@ -25,7 +25,7 @@ interface EventFeedOptions extends EntryEventCacheOptions {
   readonly appliedIndex: () => LogIndex;
 }
 
-export type SubscribeRefusal = EventIdProblem | 'too_many_subscribers' | 'starting' | 'stopping';
+export type SubscribeRefusal = EventIdErrorCode | 'too_many_subscribers' | 'starting' | 'stopping';
 
 /** Where a subscription starts: after the event with this id, at the oldest retained event, or now. */
 export type EventStartPosition = { readonly id: string } | 'oldest' | 'now';
@@ -118,7 +118,7 @@ export class AppliedEventFeed implements EventFeed {
 
   #schedulePublish(): void {
     if (this.#timer !== null || this.#stopped) return;
-    this.#timer = this.#options.clock.setTimer(FEED_INTERVAL_MS, () => {
+    this.#timer = this.#options.clock.setTimer(FEED_PUBLISH_INTERVAL_MS, () => {
       this.#timer = null;
       this.#publish();
     });

@@ -372,7 +372,7 @@ export interface EventPosition {
   readonly event: number | null;
 }
 
-export type EventIdProblem = 'malformed' | 'foreign';
+export type EventIdErrorCode = 'malformed' | 'foreign';
 
 /** This prefix length is enough to distinguish the event ids of two clusters. */
 const CLUSTER_PREFIX_CHARS = 8;
@@ -387,7 +387,7 @@ export function formatEventId(clusterId: ClusterId, { term, index, event }: Even
   return event === null ? entry : `${entry}-${event.toString(36)}`;
 }
 
-export function parseEventId(clusterId: ClusterId, text: string): Result<EventPosition, EventIdProblem> {
+export function parseEventId(clusterId: ClusterId, text: string): Result<EventPosition, EventIdErrorCode> {
   const [, cluster, ...numbers] = EVENT_ID.exec(text) ?? [];
   const [term, index, event] = numbers.map((digits) =>
     digits === undefined ? undefined : Number.parseInt(digits, 36),

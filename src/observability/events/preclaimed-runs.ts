@@ -5,7 +5,7 @@ import type { FeedEvent } from './feed-event.ts';
  * Buffers the claim events of preclaimed runs for one subscriber, and releases each at its due time. If a claim is
  * withdrawn before then, the subscriber never sees it.
  */
-export class PreclaimedRuns {
+export class PreclaimEventBuffer {
   readonly #claims = new Map<string, FeedEvent>();
 
   get isEmpty(): boolean {

@@ -6,14 +6,14 @@ import type { Projection } from '../../store/state/projection.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
 import {
   FEED_BATCH_EVENTS_MAX,
-  FEED_READ_BYTES,
-  FEED_RECENT_CHARS_MAX,
-  FEED_RECENT_ENTRIES_MAX,
-  FEED_RECENT_EVENTS_MAX,
+  FEED_CACHE_CHARS_MAX,
+  FEED_CACHE_ENTRIES_MAX,
+  FEED_CACHE_EVENTS_MAX,
+  FEED_LOG_READ_BYTES,
   FEED_SCAN_MAX,
 } from '../limits.ts';
 import { decodeFeedEntry, type EventPosition, type FeedEvent, formatEventId, toFeedEvents } from './feed-event.ts';
-import { PreclaimedRuns } from './preclaimed-runs.ts';
+import { PreclaimEventBuffer } from './preclaimed-runs.ts';
 
 /** A consumer of the event feed. It must accept every batch, and applies backpressure by pausing its subscription. */
 export interface EventSubscriber {
@@ -62,7 +62,7 @@ interface SubscriptionOptions {
 export class Subscription implements EventSubscription {
   readonly #options: SubscriptionOptions;
   readonly #readAhead: ReadAhead = { entries: [], at: null };
-  readonly #preclaimed = new PreclaimedRuns();
+  readonly #preclaimed = new PreclaimEventBuffer();
   #position: EventPosition;
   /** The start position comes from the client. It can be verified against this log only once its entry is applied. */
   #isUnverified = true;
@@ -248,9 +248,9 @@ export class EntryEventCache {
 
   get #isFull(): boolean {
     return (
-      this.#recentEvents > FEED_RECENT_EVENTS_MAX ||
-      this.#recent.size > FEED_RECENT_ENTRIES_MAX ||
-      this.#recentChars > FEED_RECENT_CHARS_MAX
+      this.#recentEvents > FEED_CACHE_EVENTS_MAX ||
+      this.#recent.size > FEED_CACHE_ENTRIES_MAX ||
+      this.#recentChars > FEED_CACHE_CHARS_MAX
     );
   }
 
@@ -295,7 +295,7 @@ export class EntryEventCache {
     const offset = index - (readAhead.entries[0]?.index ?? index);
     const buffered = readAhead.entries[offset];
     if (buffered?.index === index) return buffered;
-    readAhead.entries = this.#options.log.read(index, FEED_READ_BYTES);
+    readAhead.entries = this.#options.log.read(index, FEED_LOG_READ_BYTES);
     return readAhead.entries[0];
   }
 }

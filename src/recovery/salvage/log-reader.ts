@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import type { Entry, EntryKind, LogIndex, Term } from '../../raft/types.ts';
 import { parseChecksum } from '../../store/checksummed-json.ts';
-import { hasBothSlots, readGuard } from '../../store/log/guard-file.ts';
-import { decodeLogBase, EMPTY_LOG_CHECKSUM, entryChecksum } from '../../store/log/log-rows.ts';
+import { areBothSlotsIntact, readGuard } from '../../store/log/guard-file.ts';
+import { computeEntryChecksum, decodeLogBase, EMPTY_LOG_CHECKSUM } from '../../store/log/log-rows.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
 import type { GroupPaths } from '../../store/store-layout.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
@@ -61,7 +61,8 @@ export function openSalvagedLog(paths: GroupPaths): SalvagedLog {
       }),
     // After a power failure, the guard file may be a second old. An entry beyond a lost page then shows that more was
     // written.
-    isKnownEnd: (index) => unconfirmedIndex <= index && (hasBothSlots(paths.guard) || areFilesIntact(paths, pages)),
+    isKnownEnd: (index) =>
+      unconfirmedIndex <= index && (areBothSlotsIntact(paths.guard) || areFilesIntact(paths, pages)),
     close: pages.close,
   };
 }
@@ -210,15 +211,15 @@ function verifyEntry(index: LogIndex, links: readonly number[], term: Term, rows
   for (const row of rows.at(index)) {
     if (newest === undefined || row.entry.term > newest.entry.term) newest = row;
     if (row.entry.term < term) continue;
-    if (links.some((link) => entryChecksum(link, row.entry) === row.checksum))
+    if (links.some((link) => computeEntryChecksum(link, row.entry) === row.checksum))
       return { intact: row, newest, isIndexConfirmed: true };
   }
   if (newest === undefined) return { newest, isIndexConfirmed: false };
   const { entry, checksum } = newest;
   const isConfirmed = (one: number): boolean =>
     rows.known(index) === one ||
-    [...rows.at(index + 1)].some((next) => entryChecksum(one, next.entry) === next.checksum);
-  const confirmed = links.map((link) => entryChecksum(link, entry)).find(isConfirmed);
+    [...rows.at(index + 1)].some((next) => computeEntryChecksum(one, next.entry) === next.checksum);
+  const confirmed = links.map((link) => computeEntryChecksum(link, entry)).find(isConfirmed);
   if (confirmed !== undefined) return { intact: { entry, checksum: confirmed }, newest, isIndexConfirmed: true };
   return { newest, isIndexConfirmed: isConfirmed(checksum) };
 }

@@ -2,15 +2,21 @@ import { isDeepStrictEqual } from 'node:util';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import type { Schedule } from '../../schedule/types.ts';
-import { draftOf, qualifyCalendarNames } from '../../tasks/decide.ts';
+import { definitionToDraft, qualifyCalendarNames } from '../../tasks/decide.ts';
 import { decodeEntry } from '../../tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
-import { restrictionsOfSchedule } from '../../tasks/fields/stored-fields.ts';
+import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { DEFAULT_RETRY } from '../../tasks/limits.ts';
-import { continueSchedule } from '../../tasks/same-schedule.ts';
-import { CALLBACK_METHODS, type Callback, parseTaskId, type TaskDefinition, timeOfTaskId } from '../../tasks/task.ts';
+import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { carryOverScheduleState } from '../../tasks/same-schedule.ts';
+import {
+  CALLBACK_METHODS,
+  type Callback,
+  extractTaskIdTimeMs,
+  parseTaskId,
+  type TaskDefinition,
+} from '../../tasks/task.ts';
 
 /**
  * A task creation salvaged from a corrupt log entry. Any of its strings may be wrong, but it can be stored and
@@ -29,7 +35,7 @@ interface SalvagedCreation {
  * does not lose the others. The delimiters cannot occur inside a decision, because quotation marks in strings are
  * escaped.
  */
-export function salvageCreations(text: string): readonly SalvagedCreation[] {
+export function salvageTaskCreations(text: string): readonly SalvagedCreation[] {
   const written = Number(/^\{"v":(\d+),/.exec(text)?.[1] ?? ENTRY_VERSION);
   const v = Math.min(written, ENTRY_VERSION);
   const pairs = text.replace(/^.*?"pairs":\[/s, '').split(/,(?=\{"(?:created|claimed|succeeded|requires)":)/);
@@ -52,7 +58,7 @@ function salvageCreation(event: { readonly type: string }): readonly SalvagedCre
   const repaired = repairDefinition(definition, taskId);
   if (repaired === null) return [];
   const { schedule } = repaired.definition;
-  const nextAtMs = nextFireMs(schedule, timeOfTaskId(taskId)) ?? nextFireMs(schedule, 0);
+  const nextAtMs = nextFireMs(schedule, extractTaskIdTimeMs(taskId)) ?? nextFireMs(schedule, 0);
   if (nextAtMs === null) return [];
   return [
     { created: { type: 'TaskCreated', taskId, definition: repaired.definition, nextAtMs }, wrong: repaired.wrong },
@@ -62,7 +68,8 @@ function salvageCreation(event: { readonly type: string }): readonly SalvagedCre
 type Validator = (value: unknown) => boolean;
 const isText: Validator = (value) => typeof value === 'string';
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
-const isUrl: Validator = (value) => typeof value === 'string' && /^(?:https?|xcron):$/.test(URL.parse(value)?.protocol ?? '');
+const isUrl: Validator = (value) =>
+  typeof value === 'string' && /^(?:https?|xcron):$/.test(URL.parse(value)?.protocol ?? '');
 const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 
@@ -79,7 +86,7 @@ const REQUIRED_FIELDS: Readonly<Record<string, readonly [isRight: Validator, usu
   tags: [(value: unknown) => Array.isArray(value) && value.every(isText), []],
   retry: [
     (value: unknown) => ['attempts', 'backoffMs', 'backoffMaxMs'].every((field) => isCount(fieldsOf(value)[field])),
-    DEFAULT_RETRY,
+    DEFAULT_RETRY_POLICY,
   ],
   ...Object.fromEntries(
     TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored, defaultValue }]) =>
@@ -133,13 +140,13 @@ function repairCallback({ url, method, headers, body, isText: isPlain }: Callbac
  * or null if the text no longer parses.
  */
 function repairSchedule(definition: TaskDefinition, seed: string, wrong: string[]): Schedule | null {
-  const { schedule, timezone, dst } = draftOf(definition);
-  const within = qualifyCalendarNames(restrictionsOfSchedule(definition.schedule) ?? {}, definition);
+  const { schedule, timezone, dst } = definitionToDraft(definition);
+  const within = qualifyCalendarNames(extractScheduleRestrictions(definition.schedule) ?? {}, definition);
   const parsed = parseSchedule(schedule, { timezone, dst, nowMs: 0, seed, within });
   if (!parsed.ok) return null;
   const { schedule: written } = definition;
   // An interval schedule is anchored at the creation of its task.
-  const read = continueSchedule(written, parsed.value);
+  const read = carryOverScheduleState(written, parsed.value);
   if (isDeepStrictEqual(JSON.parse(JSON.stringify(read)), written)) return written;
   wrong.push('schedule');
   return parsed.value;

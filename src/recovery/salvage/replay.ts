@@ -5,25 +5,25 @@ import { findKeyOwner } from '../../replication/task-by-key.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
 import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
-import { applyEntry, type EntryContent, entityRefsOf, type LogDecision } from '../../tasks/entry.ts';
+import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
 import { applyTaskCommand } from '../../tasks/evolve.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
-import { namespacedKeyOf } from '../../tasks/namespaced-key.ts';
+import { getNamespacedKey } from '../../tasks/namespaced-key.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../tasks/task.ts';
 import { assignTaskKey } from '../../tasks/task-key.ts';
 import type { SalvagedEntry } from './log-reader.ts';
-import { salvageCreations } from './partial-tasks.ts';
+import { salvageTaskCreations } from './partial-tasks.ts';
 import type { IncompleteTask, SalvagedState, SalvagedTask } from './state-reader.ts';
 
-export interface NamedTask {
+export interface TaskIdAndName {
   readonly taskId: TaskId;
   readonly name: string | null;
 }
 
-export interface SuspectTask extends NamedTask {
+export interface SuspectTask extends TaskIdAndName {
   /**
    * `change`: a lost entry may have changed or deleted the task. `creation`: the entry that created the task is
    * corrupt, so any of its strings may be wrong, even its id.
@@ -47,7 +47,7 @@ export interface SalvageResult {
   /** Lost entries whose changes are not in any copy of the state either. Their content is unknown. */
   readonly lostEntries: readonly EntryRange[];
   /** Tasks that are known to have existed but could not be salvaged. */
-  readonly missing: readonly NamedTask[];
+  readonly missing: readonly TaskIdAndName[];
   /** An upper bound on the number of missing tasks, including those that left no trace. Null if unknown. */
   readonly missingAtMost: number | null;
   /** Tasks that were salvaged but paused, because they may be wrong. */
@@ -89,9 +89,9 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
   let brokenCount: number | null = 0;
   let hasSettings = false;
   const removed = new Set<TaskId>();
-  const mentioned = new Map<TaskId, NamedTask>();
+  const mentioned = new Map<TaskId, TaskIdAndName>();
   const doubtful = new Map<TaskId, Suspicion>();
-  const recordMention = (task: NamedTask): void => {
+  const recordMention = (task: TaskIdAndName): void => {
     if (task.name !== null || !mentioned.has(task.taskId)) mentioned.set(task.taskId, task);
   };
   const markSuspect = (taskId: TaskId): void => {
@@ -136,7 +136,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
   }
 
   async function load(content: EntryContent): Promise<void> {
-    const needs = entityRefsOf(content);
+    const needs = collectEntityRefs(content);
     while (projection.findMissing(needs).length > 0) await projection.load(projection.findMissing(needs));
   }
 
@@ -180,7 +180,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
 
   /** Salvages the readable creations of a corrupt entry. The rest of the entry only shows which tasks it affected. */
   async function applyCorrupt(text: string): Promise<void> {
-    for (const { created, wrong } of salvageCreations(text)) await create(created, { doubt: 'creation', wrong });
+    for (const { created, wrong } of salvageTaskCreations(text)) await create(created, { doubt: 'creation', wrong });
     await advance();
     const isCommand = COMMAND_EVENT_PATTERN.test(text);
     for (const taskId of findTaskIds(text)) {
@@ -240,7 +240,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
    */
   async function reassignKeys(): Promise<void> {
     for await (const task of iterateTasks()) {
-      const key = namespacedKeyOf(task.definition);
+      const key = getNamespacedKey(task.definition);
       if (key === null) continue;
       const owner = (await findKeyOwner(projection, key))?.task ?? task;
       const [older, newer] = isLaterTaskId(owner.taskId, task.taskId) ? [task, owner] : [owner, task];
@@ -322,7 +322,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     },
     async finish() {
       if (!isExact) await reassignKeys();
-      const missing: NamedTask[] = [];
+      const missing: TaskIdAndName[] = [];
       for (const task of mentioned.values())
         if (!removed.has(task.taskId) && (await projection.readTask(task.taskId)) === undefined) missing.push(task);
       let recoveredCount = 0;

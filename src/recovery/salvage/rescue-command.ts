@@ -14,7 +14,7 @@ import {
   UNFINISHED_BACKUP_SUFFIX,
 } from '../../store/repair/backup-file.ts';
 import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
-import { NewerDataError, STORE_FORMAT } from '../../store/store-format.ts';
+import { NewerDataError, STORE_FORMAT_VERSION } from '../../store/store-format.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import { withTempDir } from '../../store/temp-dir.ts';
 import { EMPTY_SALVAGED_LOG, openSalvagedLog, type SalvagedEntry, type SalvagedLog } from './log-reader.ts';
@@ -244,5 +244,5 @@ function readOrigin(dataDirectory: string): Pick<BackupRecord, 'format' | 'clust
     if (error instanceof NewerDataError) throw error;
   }
   // The tasks can be salvaged without the identity. Assume the newest format, which they may use.
-  return { format: STORE_FORMAT, clusterId: UNKNOWN as ClusterId, nodeId: UNKNOWN as NodeId };
+  return { format: STORE_FORMAT_VERSION, clusterId: UNKNOWN as ClusterId, nodeId: UNKNOWN as NodeId };
 }

@@ -2,8 +2,13 @@ import { existsSync } from 'node:fs';
 import type { Configuration, Entry } from '../../raft/types.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { readGuard } from '../../store/log/guard-file.ts';
-import { finishReplacement, hasOtherVoters, rewriteLog, type StateEnd } from '../../store/log/log-recovery.ts';
-import { baseAfterSnapshot, EMPTY_LOG_BASE, type StoredLogBase } from '../../store/log/log-rows.ts';
+import {
+  type AppliedPosition,
+  finishLogReplacement,
+  hasOtherVoters,
+  rewriteLog,
+} from '../../store/log/log-recovery.ts';
+import { EMPTY_LOG_BASE, type StoredLogBase, snapshotToLogBase } from '../../store/log/log-rows.ts';
 import { copyCorruptFiles } from '../../store/repair/store-truncate.ts';
 import { type GroupPaths, groupPaths } from '../../store/store-layout.ts';
 import { openSalvagedLog } from './log-reader.ts';
@@ -16,7 +21,7 @@ import { openSalvagedLog } from './log-reader.ts';
  * The new log starts after the state. Returns the directory with copies of the corrupt files. If anything is missing,
  * returns null and changes nothing, because only an operator may accept data loss.
  */
-export function salvageLog({ path, identity }: DataDirectory, state: StateEnd, nowMs: number): string | null {
+export function salvageLog({ path, identity }: DataDirectory, state: AppliedPosition, nowMs: number): string | null {
   const paths = groupPaths(path);
   const { instance } = identity;
   const guard = readGuard(paths.guard);
@@ -33,14 +38,14 @@ export function salvageLog({ path, identity }: DataDirectory, state: StateEnd, n
   const hardState = end.term > guardTerm ? { term: end.term, votedFor: null } : { term: guardTerm, votedFor };
   const corruptFilesDir = copyCorruptFiles(paths, nowMs);
   rewriteLog(paths, { instance, hardState, base, throughIndex: end.index, entries, lostTail: () => isMember });
-  finishReplacement(paths);
+  finishLogReplacement(paths);
   return corruptFilesDir;
 }
 
 /** Returns the base of the new log, or null if the state does not record its last entry. */
-function baseOf({ appliedIndex, lastIncluded }: StateEnd): StoredLogBase | null {
+function baseOf({ appliedIndex, lastIncluded }: AppliedPosition): StoredLogBase | null {
   if (appliedIndex === 0) return EMPTY_LOG_BASE;
-  return lastIncluded?.index === appliedIndex ? baseAfterSnapshot(lastIncluded) : null;
+  return lastIncluded?.index === appliedIndex ? snapshotToLogBase(lastIncluded) : null;
 }
 
 /** Returns the entries after `index`, or null if any of them is corrupt or missing. */

@@ -4,7 +4,7 @@ import { type Clock, systemClock } from '../../clock.ts';
 import { REPLAY_READ_BYTES } from '../../replication/limits.ts';
 import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
-import { createSalvageReplay, type NamedTask, type SalvageResult } from './replay.ts';
+import { createSalvageReplay, type SalvageResult, type TaskIdAndName } from './replay.ts';
 import { openSalvagedState, type SalvagedState } from './state-reader.ts';
 
 /**
@@ -74,12 +74,14 @@ async function overlayCopies(
 }
 
 function describeLosses({ missing, missingAtMost, doubtful }: SalvageResult): readonly string[] {
-  const formatTask = ({ taskId, name }: NamedTask): string =>
+  const formatTask = ({ taskId, name }: TaskIdAndName): string =>
     name === null ? taskId : `${taskId} ${JSON.stringify(name)}`;
   const more = missingAtMost === null ? null : missingAtMost - missing.length;
   return [
     ...missing.map(formatTask),
     ...doubtful.map((task) => `${formatTask(task)} (an older version is left, and paused)`),
-    ...(more === 0 ? [] : [more === null ? 'possibly more unidentified tasks' : `up to ${more} more unidentified tasks`]),
+    ...(more === 0
+      ? []
+      : [more === null ? 'possibly more unidentified tasks' : `up to ${more} more unidentified tasks`]),
   ];
 }

@@ -4,10 +4,17 @@ import type { LogIndex } from '../../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson } from '../../store/checksummed-json.ts';
 import { type LastIncluded, parseLastIncluded } from '../../store/log/log-store.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
-import { formatHash, type RowKind, rowHash, sumHashes } from '../../store/state/entity-hash.ts';
+import { formatHash, hashRow, type RowKind, sumHashes } from '../../store/state/entity-hash.ts';
 import { FLUSH_TIME_BUDGET_MS } from '../../store/state/projection-limits.ts';
-import { decodeExecution, decodeKey, decodeMeta, decodeTask, encodeMeta, runKey } from '../../store/state/rows.ts';
-import { newerFormatError, STORE_FORMAT } from '../../store/store-format.ts';
+import {
+  decodeExecution,
+  decodeIdempotencyRecord,
+  decodeMeta,
+  decodeTask,
+  encodeMeta,
+  formatRunKey,
+} from '../../store/state/rows.ts';
+import { newerFormatError, STORE_FORMAT_VERSION } from '../../store/store-format.ts';
 import type { IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
@@ -86,10 +93,11 @@ export async function openSalvagedState(file: string, tempFile: string): Promise
       return null;
     }
     const format = parseChecksummedJson(metaValues.get(BACKUP_RECORD) ?? '')?.format;
-    if (isNonNegativeInteger(format) && format > STORE_FORMAT) throw newerFormatError(file, format, STORE_FORMAT);
+    if (isNonNegativeInteger(format) && format > STORE_FORMAT_VERSION)
+      throw newerFormatError(file, format, STORE_FORMAT_VERSION);
     const meta = metaValues.get('state') ?? '';
     const isSumOf = (rows: bigint): boolean =>
-      formatHash(sumHashes(rows, rowHash('meta', '', meta))) === metaValues.get('state_hash');
+      formatHash(sumHashes(rows, hashRow('meta', '', meta))) === metaValues.get('state_hash');
     return {
       ...readPosition(metaValues),
       isIntact: isSumOf(sum),
@@ -168,8 +176,8 @@ async function collectRows(pages: SqlitePages, database: Database.Database): Pro
         continue;
       }
       const run = kind === 'execution' && typeof second === 'bigint' ? Number(second) : 0;
-      const key = kind === 'execution' ? runKey(String(id) as TaskId, run) : String(id);
-      const hash = rowHash(kind, key, document);
+      const key = kind === 'execution' ? formatRunKey(String(id) as TaskId, run) : String(id);
+      const hash = hashRow(kind, key, document);
       if (stored === hash) sum = sumHashes(sum, put({ kind, id, run, hash, document }));
       else corruptSum = sumHashes(corruptSum, stored);
     }
@@ -297,7 +305,7 @@ function createReaders(database: Database.Database): StateReaders {
       }
     },
     *keys() {
-      for (const [key, document] of keys.iterate()) yield decodeKey(key, document);
+      for (const [key, document] of keys.iterate()) yield decodeIdempotencyRecord(key, document);
     },
     has: (taskId) => one.get(BigInt(taskId)) !== undefined,
   };

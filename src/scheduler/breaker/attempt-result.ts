@@ -1,5 +1,5 @@
 import type { TaskEvent } from '../../tasks/event.ts';
-import { failureKindOf } from '../../tasks/outage.ts';
+import { classifyTargetFailure } from '../../tasks/outage.ts';
 import type { AttemptResult } from './target-health.ts';
 
 const SUCCESS: AttemptResult = { kind: 'success', reason: '' };
@@ -8,7 +8,7 @@ const SUCCESS: AttemptResult = { kind: 'success', reason: '' };
  * Classifies an event for target health tracking. Returns null if the event ends no request, or the request was never
  * sent.
  */
-export function attemptResultOf(event: TaskEvent): AttemptResult | null {
+export function classifyAttemptEvent(event: TaskEvent): AttemptResult | null {
   switch (event.type) {
     case 'ExecutionSucceeded':
       return SUCCESS;
@@ -18,7 +18,7 @@ export function attemptResultOf(event: TaskEvent): AttemptResult | null {
     case 'ExecutionFailed':
     case 'ExecutionDoubted': {
       const failure = { status: null, ...event };
-      const kind = failureKindOf(failure) ?? (failure.status === null ? null : 'response');
+      const kind = classifyTargetFailure(failure) ?? (failure.status === null ? null : 'response');
       return kind === null ? null : { kind, reason: String(failure.status ?? failure.error) };
     }
     default:

@@ -1,4 +1,4 @@
-import { isReceiverUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
+import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/receiver.ts';
 import {
   FLAP_WINDOW_MS,
   PROBE_INTERVAL_MAX_MS,
@@ -8,7 +8,7 @@ import {
   TRIAL_INTERVAL_MAX_MS,
   TRIAL_INTERVAL_MIN_MS,
 } from '../limits.ts';
-import { createGate, type Gate } from '../queues/queue-key.ts';
+import { createQueueGate, type QueueGate } from '../queues/queue-key.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { TrackedTarget } from './tracked-target.ts';
 
@@ -29,29 +29,29 @@ export type BreakerKind =
  */
 export class CircuitBreaker extends TrackedTarget {
   readonly kind: BreakerKind;
-  readonly gate: Gate;
+  readonly gate: QueueGate;
   /** The time of the next probe. Infinity while no probe is needed. */
   probeAtMs = Number.POSITIVE_INFINITY;
   probedAtMs = 0;
   isProbing = false;
-  readonly #wake: (gate: Gate) => void;
+  readonly #wake: (gate: QueueGate) => void;
   readonly #budget = new RetryBudget();
   #trialAtMs = Number.POSITIVE_INFINITY;
   #backoffMs = 0;
   #backoffStartedAtMs = 0;
 
-  constructor(name: string, kind: BreakerKind, wake: (gate: Gate) => void) {
+  constructor(name: string, kind: BreakerKind, wake: (gate: QueueGate) => void) {
     super(name);
     this.kind = kind;
     this.#wake = wake;
-    this.gate = createGate(
+    this.gate = createQueueGate(
       'target_down',
       (nowMs) => this.#opensAtMs(nowMs),
       (nowMs) => this.#release(nowMs),
     );
   }
 
-  get gates(): readonly Gate[] {
+  get gates(): readonly QueueGate[] {
     return [this.gate];
   }
 
@@ -60,7 +60,8 @@ export class CircuitBreaker extends TrackedTarget {
     this.markDown(reason, sinceMs);
     this.failedAtMs = nowMs;
     if (!wasOpen) {
-      this.#budget.isCautious = reason !== NOT_CONNECTED && this.backAtMs > 0 && nowMs - this.backAtMs < FLAP_WINDOW_MS;
+      this.#budget.isCautious =
+        reason !== NOT_CONNECTED_REASON && this.backAtMs > 0 && nowMs - this.backAtMs < FLAP_WINDOW_MS;
       this.#backoffMs = 0;
     }
     if (this.kind.type === 'origin' && !wasOpen) {
@@ -137,7 +138,7 @@ export class CircuitBreaker extends TrackedTarget {
    * send a trial.
    */
   #scheduleTrial(nowMs: number): void {
-    const hasTrials = this.kind.type === 'origin' && this.reason !== NOT_CONNECTED && this.kind.hasTrials();
+    const hasTrials = this.kind.type === 'origin' && this.reason !== NOT_CONNECTED_REASON && this.kind.hasTrials();
     const intervalMs = clamp(Math.ceil((nowMs - this.sinceMs) / 4), TRIAL_INTERVAL_MIN_MS, TRIAL_INTERVAL_MAX_MS);
     this.#trialAtMs = hasTrials ? nowMs + intervalMs : Number.POSITIVE_INFINITY;
   }

@@ -1,7 +1,7 @@
 import { RETRIES_PER_WINDOW, RETRY_BUDGET_CREDITS_MAX, RETRY_BUDGET_WINDOW_MS } from '../limits.ts';
 
 /** A sliding-window rate limiter that admits `RETRIES_PER_WINDOW` requests in any window. */
-export class SlidingWindow {
+export class SlidingWindowLimiter {
   readonly #takenAtMs: number[] = [];
 
   nextAtMs(nowMs: number): number {
@@ -24,14 +24,14 @@ const CAUTIOUS_GROWTH_FACTOR = 1.02;
  * which the requests in flight double with each round trip.
  */
 export class RetryBudget {
-  readonly #minimum: SlidingWindow;
+  readonly #minimum: SlidingWindowLimiter;
   #credits = 0;
   #pausedUntilMs = 0;
   #earnedAtMs = Number.NEGATIVE_INFINITY;
   /** Set when the target has failed again during its recovery, possibly from the load. */
   isCautious = false;
 
-  constructor(minimum = new SlidingWindow()) {
+  constructor(minimum = new SlidingWindowLimiter()) {
     this.#minimum = minimum;
   }
 

@@ -2,8 +2,8 @@ import type { DuePosition } from '../../store/state/projection.ts';
 import { supersededAtMs } from '../../tasks/backlog-policy.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { type BacklogAlert, backlogAlertOf } from '../../tasks/notification.ts';
-import { failureKindOf } from '../../tasks/outage.ts';
+import { type BacklogAlert, getBacklogAlert } from '../../tasks/notification.ts';
+import { classifyTargetFailure } from '../../tasks/outage.ts';
 import {
   finalAttemptAtMs,
   isAwaitingRetry,
@@ -15,19 +15,19 @@ import type { Task, TaskId } from '../../tasks/task.ts';
 import {
   CLAIM_BATCH_SIZE,
   EARLY_RETRY_WINDOW_MS,
-  FAILING_TASKS_MAX,
   FLAP_WINDOW_MS,
   ROUTE_DOWN_FAILURES,
   RUN_SPECIFIC_FAILURES_MAX,
+  TRACKED_FAILING_TASKS_MAX,
 } from '../limits.ts';
 import { PositionHeap } from '../queues/position-heap.ts';
 import { NO_ENTRY, PositionStore } from '../queues/position-store.ts';
-import { type Gate, keyOfPosition, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
+import { formatPositionKey, type QueueGate, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
 import type { RunQueues } from '../queues/run-queues.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { RetryBudget } from './retry-budget.ts';
-import type { NamespaceRoute } from './route.ts';
-import type { AttemptResult, TargetHealth } from './target-health.ts';
+import type { NamespaceRouteHealth } from './route.ts';
+import type { AttemptResult, TargetHealthTracker } from './target-health.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
 /**
@@ -39,7 +39,7 @@ import type { TrackedTarget } from './tracked-target.ts';
  */
 interface RetryQueuesOptions {
   readonly queues: RunQueues;
-  readonly health: TargetHealth;
+  readonly health: TargetHealthTracker;
   readonly planner: SchedulePlanner;
 }
 
@@ -54,7 +54,7 @@ interface WakeUp {
 }
 
 /** A waiting run with a notification URL, which is called if the run waits a long time. */
-export interface WatchedRun {
+export interface NotifiableWaitingRun {
   readonly position: DuePosition;
   readonly alarm: BacklogAlert;
   readonly target: TrackedTarget;
@@ -62,7 +62,7 @@ export interface WatchedRun {
   readonly waitingSinceMs: number;
 }
 
-const wakeIdOf = ({ namespace, route }: NamespaceRoute): string => `${namespace ?? ''} ${route.origin}`;
+const wakeIdOf = ({ namespace, route }: NamespaceRouteHealth): string => `${namespace ?? ''} ${route.origin}`;
 
 export class RetryQueues {
   readonly #options: RetryQueuesOptions;
@@ -77,7 +77,7 @@ export class RetryQueues {
   readonly #ownFailures = new Map<string, number>();
   /** Runs that may pass an open circuit breaker once, and whether each has survived one pruning pass. */
   readonly #trials = new Map<string, boolean>();
-  readonly #watched = new Map<string, WatchedRun>();
+  readonly #watched = new Map<string, NotifiableWaitingRun>();
   #prunedAtMs = 0;
 
   constructor(options: RetryQueuesOptions) {
@@ -97,10 +97,10 @@ export class RetryQueues {
     const position = { dueAtMs: nextAttemptAtMs, taskId, run };
     const isWakeable =
       mayExpediteRetry(task, execution, 'success') &&
-      (this.#ownFailures.get(keyOfPosition(position)) ?? 0) < RUN_SPECIFIC_FAILURES_MAX;
+      (this.#ownFailures.get(formatPositionKey(position)) ?? 0) < RUN_SPECIFIC_FAILURES_MAX;
     queues.put(isWakeable ? use.wakeable : use.dormant, position, 'pinned');
     updateOldest(use.gate, scheduledAtMs);
-    const isTargetFailure = failureKindOf(last) !== null;
+    const isTargetFailure = classifyTargetFailure(last) !== null;
     const deadlines = [
       finalAttemptAtMs(task, execution),
       isTargetFailure ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
@@ -152,24 +152,24 @@ export class RetryQueues {
   }
 
   allowTrial(position: DuePosition): void {
-    this.#trials.set(keyOfPosition(position), false);
+    this.#trials.set(formatPositionKey(position), false);
   }
   isTrial(position: DuePosition): boolean {
-    return this.#trials.size > 0 && this.#trials.has(keyOfPosition(position));
+    return this.#trials.size > 0 && this.#trials.has(formatPositionKey(position));
   }
 
   /** Drops the deadline and the trial permit of a run that was claimed or has ended. */
   forget(taskId: TaskId, run: number): void {
     const position = { dueAtMs: 0, taskId, run };
     this.#setDeadline(position, Number.POSITIVE_INFINITY);
-    if (this.#trials.size > 0) this.#trials.delete(keyOfPosition(position));
+    if (this.#trials.size > 0) this.#trials.delete(formatPositionKey(position));
   }
 
-  /** Updates failure counts and slow start with the result of a retry. Call it before `TargetHealth.record`. */
+  /** Updates failure counts and slow start with the result of a retry. Call it before `TargetHealthTracker.record`. */
   onResult(task: Task, execution: Execution, { kind }: AttemptResult, nowMs: number): void {
     const use = execution.attempts.length > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
     if (use === undefined) return;
-    const key = keyOfPosition({ dueAtMs: 0, ...execution });
+    const key = formatPositionKey({ dueAtMs: 0, ...execution });
     const before = this.#ownFailures.get(key) ?? 0;
     this.#ownFailures.delete(key);
     if (execution.state === 'waiting' && use.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
@@ -188,7 +188,7 @@ export class RetryQueues {
   }
 
   /** Starts releasing the retries of these routes early. An operator also wakes the dormant retries. */
-  wake(uses: Iterable<NamespaceRoute>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
+  wake(uses: Iterable<NamespaceRouteHealth>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
     const { queues } = this.#options;
     for (const use of uses)
       for (const key of use.gate.waiting === 0
@@ -267,7 +267,7 @@ export class RetryQueues {
   }
 
   /** Returns the waiting runs that have a backlog notification configured, and drops the runs that no longer wait. */
-  listWatched(): readonly WatchedRun[] {
+  listWatched(): readonly NotifiableWaitingRun[] {
     for (const [key, { position }] of this.#watched)
       if (this.#options.queues.find(position.taskId, position.run)?.key.gate == null) this.#watched.delete(key);
     return [...this.#watched.values()];
@@ -286,11 +286,17 @@ export class RetryQueues {
     target: TrackedTarget,
     waitingSinceMs: number,
   ): void {
-    const alarm = backlogAlertOf(task.definition, execution !== undefined);
+    const alarm = getBacklogAlert(task.definition, execution !== undefined);
     const scheduledAtMs = execution?.scheduledAtMs ?? position.dueAtMs;
     if (alarm !== null)
-      setBounded(this.#watched, keyOfPosition(position), { position, alarm, target, scheduledAtMs, waitingSinceMs });
-    else this.#watched.delete(keyOfPosition(position));
+      setBounded(this.#watched, formatPositionKey(position), {
+        position,
+        alarm,
+        target,
+        scheduledAtMs,
+        waitingSinceMs,
+      });
+    else this.#watched.delete(formatPositionKey(position));
   }
 
   #setDeadline(position: DuePosition, atMs: number): void {
@@ -303,13 +309,13 @@ export class RetryQueues {
   }
 }
 
-function updateOldest(gate: Gate, scheduledAtMs: number): void {
+function updateOldest(gate: QueueGate, scheduledAtMs: number): void {
   gate.oldestScheduledAtMs = Math.min(gate.waiting > 1 ? gate.oldestScheduledAtMs : scheduledAtMs, scheduledAtMs);
 }
 
 /** Sets a map entry, evicting the oldest one if the map is full. */
 function setBounded<Value>(map: Map<string, Value>, key: string, value: Value): void {
-  const [oldest] = map.size < FAILING_TASKS_MAX || map.has(key) ? [] : map.keys();
+  const [oldest] = map.size < TRACKED_FAILING_TASKS_MAX || map.has(key) ? [] : map.keys();
   if (oldest !== undefined) map.delete(oldest);
   map.set(key, value);
 }

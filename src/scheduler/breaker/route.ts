@@ -1,8 +1,8 @@
 import type { TaskId } from '../../tasks/task.ts';
 import { ROUTE_DOWN_FAILURES, ROUTE_DOWN_SUSTAINED_FAILURES, ROUTE_DOWN_SUSTAINED_MS } from '../limits.ts';
-import { createGate, type Gate, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
+import { createQueueGate, type QueueGate, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
-import { RetryBudget, SlidingWindow } from './retry-budget.ts';
+import { RetryBudget, SlidingWindowLimiter } from './retry-budget.ts';
 import { TrackedTarget } from './tracked-target.ts';
 
 /** Consecutive gateway errors and timeouts, with no response from the application in between. */
@@ -35,13 +35,13 @@ class FailureStreak {
  * An origin and a path, with ids normalized. A route that is down is listed and reported, but blocks no run. All
  * namespaces share its minimum retry rate.
  */
-export class Route extends TrackedTarget {
+export class TrackedRoute extends TrackedTarget {
   readonly origin: string;
   readonly streak = new FailureStreak();
-  readonly namespaces = new Map<string | null, NamespaceRoute>();
-  readonly minimumRate = new SlidingWindow();
+  readonly namespaces = new Map<string | null, NamespaceRouteHealth>();
+  readonly minimumRate = new SlidingWindowLimiter();
   /** Limits the claims of retries, which can pile up waiting for a slot after the budget has admitted them. */
-  readonly claimRate = new SlidingWindow();
+  readonly claimRate = new SlidingWindowLimiter();
   respondedAtMs = 0;
 
   constructor(name: string, origin: string) {
@@ -54,8 +54,8 @@ export class Route extends TrackedTarget {
     return this.name === this.origin;
   }
 
-  get gates(): readonly Gate[] {
-    const gates: Gate[] = [];
+  get gates(): readonly QueueGate[] {
+    const gates: QueueGate[] = [];
     for (const { gate, breaker } of this.namespaces.values()) {
       gates.push(gate);
       if (breaker !== null) gates.push(breaker.gate);
@@ -65,13 +65,13 @@ export class Route extends TrackedTarget {
 }
 
 /** The health of a route as one namespace sees it, and the queues of that namespace's retries. */
-export class NamespaceRoute {
-  readonly route: Route;
+export class NamespaceRouteHealth {
+  readonly route: TrackedRoute;
   readonly namespace: string | null;
   readonly streak = new FailureStreak();
   /** Admits the retries that are due. */
   readonly budget: RetryBudget;
-  readonly gate: Gate;
+  readonly gate: QueueGate;
   /** The queue of retries that a success wakes. Only an operator wakes those in `dormant`. */
   readonly wakeable: QueueKey;
   readonly dormant: QueueKey;
@@ -81,11 +81,11 @@ export class NamespaceRoute {
   /** The circuit breaker for `at_most_once` runs. */
   breaker: CircuitBreaker | null = null;
 
-  constructor(route: Route, namespace: string | null) {
+  constructor(route: TrackedRoute, namespace: string | null) {
     this.route = route;
     this.namespace = namespace;
     this.budget = new RetryBudget(route.minimumRate);
-    this.gate = createGate(
+    this.gate = createQueueGate(
       'retry_budget',
       (nowMs) => this.budget.nextAtMs(nowMs),
       (nowMs) => this.budget.take(nowMs),

@@ -9,24 +9,24 @@ import {
   parseTargetKeys,
   type TargetRecovery,
 } from '../../tasks/outage.ts';
-import { effectiveCallbackUrl, isReceiverUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
-import type { TargetView } from '../../tasks/retry-policy.ts';
+import { isReceiverUrl, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/receiver.ts';
+import type { TargetHealthView } from '../../tasks/retry-policy.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import {
+  BREAKER_SWEEP_INTERVAL_MS,
   BREAKERS_MAX,
-  CLEANUP_INTERVAL_MS,
   EARLY_RETRY_MIN_OUTAGE_MS,
-  FAILING_TASKS_MAX,
   HEALTH_CHECK_MIN_INTERVAL_MS,
+  IDLE_TARGET_CLEANUP_INTERVAL_MS,
   NODE_UNREACHABLE_MS,
   ORIGIN_CACHE_SIZE_MAX,
   ORIGIN_EARLY_RETRY_AFTER_MS,
-  ROUTES_MAX,
-  SWEEP_INTERVAL_MS,
+  TRACKED_FAILING_TASKS_MAX,
+  TRACKED_ROUTES_MAX,
 } from '../limits.ts';
-import { type Gate, targetOf } from '../queues/queue-key.ts';
+import { type QueueGate, resolveTaskTarget } from '../queues/queue-key.ts';
 import { CircuitBreaker } from './circuit-breaker.ts';
-import { NamespaceRoute, Route } from './route.ts';
+import { NamespaceRouteHealth, TrackedRoute } from './route.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
 /**
@@ -41,11 +41,11 @@ import type { TrackedTarget } from './tracked-target.ts';
  * After other failures, only the run's own retries back off (`src/tasks/retry-policy.ts`), and a success on its route wakes
  * them (`retry-queues.ts`).
  */
-export interface HealthListener {
+export interface TargetHealthListener {
   /** Called when the gate may open earlier than it has announced. */
-  wakeGate(gate: Gate): void;
+  wakeGate(gate: QueueGate): void;
   /** Called when a target has recovered, to release the wakeable retries of these routes. */
-  wakeRetries(uses: Iterable<NamespaceRoute>, nowMs: number): void;
+  wakeRetries(uses: Iterable<NamespaceRouteHealth>, nowMs: number): void;
 }
 
 export interface AttemptResult {
@@ -58,16 +58,16 @@ export interface AttemptResult {
 type CallbackTask = Pick<TaskDefinition, 'namespace' | 'callback' | 'tags' | 'delivery'>;
 
 interface Origin {
-  readonly routes: Map<string, Route>;
+  readonly routes: Map<string, TrackedRoute>;
   breaker: CircuitBreaker | null;
   /** The first failed connection since the last response. */
   firstFailure: { readonly nodeId: string; readonly atMs: number } | null;
 }
 
-const NO_LISTENER: HealthListener = { wakeGate: () => {}, wakeRetries: () => {} };
+const NO_LISTENER: TargetHealthListener = { wakeGate: () => {}, wakeRetries: () => {} };
 const RECOVERIES_MAX = 1_000;
 
-export class TargetHealth {
+export class TargetHealthTracker {
   readonly #isAlone: () => boolean;
   readonly #origins = new Map<string, Origin>();
   readonly #checks = new Map<string, CircuitBreaker>();
@@ -85,7 +85,7 @@ export class TargetHealth {
   #cleanedAtMs = 0;
   #nextAtMs = Number.POSITIVE_INFINITY;
   #listener = NO_LISTENER;
-  readonly #wake = (gate: Gate): void => this.#listener.wakeGate(gate);
+  readonly #wake = (gate: QueueGate): void => this.#listener.wakeGate(gate);
 
   constructor(isAlone: () => boolean = () => true) {
     this.#isAlone = isAlone;
@@ -100,7 +100,7 @@ export class TargetHealth {
   }
 
   /** Called when this node becomes the leader. Restores the stored outages, which may predate this process. */
-  start(listener: HealthListener, { outages = [], healthChecks }: StateMeta, nowMs: number): void {
+  start(listener: TargetHealthListener, { outages = [], healthChecks }: StateMeta, nowMs: number): void {
     this.#listener = listener;
     this.configure(healthChecks, nowMs);
     for (const outage of outages) this.#restore(outage, nowMs);
@@ -116,7 +116,7 @@ export class TargetHealth {
 
   #restore({ target: name, sinceMs, reason }: RecordedOutage, nowMs: number): void {
     const { origin } = this.#targetNamesOf(name);
-    const isOriginOutage = name === origin && (reason === NOT_CONNECTED || isUnreachable(reason));
+    const isOriginOutage = name === origin && (reason === NOT_CONNECTED_REASON || isUnreachable(reason));
     const check = isOriginOutage ? undefined : this.#checks.get(name);
     const target = check ?? (isOriginOutage ? this.#getOrCreateBreaker(origin) : this.#getOrCreateRoute(origin, name));
     if (target?.state !== 'up') return;
@@ -156,7 +156,7 @@ export class TargetHealth {
 
   #breakersOf(task: CallbackTask): readonly CircuitBreaker[] {
     const atMostOnceBreaker = task.delivery === 'at_most_once' ? this.namespaceRouteOf(task)?.breaker : null;
-    const all = [this.#origins.get(targetOf(task))?.breaker, this.#checkOf(task), atMostOnceBreaker];
+    const all = [this.#origins.get(resolveTaskTarget(task))?.breaker, this.#checkOf(task), atMostOnceBreaker];
     return all.filter((breaker) => breaker != null);
   }
 
@@ -166,7 +166,7 @@ export class TargetHealth {
    */
   #checkOf(task: CallbackTask): CircuitBreaker | null {
     if (this.#checks.size === 0 || task.tags.includes(NOTIFICATION_TAG)) return null;
-    let prefix = this.#targetNamesOf(effectiveCallbackUrl(task)).location;
+    let prefix = this.#targetNamesOf(resolveCallbackUrl(task)).location;
     for (let end = prefix.length; end > prefix.indexOf('//') + 1; end = prefix.lastIndexOf('/')) {
       prefix = prefix.slice(0, end);
       const check = this.#checks.get(prefix);
@@ -175,24 +175,25 @@ export class TargetHealth {
     return null;
   }
 
-  namespaceRouteOf(task: CallbackTask): NamespaceRoute | undefined {
-    const routes = this.#origins.get(targetOf(task))?.routes;
+  namespaceRouteOf(task: CallbackTask): NamespaceRouteHealth | undefined {
+    const routes = this.#origins.get(resolveTaskTarget(task))?.routes;
     if (routes === undefined || routes.size === 0) return undefined;
-    return routes.get(this.#targetNamesOf(effectiveCallbackUrl(task)).path)?.namespaces.get(task.namespace ?? null);
+    return routes.get(this.#targetNamesOf(resolveCallbackUrl(task)).path)?.namespaces.get(task.namespace ?? null);
   }
 
   /**
-   * Returns the state of the task's route, creating it if necessary. Undefined over `ROUTES_MAX`, of which one
+   * Returns the state of the task's route, creating it if necessary. Undefined over `TRACKED_ROUTES_MAX`, of which one
    * namespace may use half.
    */
-  track(task: CallbackTask, nowMs: number): NamespaceRoute | undefined {
+  track(task: CallbackTask, nowMs: number): NamespaceRouteHealth | undefined {
     const { namespace = null } = task;
     const known = this.namespaceRouteOf(task);
     const namespaceCount = this.#routeCountByNamespace.get(namespace) ?? 0;
-    if (known !== undefined || this.#routeCount >= ROUTES_MAX || 2 * namespaceCount >= ROUTES_MAX) return known;
-    const { origin, path } = this.#targetNamesOf(effectiveCallbackUrl(task));
+    if (known !== undefined || this.#routeCount >= TRACKED_ROUTES_MAX || 2 * namespaceCount >= TRACKED_ROUTES_MAX)
+      return known;
+    const { origin, path } = this.#targetNamesOf(resolveCallbackUrl(task));
     const route = this.#getOrCreateRoute(origin, path);
-    const use = new NamespaceRoute(route, namespace);
+    const use = new NamespaceRouteHealth(route, namespace);
     route.namespaces.set(namespace, use);
     route.failedAtMs = nowMs;
     route.respondedAtMs ||= Math.min(nowMs, this.#succeededAtMs.get(path) ?? 0);
@@ -201,8 +202,8 @@ export class TargetHealth {
     return use;
   }
 
-  viewOf(task: CallbackTask): TargetView {
-    const breaker = this.#origins.get(targetOf(task))?.breaker;
+  viewOf(task: CallbackTask): TargetHealthView {
+    const breaker = this.#origins.get(resolveTaskTarget(task))?.breaker;
     const use = this.namespaceRouteOf(task);
     return {
       unreachableSinceMs: breaker?.state === 'down' ? breaker.sinceMs : null,
@@ -223,8 +224,8 @@ export class TargetHealth {
    * while other requests hang.
    */
   recordSuccessTime(task: CallbackTask, nowMs: number): void {
-    if (this.#succeededAtMs.size === ROUTES_MAX) this.#succeededAtMs.clear();
-    this.#succeededAtMs.set(this.#targetNamesOf(effectiveCallbackUrl(task)).path, nowMs);
+    if (this.#succeededAtMs.size === TRACKED_ROUTES_MAX) this.#succeededAtMs.clear();
+    this.#succeededAtMs.set(this.#targetNamesOf(resolveCallbackUrl(task)).path, nowMs);
   }
 
   /** Records the result of the execution's last attempt. */
@@ -233,11 +234,11 @@ export class TargetHealth {
     const { claimedAtMs = nowMs, nodeId = '' } = execution.attempts.at(-1) ?? {};
     if (kind === 'success') this.#failingTasks.delete(taskId);
     else if (kind !== 'unreachable' && !this.#failingTasks.has(taskId)) {
-      const [oldest] = this.#failingTasks.size < FAILING_TASKS_MAX ? [] : this.#failingTasks.keys();
+      const [oldest] = this.#failingTasks.size < TRACKED_FAILING_TASKS_MAX ? [] : this.#failingTasks.keys();
       if (oldest !== undefined) this.#failingTasks.delete(oldest);
       this.#failingTasks.set(taskId, claimedAtMs);
     }
-    const origin = targetOf(definition);
+    const origin = resolveTaskTarget(definition);
     if (kind !== 'unreachable') this.#onReached(origin, claimedAtMs, nowMs);
     else if (!isReceiverUrl(origin)) this.#onUnreachable(origin, reason, nodeId, claimedAtMs, nowMs);
     for (const breaker of this.#breakersOf(definition)) breaker.onResult(kind === 'success', nowMs);
@@ -271,7 +272,7 @@ export class TargetHealth {
     // An application that is shutting down still responds to its in-flight requests.
     if (breaker?.state === 'down' && claimedAtMs <= breaker.sinceMs) return;
     origin.firstFailure = null;
-    if (breaker?.state === 'down' && breaker.reason !== NOT_CONNECTED) this.#close(breaker, nowMs);
+    if (breaker?.state === 'down' && breaker.reason !== NOT_CONNECTED_REASON) this.#close(breaker, nowMs);
   }
 
   #onFailure({ taskId, definition }: Task, reason: string, claimedAtMs: number, nowMs: number): void {
@@ -294,7 +295,7 @@ export class TargetHealth {
 
   #onResponse({ definition }: Task, execution: Execution, isSuccess: boolean, nowMs: number): void {
     const { scheduledAtMs, attempts } = execution;
-    const name = targetOf(definition);
+    const name = resolveTaskTarget(definition);
     const routes = this.#origins.get(name)?.routes;
     const claimedAtMs = attempts.at(-1)?.claimedAtMs ?? nowMs;
     const use = this.namespaceRouteOf(definition);
@@ -302,7 +303,7 @@ export class TargetHealth {
     const own =
       routes === undefined || routes.size === 0
         ? []
-        : [routes.get(this.#targetNamesOf(effectiveCallbackUrl(definition)).path), routes.get(name)];
+        : [routes.get(this.#targetNamesOf(resolveCallbackUrl(definition)).path), routes.get(name)];
     for (const route of own) {
       if (route === undefined || (route.state === 'down' && claimedAtMs < route.sinceMs)) continue;
       route.respondedAtMs = nowMs;
@@ -329,7 +330,7 @@ export class TargetHealth {
     this.#wakeRetries([use, ...neighbours], nowMs);
   }
 
-  #wakeRetries(uses: readonly NamespaceRoute[], nowMs: number): void {
+  #wakeRetries(uses: readonly NamespaceRouteHealth[], nowMs: number): void {
     for (const use of uses) use.wokenAtMs = nowMs;
     this.#listener.wakeRetries(uses, nowMs);
   }
@@ -343,8 +344,8 @@ export class TargetHealth {
 
   /** Opens the circuit breaker of a worker when a run is due and no worker is connected. */
   onNoWorker(task: CallbackTask, nowMs: number): void {
-    const breaker = this.#getOrCreateBreaker(targetOf(task));
-    if (breaker !== null) this.#open(breaker, NOT_CONNECTED, nowMs, nowMs);
+    const breaker = this.#getOrCreateBreaker(resolveTaskTarget(task));
+    if (breaker !== null) this.#open(breaker, NOT_CONNECTED_REASON, nowMs, nowMs);
   }
 
   /** Closes the breakers of the workers that are connected now. */
@@ -427,9 +428,9 @@ export class TargetHealth {
 
   /** Finishes recoveries, evicts idle targets, and calls `probe` for each breaker whose probe is due. */
   sweep(nowMs: number, probe: (breaker: CircuitBreaker) => void = () => {}): void {
-    if (nowMs < this.#nextAtMs && Math.abs(nowMs - this.#sweptAtMs) < SWEEP_INTERVAL_MS) return;
+    if (nowMs < this.#nextAtMs && Math.abs(nowMs - this.#sweptAtMs) < BREAKER_SWEEP_INTERVAL_MS) return;
     // Routes are numerous and have no timers, so they are visited only rarely, or after a backward clock step.
-    if (nowMs < this.#sweptAtMs || nowMs - this.#cleanedAtMs >= CLEANUP_INTERVAL_MS) {
+    if (nowMs < this.#sweptAtMs || nowMs - this.#cleanedAtMs >= IDLE_TARGET_CLEANUP_INTERVAL_MS) {
       this.#cleanedAtMs = nowMs;
       for (const target of this.#all()) target.clamp(nowMs);
       for (const [name, origin] of this.#origins) this.#evictIdle(name, origin, nowMs);
@@ -475,11 +476,11 @@ export class TargetHealth {
     if (origin.breaker === null && origin.routes.size === 0) this.#origins.delete(name);
   }
 
-  *namespaceRoutesUnder(prefix: string): Iterable<NamespaceRoute> {
+  *namespaceRoutesUnder(prefix: string): Iterable<NamespaceRouteHealth> {
     for (const route of this.#routesUnder(prefix)) yield* route.namespaces.values();
   }
 
-  #routesUnder(prefix: string): readonly Route[] {
+  #routesUnder(prefix: string): readonly TrackedRoute[] {
     const { origin, path } = this.#targetNamesOf(prefix);
     const routes = [...(this.#origins.get(origin)?.routes.values() ?? [])];
     return prefix === origin ? routes : routes.filter(({ name }) => name === path || isPathOfOrigin(name, path));
@@ -515,9 +516,9 @@ export class TargetHealth {
     return breaker;
   }
 
-  #getOrCreateRoute(origin: string, name: string): Route {
+  #getOrCreateRoute(origin: string, name: string): TrackedRoute {
     const { routes } = this.#getOrCreateOrigin(origin);
-    const route = routes.get(name) ?? new Route(name, origin);
+    const route = routes.get(name) ?? new TrackedRoute(name, origin);
     routes.set(name, route);
     return route;
   }

@@ -1,7 +1,7 @@
 import { type TargetState, transitionTarget } from '../../tasks/lifecycle.ts';
 import type { TargetRecovery } from '../../tasks/outage.ts';
-import { IDLE_TARGET_TTL_MS, RECOVERY_IDLE_MS, RECOVERY_MAX_MS } from '../limits.ts';
-import type { Gate } from '../queues/queue-key.ts';
+import { IDLE_TARGET_TTL_MS, RECOVERY_IDLE_MS, RECOVERY_IDLE_WITH_BACKLOG_MS } from '../limits.ts';
+import type { QueueGate } from '../queues/queue-key.ts';
 
 /** The state of an origin, a route or a health check, as the API lists it and notifications report it. */
 export abstract class TrackedTarget {
@@ -27,7 +27,7 @@ export abstract class TrackedTarget {
     return true;
   }
 
-  abstract get gates(): readonly Gate[];
+  abstract get gates(): readonly QueueGate[];
 
   /** How many runs wait for the target. Only the leader has any. */
   get waiting(): number {
@@ -65,7 +65,7 @@ export abstract class TrackedTarget {
   /** When the recovery ends. Runs that keep failing for their own reasons extend it by a bounded time only. */
   get recoveredAtMs(): number {
     if (this.state !== 'returning') return Number.POSITIVE_INFINITY;
-    return this.#deliveredAtMs + (this.waiting === 0 ? RECOVERY_IDLE_MS : RECOVERY_MAX_MS);
+    return this.#deliveredAtMs + (this.waiting === 0 ? RECOVERY_IDLE_MS : RECOVERY_IDLE_WITH_BACKLOG_MS);
   }
 
   finishRecovery(): void {

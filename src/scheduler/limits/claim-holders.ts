@@ -1,16 +1,16 @@
 import type { ClaimHolder } from '../../tasks/event.ts';
 
 /** The number of open claims of one node incarnation. */
-export interface CountedHolder extends ClaimHolder {
+export interface HolderClaimCount extends ClaimHolder {
   open: number;
 }
 
-export const keyOfHolder = ({ nodeId, instance, incarnation }: ClaimHolder): string =>
+export const formatHolderKey = ({ nodeId, instance, incarnation }: ClaimHolder): string =>
   `${nodeId}/${instance ?? ''}/${incarnation}`;
 
 /** Counts open claims per node incarnation. */
-export class ClaimHolders {
-  readonly #holders = new Map<string, CountedHolder>();
+export class OpenClaimCounter {
+  readonly #holders = new Map<string, HolderClaimCount>();
   #open = 0;
 
   get open(): number {
@@ -26,8 +26,8 @@ export class ClaimHolders {
     return open;
   }
 
-  acquire(sender: ClaimHolder): CountedHolder {
-    const key = keyOfHolder(sender);
+  acquire(sender: ClaimHolder): HolderClaimCount {
+    const key = formatHolderKey(sender);
     let holder = this.#holders.get(key);
     if (holder === undefined) {
       // The caller may pass a whole attempt, so only the identifying fields are copied.
@@ -40,10 +40,10 @@ export class ClaimHolders {
     return holder;
   }
 
-  release(holder: CountedHolder): void {
+  release(holder: HolderClaimCount): void {
     holder.open -= 1;
     this.#open -= 1;
-    if (holder.open === 0) this.#holders.delete(keyOfHolder(holder));
+    if (holder.open === 0) this.#holders.delete(formatHolderKey(holder));
   }
 
   clear(): void {

@@ -1,27 +1,27 @@
-import { freeTargetSlots, slotsPerNode } from '../../delivery/http/slots.ts';
+import { computeSlotsPerNode, countFreeTargetSlots } from '../../delivery/http/slots.ts';
 import { Heap } from '../../heap-and-queue.ts';
 import type { RunRef } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
-import { isReceiverUrl, receiverNameOf } from '../../tasks/receiver.ts';
+import { isReceiverUrl, parseReceiverName } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { YoungMap } from '../../young-map.ts';
+import { YoungGenerationMap } from '../../young-map.ts';
 import {
+  DEFAULT_LOOK_AHEAD_MS,
   DEFAULT_TARGET_CONCURRENCY,
-  LOOK_AHEAD_MS,
-  PRECLAIM_BONUS_MAX,
   RECENT_FAILURE_WINDOW_MS,
   RESERVED_SLOTS_PER_TARGET,
+  TARGET_EXTRA_PRECLAIMS_MAX,
   TARGET_QUEUE_LOW_WATERMARK,
-  TARGET_QUEUE_MAX,
-  TARGET_QUEUE_PER_SLOT,
+  TARGET_QUEUED_CLAIMS_MAX,
+  TARGET_QUEUED_CLAIMS_PER_SLOT,
   TASK_SLOTS_MIN,
 } from '../limits.ts';
-import { type PoolKey, poolIdOf, type SlotKey } from '../queues/queue-key.ts';
+import { formatSlotPoolId, type SlotPoolKey, type TargetQueueKey } from '../queues/queue-key.ts';
 import type { WaitReason } from '../queues/queue-kinds.ts';
 import type { QueueView } from '../queues/queue-stats.ts';
 import type { QueuePriority } from '../queues/run-queues.ts';
-import { ClaimHolders, type CountedHolder } from './claim-holders.ts';
+import { type HolderClaimCount, OpenClaimCounter } from './claim-holders.ts';
 import { RateLimiter } from './rate-limiter.ts';
 
 /**
@@ -110,15 +110,15 @@ type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
   | {
       state: 'ahead' | 'due' | 'released';
       readonly dueAtMs: number;
-      key: SlotKey;
+      key: TargetQueueKey;
       pool: Pool;
-      readonly holder: CountedHolder;
+      readonly holder: HolderClaimCount;
     }
   | { readonly state: 'job' }
 );
 type NodeClaim = Exclude<Claim, { state: 'job' }>;
 
-type LimitKey = Pick<PoolKey, 'limit' | 'lane'>;
+type LimitKey = Pick<SlotPoolKey, 'limit' | 'lane'>;
 
 const FAILING_LANE_SHARE = 1 / 2;
 const NO_CLAIMS: readonly Claim[] = [];
@@ -127,8 +127,8 @@ export class ConcurrencyLimiter {
   readonly #options: ConcurrencyLimiterOptions;
   readonly #pools = new Map<string, Pool>();
   readonly #targets = new Map<string, TargetUsage>();
-  readonly #claims = new YoungMap<TaskId, Map<number, Claim>>();
-  readonly #holders = new ClaimHolders();
+  readonly #claims = new YoungGenerationMap<TaskId, Map<number, Claim>>();
+  readonly #holders = new OpenClaimCounter();
   readonly #ahead = new Heap<NodeClaim>((a, b) => a.dueAtMs - b.dueAtMs);
   readonly #limits: RateLimiter;
   readonly #openByLimit = new Map<string, number>();
@@ -175,7 +175,7 @@ export class ConcurrencyLimiter {
   /**
    * Returns why a run of this queue cannot start, or null if it can. `admits` checks the namespace's share separately.
    */
-  blockerOf(key: SlotKey): WaitReason | null {
+  blockerOf(key: TargetQueueKey): WaitReason | null {
     if (key.taskId !== null && this.freeForTask(key, key.taskId) <= 0) return 'task_concurrency';
     return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key);
   }
@@ -189,7 +189,7 @@ export class ConcurrencyLimiter {
    * Returns how many more claims this key may get. The claims of the task `replacing` end with the new one, so they do
    * not count.
    */
-  free(key: SlotKey, replacing: TaskId | null = null): number {
+  free(key: TargetQueueKey, replacing: TaskId | null = null): number {
     return Math.min(this.#freeInPool(key, replacing), this.#freeInLimit(key, replacing));
   }
 
@@ -197,20 +197,20 @@ export class ConcurrencyLimiter {
    * Like `free`, but for preclaims, so existing preclaims count as well. A busy target gets a bonus of as many claims
    * as it has recently completed within the look-ahead, so preclaims never pile up for a slow target.
    */
-  freeForPreclaims(key: SlotKey): number {
-    const pool = this.#pools.get(poolIdOf(key));
+  freeForPreclaims(key: TargetQueueKey): number {
+    const pool = this.#pools.get(formatSlotPoolId(key));
     if (pool === undefined) return this.#freeInPool(key, null);
     this.#rollWindow(pool);
     return (
       this.#freeInPool(key, null) +
-      (key.lane === 'failing' ? 0 : Math.min(PRECLAIM_BONUS_MAX, pool.completedBefore) - pool.ahead)
+      (key.lane === 'failing' ? 0 : Math.min(TARGET_EXTRA_PRECLAIMS_MAX, pool.completedBefore) - pool.ahead)
     );
   }
 
   #rollWindow(pool: Pool): void {
     const ageMs = this.#monotonicMs - pool.windowAtMs;
-    if (ageMs < LOOK_AHEAD_MS) return;
-    pool.completedBefore = ageMs < 2 * LOOK_AHEAD_MS ? pool.completed : 0;
+    if (ageMs < DEFAULT_LOOK_AHEAD_MS) return;
+    pool.completedBefore = ageMs < 2 * DEFAULT_LOOK_AHEAD_MS ? pool.completed : 0;
     pool.completed = 0;
     pool.windowAtMs = this.#monotonicMs;
   }
@@ -224,9 +224,9 @@ export class ConcurrencyLimiter {
    * Returns how many more claims one task may get: half of the slots that the other tasks of its pool leave free.
    * Otherwise a task with slow requests would end up holding all of them. A named limit is not divided among its tasks.
    */
-  freeForTask(key: SlotKey, taskId: TaskId): number {
+  freeForTask(key: TargetQueueKey, taskId: TaskId): number {
     if (key.limit !== null) return Number.POSITIVE_INFINITY;
-    const pool = this.#pools.get(poolIdOf(key));
+    const pool = this.#pools.get(formatSlotPoolId(key));
     const own = this.#countClaims(taskId, (claim) => claim.state === 'due' && claim.pool === pool);
     const left = this.#concurrencyOf(key) - (dueClaimsOf(pool) - own);
     return Math.max(TASK_SLOTS_MIN, Math.ceil(left / 2)) - own;
@@ -246,8 +246,8 @@ export class ConcurrencyLimiter {
   }
 
   /** Classifies the pool by its claims, relative to an equal share of all slots. */
-  shareOf(key: SlotKey): 'few' | 'below_share' | 'backlog' {
-    const held = this.#pools.get(poolIdOf(key))?.claims ?? 0;
+  shareOf(key: TargetQueueKey): 'few' | 'below_share' | 'backlog' {
+    const held = this.#pools.get(formatSlotPoolId(key))?.claims ?? 0;
     const equalShare = (BACKLOG_SHARE * this.#capacity.slots) / (this.#pools.size + 1);
     if (held > 0 && held + 1 > equalShare) return 'backlog';
     return held < RESERVED_SLOTS_PER_TARGET ? 'few' : 'below_share';
@@ -257,10 +257,10 @@ export class ConcurrencyLimiter {
    * Whether a node holds less than its share of this pool. A node whose requests fail frees its slots immediately and
    * would attract every run, so it is skipped briefly after a failure.
    */
-  mayAssign(key: SlotKey, nodeId: string): boolean {
-    const pool = this.#pools.get(poolIdOf(key));
+  mayAssign(key: TargetQueueKey, nodeId: string): boolean {
+    const pool = this.#pools.get(formatSlotPoolId(key));
     const held = pool?.dueByNode.get(nodeId) ?? 0;
-    const worker = receiverNameOf(key.target);
+    const worker = parseReceiverName(key.target);
     if (worker !== null) return held < this.#options.workers.at(nodeId, worker);
     if (pool === undefined) return true;
     const failedAtMs = pool.failedAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY;
@@ -300,7 +300,14 @@ export class ConcurrencyLimiter {
    * Counts the claim of a run that is due at `dueAtMs`. A run number is negative while it is provisional, because
    * another claim may still take it; `release` accepts both signs.
    */
-  acquire(key: SlotKey, sender: ClaimHolder, taskId: TaskId, run: number, dueAtMs = 0, isPreclaim = false): void {
+  acquire(
+    key: TargetQueueKey,
+    sender: ClaimHolder,
+    taskId: TaskId,
+    run: number,
+    dueAtMs = 0,
+    isPreclaim = false,
+  ): void {
     const claims = this.#claimsOf(taskId);
     if (claims.has(run)) return;
     const claim: NodeClaim = {
@@ -445,8 +452,8 @@ export class ConcurrencyLimiter {
     this.#slotsHeld = 0;
   }
 
-  #freeInPool(key: SlotKey, replacing: TaskId | null): number {
-    const pool = this.#pools.get(poolIdOf(key));
+  #freeInPool(key: TargetQueueKey, replacing: TaskId | null): number {
+    const pool = this.#pools.get(formatSlotPoolId(key));
     const replaced = this.#countClaims(replacing, (claim) => claim.state === 'due' && claim.pool === pool);
     const free = this.#claimsMax(key) - dueClaimsOf(pool) + replaced;
     if (key.lane !== 'failing') return free;
@@ -467,24 +474,27 @@ export class ConcurrencyLimiter {
    * Returns the claim limit of a pool. A worker gets no local queue, because a worker at another node may be free
    * sooner.
    */
-  #claimsMax(key: SlotKey): number {
+  #claimsMax(key: TargetQueueKey): number {
     const queuedAtSenders = this.#holders.open - this.#slotsHeld;
     const mayQueue =
       !key.needsFreeSlot &&
       !isReceiverUrl(key.target) &&
       queuedAtSenders < this.#capacity.slots &&
-      !this.#options.needsFreeSlot(poolIdOf(key));
+      !this.#options.needsFreeSlot(formatSlotPoolId(key));
     const concurrency = this.#concurrencyOf(key);
-    return concurrency + (mayQueue ? Math.min(TARGET_QUEUE_MAX, TARGET_QUEUE_PER_SLOT * concurrency) : 0);
+    return (
+      concurrency + (mayQueue ? Math.min(TARGET_QUEUED_CLAIMS_MAX, TARGET_QUEUED_CLAIMS_PER_SLOT * concurrency) : 0)
+    );
   }
 
   /** Returns how many concurrent requests the eligible nodes may send to this pool. */
-  #concurrencyOf({ target, limit, lane }: PoolKey): number {
-    const worker = receiverNameOf(target);
+  #concurrencyOf({ target, limit, lane }: SlotPoolKey): number {
+    const worker = parseReceiverName(target);
     if (worker !== null) return this.#options.workers.of(worker);
     const { nodes, members, targets } = this.#capacity;
-    const totalSlots = nodes * slotsPerNode(targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY, members);
-    return freeTargetSlots({ slots: totalSlots, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
+    const totalSlots =
+      nodes * computeSlotsPerNode(targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY, members);
+    return countFreeTargetSlots({ slots: totalSlots, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
   }
 
   #updateCounts({ state, key, pool, holder }: NodeClaim, change: 1 | -1): void {
@@ -517,8 +527,8 @@ export class ConcurrencyLimiter {
     return claims;
   }
 
-  #poolFor(key: SlotKey): Pool {
-    const id = poolIdOf(key);
+  #poolFor(key: TargetQueueKey): Pool {
+    const id = formatSlotPoolId(key);
     let pool = this.#pools.get(id);
     if (pool === undefined) {
       pool = {

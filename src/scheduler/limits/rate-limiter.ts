@@ -7,7 +7,7 @@ import { rateIntervalMs } from '../../tasks/named-limits.ts';
 import type { NamedLimit } from '../../tasks/operation.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { RATE_OWNER_CHANGE_PAUSE_MAX_MS, RATE_OWNER_FAILOVER_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../limits.ts';
-import { keyOfHolder } from './claim-holders.ts';
+import { formatHolderKey } from './claim-holders.ts';
 
 /**
  * The leader's rate limiter and concurrency check for named limits. For a limit with a rate, the leader pauses after
@@ -89,7 +89,7 @@ const RATE_CATCH_UP_MAX_MS = 20;
  */
 const SAFETY_MARGIN_MS = 200;
 
-export interface RateOwnersOptions {
+export interface RateLimitOwnerTrackerOptions {
   readonly projection: Pick<Projection, 'entities'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly self: ClaimHolder;
@@ -115,13 +115,13 @@ const ALL_NODES = { nodeId: '', incarnation: 0 };
  * previous owner may be unaware of the change and can send until its lease expires (I6), so the new owner waits that
  * long.
  */
-export class RateOwners {
-  readonly #options: RateOwnersOptions;
+export class RateLimitOwnerTracker {
+  readonly #options: RateLimitOwnerTrackerOptions;
   readonly #owners = new Map<string, Ownership>();
   /** The time since which this process has seen every claim. */
   #trackingSinceMs: number;
 
-  constructor(options: RateOwnersOptions) {
+  constructor(options: RateLimitOwnerTrackerOptions) {
     this.#options = options;
     this.#trackingSinceMs = options.clock.monotonicMs();
   }
@@ -153,7 +153,7 @@ export class RateOwners {
     const holder = namedLimit.rate === undefined ? ALL_NODES : event;
     const nowMs = clock.monotonicMs();
     const previous = this.#owners.get(limit);
-    const key = keyOfHolder(holder);
+    const key = formatHolderKey(holder);
     if (previous?.key === key) {
       previous.claimedAtMs = nowMs;
       return;
@@ -179,7 +179,7 @@ export class RateOwners {
    */
   earliestSendAtMs(limit: string, pauseMs: number): number | null {
     const owner = this.#owners.get(limit);
-    if (owner?.key !== keyOfHolder(this.#options.self)) return null;
+    if (owner?.key !== formatHolderKey(this.#options.self)) return null;
     return Math.max(
       owner.exclusiveFromMs + Math.min(pauseMs, RATE_OWNER_CHANGE_PAUSE_MAX_MS),
       owner.previousClaimAtMs + pauseMs,

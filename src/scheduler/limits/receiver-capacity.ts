@@ -3,18 +3,18 @@ import type { NodeDeps } from '../../node/dependencies.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
-import type { Leadership } from '../../replication/leadership.ts';
+import type { LeadershipTracker } from '../../replication/leadership.ts';
 import type { Replica } from '../../replication/replica.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
-import { type SizedRpcMessage, withSize } from '../../rpc/messages.ts';
+import { type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../../tasks/entry-version.ts';
 
 interface ReceiverCapacityOptions {
   readonly core: RaftCore;
   readonly identity: NodeDeps['identity'];
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipTracker;
   readonly meta: () => StateMeta;
   readonly replica: Replica;
   readonly receivers?: LocalWorkers | undefined;
@@ -64,7 +64,7 @@ export class ReceiverCapacity {
     else if (featureLevelOf(core.configuration) >= FEATURE_LEVELS.receivers)
       send(
         remoteLeader,
-        withSize({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }),
+        toSizedRpcMessage({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }),
         isUrgent,
       );
   }

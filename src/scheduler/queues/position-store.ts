@@ -105,7 +105,7 @@ export class PositionStore {
     this.#set(entry, HEAP_INDEX, index);
   }
 
-  /** The same order as `compareDue`. Task ids have 63 bits, so the high word is never negative. */
+  /** The same order as `compareDuePositions`. Task ids have 63 bits, so the high word is never negative. */
   compare(a: PositionEntry, b: PositionEntry): number {
     return (
       this.dueAtMs(a) - this.dueAtMs(b) ||

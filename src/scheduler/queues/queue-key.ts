@@ -1,6 +1,6 @@
-import type { Lane, PathSpeeds } from '../../delivery/http/slots.ts';
+import type { LatencyLane, PathLatencyTracker } from '../../delivery/http/slots.ts';
 import type { DuePosition, TaskRouting } from '../../store/state/projection.ts';
-import { effectiveCallbackUrl, isReceiverUrl } from '../../tasks/receiver.ts';
+import { isReceiverUrl, resolveCallbackUrl } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { ORIGIN_CACHE_SIZE_MAX } from '../limits.ts';
 import type { QueueKind, WaitReason } from './queue-kinds.ts';
@@ -14,11 +14,11 @@ export interface QueueKey {
   /**
    * `failing`: retries that have reached their scheduled time, and first attempts of tasks whose last request failed.
    */
-  readonly lane: Lane | 'failing' | null;
+  readonly lane: LatencyLane | 'failing' | null;
   /** `backoff`: retries that wait for their scheduled time. `released`: retries that were woken early. */
   readonly kind: QueueKind | 'backoff' | 'released';
   /** Set for the queues of a circuit breaker or a route. */
-  readonly gate: Gate | null;
+  readonly gate: QueueGate | null;
   /**
    * Whether the runs need a free slot because they must not wait in a sender's local queue. If that node is lost, the
    * leader cannot know whether it sent an `at_most_once` run, and would wait for the report of a job until its
@@ -30,7 +30,7 @@ export interface QueueKey {
 }
 
 /** Controls when the queues of a circuit breaker or a route may release their next run. */
-export interface Gate {
+export interface QueueGate {
   readonly id: string;
   readonly reason: WaitReason;
   /** Returns when the gate admits the next run. If that time moves earlier, the gate's owner wakes it. */
@@ -46,7 +46,11 @@ export interface Gate {
 
 let gateCount = 0;
 
-export function createGate(reason: WaitReason, opensAtMs: Gate['opensAtMs'], take: Gate['take']): Gate {
+export function createQueueGate(
+  reason: WaitReason,
+  opensAtMs: QueueGate['opensAtMs'],
+  take: QueueGate['take'],
+): QueueGate {
   gateCount += 1;
   return {
     id: `gate ${gateCount}`,
@@ -59,11 +63,11 @@ export function createGate(reason: WaitReason, opensAtMs: Gate['opensAtMs'], tak
 }
 
 /** The key of a queue whose runs need a slot of one specific target. */
-export interface SlotKey extends QueueKey {
+export interface TargetQueueKey extends QueueKey {
   readonly target: string;
 }
 
-export type PoolKey = Pick<SlotKey, 'target' | 'limit' | 'lane'>;
+export type SlotPoolKey = Pick<TargetQueueKey, 'target' | 'limit' | 'lane'>;
 
 /** The queue for runs whose task is not in memory, and the last resort when there are too many queues. */
 export const SHARED_QUEUE_KEY: QueueKey = {
@@ -78,35 +82,44 @@ export const SHARED_QUEUE_KEY: QueueKey = {
 };
 
 /** Serializes a queue key for use as a map key. The result is never parsed. */
-export const queueIdOf = ({ namespace, target, limit, lane, kind, gate, needsFreeSlot, taskId }: QueueKey): string =>
+export const formatQueueId = ({
+  namespace,
+  target,
+  limit,
+  lane,
+  kind,
+  gate,
+  needsFreeSlot,
+  taskId,
+}: QueueKey): string =>
   `${namespace ?? ''}|${gate?.id ?? target}|${limit ?? ''}|${lane}|${kind}|${needsFreeSlot}|${taskId}`;
 
 /**
  * Returns the map key of the slot pool, which all namespaces share. Like a sender, the leader counts each lane and each
  * limit of an origin separately. A worker has one pool.
  */
-export const poolIdOf = ({ target, limit, lane }: PoolKey): string =>
+export const formatSlotPoolId = ({ target, limit, lane }: SlotPoolKey): string =>
   (limit ?? lane) === null || isReceiverUrl(target) ? target : `${target}|${limit ?? lane}`;
 
-export const isSlotKey = (key: QueueKey): key is SlotKey =>
+export const isTargetQueueKey = (key: QueueKey): key is TargetQueueKey =>
   key.target !== null && (key.kind === 'first_attempt' || key.kind === 'retry');
 
 /** Returns a map key for a run. Run 0, the next due time of a task, needs no new string. */
-export const keyOfPosition = ({ taskId, run }: DuePosition): string => (run === 0 ? taskId : `${taskId}/${run}`);
+export const formatPositionKey = ({ taskId, run }: DuePosition): string => (run === 0 ? taskId : `${taskId}/${run}`);
 
 /** Chooses the queues of runs. */
 export class QueueRouter {
-  readonly #speeds: PathSpeeds;
+  readonly #speeds: PathLatencyTracker;
   readonly #monotonicMs: () => number;
 
-  constructor(speeds: PathSpeeds, monotonicMs: () => number) {
+  constructor(speeds: PathLatencyTracker, monotonicMs: () => number) {
     this.#speeds = speeds;
     this.#monotonicMs = monotonicMs;
   }
 
-  slotKey(routing: TaskRouting, kind: 'first_attempt' | 'retry'): SlotKey {
+  slotKey(routing: TaskRouting, kind: 'first_attempt' | 'retry'): TargetQueueKey {
     const { namespace = null, limit = null, callback, delivery, completion } = routing;
-    const target = targetOf(routing);
+    const target = resolveTaskTarget(routing);
     const hasLanes = limit === null && !isReceiverUrl(target);
     const lane = hasLanes ? (this.#speeds.laneOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
     const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined;
@@ -134,8 +147,8 @@ const origins = new Map<string, string>();
 let lastLookup: { readonly prefix: string; readonly origin: string } | null = null;
 
 /** Returns the origin that a task calls, or `xcron://NAME` for a worker. */
-export function targetOf(routing: Pick<TaskRouting, 'namespace' | 'callback'>): string {
-  const url = effectiveCallbackUrl(routing);
+export function resolveTaskTarget(routing: Pick<TaskRouting, 'namespace' | 'callback'>): string {
+  const url = resolveCallbackUrl(routing);
   if (lastLookup !== null && url.startsWith(lastLookup.prefix)) return lastLookup.origin;
   // An unusual form like `http:///host` is parsed as a complete URL, as it is when the request is sent.
   const [originText = url] = /^[^/]*\/\/[^/?#\\]+/.exec(url) ?? [];

@@ -1,10 +1,16 @@
 import { Heap } from '../../heap-and-queue.ts';
 import type { DuePosition } from '../../store/state/projection.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { BULK_QUEUES_SHARE, ON_TIME_THRESHOLD_MS, PINNED_QUEUES_MAX, PREFETCH_ROWS, ROW_LOADS_MAX } from '../limits.ts';
+import {
+  BACKLOG_SCAN_QUEUES_FRACTION,
+  ON_TIME_THRESHOLD_MS,
+  PINNED_QUEUES_MAX,
+  PREFETCH_ROWS,
+  ROW_LOADS_IN_FLIGHT_MAX,
+} from '../limits.ts';
 import { PositionHeap } from './position-heap.ts';
 import { NO_ENTRY, type PositionEntry, PositionStore } from './position-store.ts';
-import { isSlotKey, poolIdOf, type QueueKey, queueIdOf, SHARED_QUEUE_KEY } from './queue-key.ts';
+import { formatQueueId, formatSlotPoolId, isTargetQueueKey, type QueueKey, SHARED_QUEUE_KEY } from './queue-key.ts';
 import type { WaitReason } from './queue-kinds.ts';
 import type { QueueView } from './queue-stats.ts';
 
@@ -167,7 +173,7 @@ export class RunQueues {
   /** Adds the run, or moves it if it is already queued. Returns the key of the queue that now holds it. */
   put(key: QueueKey, position: DuePosition, placement: QueuePlacement = 'normal'): QueueKey {
     const existing = this.#store.find(position.taskId, position.run);
-    const mapKey = queueIdOf(key);
+    const mapKey = formatQueueId(key);
     if (existing !== NO_ENTRY) {
       const queue = this.#queueOf(existing);
       if (queue.mapKey === mapKey && this.#store.dueAtMs(existing) === position.dueAtMs) return queue.key;
@@ -188,7 +194,7 @@ export class RunQueues {
 
   /** Moves the head of one queue to another queue, and makes it due now. */
   moveHead(from: QueueKey, to: QueueKey, nowMs: number): void {
-    const queue = this.#byKey.get(queueIdOf(from));
+    const queue = this.#byKey.get(formatQueueId(from));
     if (queue !== undefined) this.put(to, { ...this.#store.position(queue.runs.head), dueAtMs: nowMs }, 'blocked');
   }
 
@@ -199,12 +205,12 @@ export class RunQueues {
 
   /** Whether due runs wait in this queue. */
   hasDue(key: QueueKey): boolean {
-    const queue = this.#byKey.get(queueIdOf(key));
+    const queue = this.#byKey.get(formatQueueId(key));
     return queue !== undefined && this.#headAtMs(queue) <= this.#nowMs;
   }
 
   sizeOf(key: QueueKey): number {
-    return this.#byKey.get(queueIdOf(key))?.runs.size ?? 0;
+    return this.#byKey.get(formatQueueId(key))?.runs.size ?? 0;
   }
 
   /** Whether this pool has waiting runs that cannot use the local queue of a sender. */
@@ -392,7 +398,7 @@ export class RunQueues {
   #firstOf(list: ReadyList | undefined): Queue | undefined {
     if (list === undefined) return undefined;
     const queue = first(list.loaded) ?? first(list.others);
-    if (queue === undefined || this.#rowsLoading < ROW_LOADS_MAX) return queue;
+    if (queue === undefined || this.#rowsLoading < ROW_LOADS_IN_FLIGHT_MAX) return queue;
     return this.#policy.isLoaded(this.#store.position(queue.runs.head)) ? queue : undefined;
   }
 
@@ -442,7 +448,7 @@ export class RunQueues {
    * miss the head is loaded alone.
    */
   #prefetch(queue: Queue): void {
-    const share = Math.min(ROW_LOADS_MAX / 2, Math.ceil(PREFETCH_ROWS / this.#byKey.size));
+    const share = Math.min(ROW_LOADS_IN_FLIGHT_MAX / 2, Math.ceil(PREFETCH_ROWS / this.#byKey.size));
     const entries = queue.runs.peek(queue.hadCacheMiss ? 1 : share);
     queue.hadCacheMiss = true;
     // The head comes last, so the cache evicts it last.
@@ -614,7 +620,7 @@ export class RunQueues {
     const count = this.#byKey.size - this.#pinnedQueues;
     const key = placement === 'pinned' ? this.#pinnedKey(wanted) : this.#boundedKey(wanted, placement, count);
     const second = key.gate === null && dueAtMs > this.#nowMs && count < this.#queuesMax ? secondOf(dueAtMs) : '';
-    const mapKey = key === wanted ? wantedMapKey : `${queueIdOf(key)}${second}`;
+    const mapKey = key === wanted ? wantedMapKey : `${formatQueueId(key)}${second}`;
     const existing = key === wanted ? undefined : this.#byKey.get(mapKey);
     if (existing !== undefined) return existing;
     const name = key.namespace;
@@ -634,7 +640,7 @@ export class RunQueues {
       id: this.#freeIds.pop() ?? this.#byId.length,
       key,
       mapKey,
-      pool: key.gate?.id ?? (isSlotKey(key) ? poolIdOf(key) : null),
+      pool: key.gate?.id ?? (isTargetQueueKey(key) ? formatSlotPoolId(key) : null),
       namespace,
       runs: new PositionHeap(this.#store),
       isBulk: placement !== 'normal',
@@ -650,7 +656,8 @@ export class RunQueues {
   }
 
   #boundedKey(wanted: QueueKey, placement: Exclude<QueuePlacement, 'pinned'>, count: number): QueueKey {
-    if (count < this.#queuesMax * { bulk: BULK_QUEUES_SHARE, normal: 1, blocked: 2 }[placement]) return wanted;
+    if (count < this.#queuesMax * { bulk: BACKLOG_SCAN_QUEUES_FRACTION, normal: 1, blocked: 2 }[placement])
+      return wanted;
     return count < 2 * this.#queuesMax ? overflowKey(wanted) : SHARED_QUEUE_KEY;
   }
 

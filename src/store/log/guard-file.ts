@@ -36,7 +36,7 @@ export function readGuard(path: string): GuardReadResult {
 }
 
 /** Whether both slots are intact. If one is corrupt, it may have held the newer record. */
-export function hasBothSlots(path: string): boolean {
+export function areBothSlotsIntact(path: string): boolean {
   const content = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
   return parseSlot(content, 0) !== undefined && parseSlot(content, 1) !== undefined;
 }

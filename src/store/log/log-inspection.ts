@@ -6,19 +6,19 @@ import { formatChecksum, parseChecksummedJson } from '../checksummed-json.ts';
 import { groupPaths } from '../store-layout.ts';
 import { type GuardReadResult, type GuardRecord, readGuard } from './guard-file.ts';
 import {
+  baseToLogTail,
   decodeHardState,
   decodeLogBase,
   EMPTY_LOG_CHECKSUM,
   ENTRY_COLUMNS,
   EntryDamaged,
   type EntryRow,
-  LOG_FORMAT,
+  LOG_FORMAT_VERSION,
   LOST_TAIL_META_KEY,
   type LogTail,
   readVerifiedRows,
+  rowToLogTail,
   type StoredLogBase,
-  tailOfBase,
-  tailOfRow,
 } from './log-rows.ts';
 import { type LastIncluded, StorageRefused } from './log-store.ts';
 import { scanWal, type WalScan } from './wal-scan.ts';
@@ -175,7 +175,7 @@ function inspectRows(database: Database.Database, guard: GuardReadResult, option
     .prepare<[], EntryRow>(`SELECT ${ENTRY_COLUMNS} FROM entries ORDER BY idx DESC LIMIT 1`)
     .get();
   const firstRow = database.prepare<[], number>('SELECT idx FROM entries ORDER BY idx LIMIT 1').pluck().get();
-  const tail = lastRow === undefined || lastRow.idx <= base.index ? tailOfBase(base) : tailOfRow(lastRow);
+  const tail = lastRow === undefined || lastRow.idx <= base.index ? baseToLogTail(base) : rowToLogTail(lastRow);
 
   const entryCorruption = verifyChain(database, base, tail.index, options.verifyFrom ?? 0);
   if (entryCorruption !== undefined) corruptions.push(entryCorruption);
@@ -189,8 +189,8 @@ function inspectRows(database: Database.Database, guard: GuardReadResult, option
 function foreignReason(text: string, instance: InstanceId | undefined): string | undefined {
   const description = parseChecksummedJson(text);
   if (description === undefined) return 'damaged';
-  if (description.format !== LOG_FORMAT)
-    return `log.db has format ${String(description.format)}; this xcron supports ${LOG_FORMAT}`;
+  if (description.format !== LOG_FORMAT_VERSION)
+    return `log.db has format ${String(description.format)}; this xcron supports ${LOG_FORMAT_VERSION}`;
   if (instance !== undefined && description.instance !== instance)
     return `log.db belongs to instance ${String(description.instance)}, but this directory to instance ${instance}`;
   return undefined;
@@ -261,7 +261,7 @@ function compareWithState(
 }
 
 function checksumAt(database: Database.Database, base: StoredLogBase, index: LogIndex): number | undefined {
-  if (index === base.index) return tailOfBase(base).checksum;
+  if (index === base.index) return baseToLogTail(base).checksum;
   return database.prepare<[number], number>('SELECT checksum FROM entries WHERE idx = ?').pluck().get(index);
 }
 

@@ -8,19 +8,19 @@ import type { GroupPaths } from '../store-layout.ts';
 import { openGuardFile } from './guard-file.ts';
 import { type LogInspection, toCorruptInspection } from './log-inspection.ts';
 import {
-  baseAfterSnapshot,
+  baseToLogTail,
   buildNextRow,
   type EntryRow,
-  entryOfRow,
   INSERT_ENTRY_SQL,
   insertEntryRow,
   type LogTail,
   readVerifiedRows,
+  rowToEntry,
+  rowToLogTail,
   type StoredLogBase,
-  tailOfBase,
-  tailOfRow,
+  snapshotToLogBase,
 } from './log-rows.ts';
-import { type LastIncluded, type LogStore, logContainsStateEnd, StorageRefused } from './log-store.ts';
+import { type LastIncluded, type LogStore, logContainsAppliedPosition, StorageRefused } from './log-store.ts';
 import { createLogFile } from './sqlite-log-file.ts';
 
 /**
@@ -41,19 +41,19 @@ import { createLogFile } from './sqlite-log-file.ts';
  * wrong majority. By Leader Completeness, every later leader has the same entry at that index, so the leader's entries
  * follow on from it.
  */
-export interface StateEnd {
+export interface AppliedPosition {
   readonly appliedIndex: LogIndex;
   readonly lastIncluded: LastIncluded | null;
 }
 
-const EMPTY_STATE: StateEnd = { appliedIndex: 0, lastIncluded: null };
+const EMPTY_STATE: AppliedPosition = { appliedIndex: 0, lastIncluded: null };
 
 /** Inspects the log. If the log has lost entries and it is safe to continue, repairs the log first. */
 export function inspectAndRecoverLog(
   directory: DataDirectory,
   paths: GroupPaths,
   inspect: () => LogInspection,
-  state: StateEnd = EMPTY_STATE,
+  state: AppliedPosition = EMPTY_STATE,
 ): LogInspection {
   const inspection = inspect();
   const lost = findLoss(inspection, state);
@@ -64,7 +64,7 @@ export function inspectAndRecoverLog(
  * Returns the corruption to recover from, or undefined if the log is complete. An intact log that ends before the
  * applied index of the state is also incomplete.
  */
-function findLoss(inspection: LogInspection, { appliedIndex }: StateEnd): CorruptInspection | undefined {
+function findLoss(inspection: LogInspection, { appliedIndex }: AppliedPosition): CorruptInspection | undefined {
   if (inspection.kind === 'damaged') return inspection;
   return inspection.kind === 'whole' && appliedIndex > inspection.tail.index
     ? toCorruptInspection(inspection)
@@ -76,7 +76,12 @@ function findLoss(inspection: LogInspection, { appliedIndex }: StateEnd): Corrup
  * unsafe. Returns false if no other voters are known: the node then has no peer to catch up from, and an operator must
  * decide whether to accept the loss.
  */
-function recoverLog(directory: DataDirectory, paths: GroupPaths, corrupt: CorruptInspection, state: StateEnd): boolean {
+function recoverLog(
+  directory: DataDirectory,
+  paths: GroupPaths,
+  corrupt: CorruptInspection,
+  state: AppliedPosition,
+): boolean {
   const { instance } = directory.identity;
   const recoveryError = (reason: string): StorageRefused =>
     new StorageRefused(
@@ -96,7 +101,7 @@ function recoverLog(directory: DataDirectory, paths: GroupPaths, corrupt: Corrup
   if (end.term > hardState.term)
     throw recoveryError(`its entries have term ${end.term}, but its vote has term ${hardState.term}`);
   rewriteLog(paths, { instance, hardState, base: end.base, throughIndex: end.index, lostTail: () => true });
-  finishReplacement(paths);
+  finishLogReplacement(paths);
   return true;
 }
 
@@ -104,13 +109,13 @@ type CorruptInspection = LogInspection & { kind: 'damaged' };
 
 function recoveredLogEnd(
   prefix: IntactPrefix | undefined,
-  { appliedIndex, lastIncluded }: StateEnd,
+  { appliedIndex, lastIncluded }: AppliedPosition,
 ): (LastIncluded & { readonly base: StoredLogBase }) | undefined {
-  if (prefix !== undefined && prefixContainsStateEnd(prefix, appliedIndex, lastIncluded)) {
+  if (prefix !== undefined && prefixContainsAppliedPosition(prefix, appliedIndex, lastIncluded)) {
     const { base, tail, configuration } = prefix;
     return { index: tail.index, term: tail.term, configuration, base };
   }
-  return lastIncluded?.index === appliedIndex ? { ...lastIncluded, base: baseAfterSnapshot(lastIncluded) } : undefined;
+  return lastIncluded?.index === appliedIndex ? { ...lastIncluded, base: snapshotToLogBase(lastIncluded) } : undefined;
 }
 
 /**
@@ -143,11 +148,11 @@ export interface IntactPrefix {
   termAt(index: LogIndex): Term | undefined;
 }
 
-export const prefixContainsStateEnd = (
+export const prefixContainsAppliedPosition = (
   { base, tail, termAt }: IntactPrefix,
   appliedIndex: LogIndex,
   end: LastIncluded | null,
-): boolean => logContainsStateEnd({ baseIndex: base.index, lastIndex: tail.index, termAt }, appliedIndex, end);
+): boolean => logContainsAppliedPosition({ baseIndex: base.index, lastIndex: tail.index, termAt }, appliedIndex, end);
 
 /**
  * Finds the intact prefix of a corrupt log without modifying it. Returns undefined if the base is corrupt, because no
@@ -159,12 +164,12 @@ export function findIntactPrefix(
 ): IntactPrefix | undefined {
   const { base } = inspection;
   if (base === undefined) return undefined;
-  let tail = tailOfBase(base);
+  let tail = baseToLogTail(base);
   let configuration = base.configuration;
   /** The first index of each term. */
   const terms = [{ from: base.index, term: base.term }];
   readIntactRows(path, base, inspection.lastIndex ?? base.index, (row) => {
-    tail = tailOfRow(row);
+    tail = rowToLogTail(row);
     if (row.term !== terms.at(-1)?.term) terms.push({ from: row.idx, term: row.term });
     if (row.kind === 'configuration') configuration = JSON.parse(row.data) as Configuration;
   });
@@ -179,14 +184,14 @@ export function findIntactPrefix(
  */
 function readIntactRows(path: string, base: StoredLogBase, through: LogIndex, onRow: (row: EntryRow) => void): void {
   let database: Database.Database | undefined;
-  let tail = tailOfBase(base);
+  let tail = baseToLogTail(base);
   try {
     database = new Database(path, { readonly: true, fileMustExist: true });
     const rows = readVerifiedRows(database, base.index + 1, through, tail.checksum);
     for (let next = nextRow(rows); next !== undefined; next = nextRow(rows)) {
       // The checksum does not cover all columns, so the remaining columns are recomputed.
-      const row = buildNextRow(tail, entryOfRow(next));
-      tail = tailOfRow(row);
+      const row = buildNextRow(tail, rowToEntry(next));
+      tail = rowToLogTail(row);
       onRow(row);
     }
   } finally {
@@ -229,16 +234,16 @@ export const hasOtherVoters = (configuration: Configuration | null, self: Instan
   );
 
 /**
- * Durably writes the replacement log and changes nothing else. `finishReplacement` then renames it over the old log.
+ * Durably writes the replacement log and changes nothing else. `finishLogReplacement` then renames it over the old log.
  */
 export function rewriteLog(paths: GroupPaths, retained: RetainedLog): LogTail {
   const { base, throughIndex, instance, entries } = retained;
   const { term, votedFor } = retained.hardState;
   const forEachRetainedRow = (onRow: (row: EntryRow) => void): LogTail => {
-    let tail = tailOfBase(base);
+    let tail = baseToLogTail(base);
     if (throughIndex === base.index) return tail;
     const retain = (row: EntryRow): void => {
-      tail = tailOfRow(row);
+      tail = rowToLogTail(row);
       onRow(row);
     };
     if (entries === undefined) readIntactRows(paths.log, base, throughIndex, retain);
@@ -274,7 +279,7 @@ export function rewriteLog(paths: GroupPaths, retained: RetainedLog): LogTail {
  * first, and the next process that opens the directory finishes the swap with this function. Every step is idempotent.
  * The log is renamed last, so the swap is unfinished as long as the replacement file exists.
  */
-export function finishReplacement(paths: GroupPaths): void {
+export function finishLogReplacement(paths: GroupPaths): void {
   if (!existsSync(paths.newLog)) return;
   rmSync(paths.wal, { force: true });
   rmSync(`${paths.log}-shm`, { force: true });
@@ -308,7 +313,7 @@ export const removeCorruptionMarker = ({ corruptionMarker }: GroupPaths): void =
   rmSync(corruptionMarker, { force: true });
 
 /** Compacts the log up to the applied index, if the last entry of the state is known exactly and matches the log. */
-export function compactToAppliedIndex(log: LogStore, { appliedIndex, lastIncluded }: StateEnd): void {
+export function compactToAppliedIndex(log: LogStore, { appliedIndex, lastIncluded }: AppliedPosition): void {
   if (lastIncluded === null || lastIncluded.index !== appliedIndex || lastIncluded.configuration === null) return;
   if (appliedIndex <= log.base.index || log.termAt(appliedIndex) !== lastIncluded.term) return;
   while (log.compact(appliedIndex, lastIncluded.configuration, Number.MAX_SAFE_INTEGER));

@@ -12,7 +12,7 @@ import type { LastIncluded, LogBase } from './log-store.ts';
 
 /** The schema of `log.db` and the functions that read it. A row with an invalid checksum is never used. */
 
-export const LOG_FORMAT = 1;
+export const LOG_FORMAT_VERSION = 1;
 
 /**
  * Derived columns of the `entries` table:
@@ -72,7 +72,7 @@ export interface LogTail {
 export const EMPTY_LOG_CHECKSUM = 0;
 
 /** `previous` is the checksum of entry `index - 1`, or of the base. */
-export const entryChecksum = (previous: number, entry: Entry): number =>
+export const computeEntryChecksum = (previous: number, entry: Entry): number =>
   crc32(`${entry.index} ${entry.term} ${entry.kind}\n${entry.data}`, previous);
 
 /**
@@ -94,7 +94,7 @@ export const EMPTY_LOG_BASE: StoredLogBase = {
   endBytes: 0,
 };
 /** Returns the base of a log that starts after a snapshot. */
-export const baseAfterSnapshot = (end: LastIncluded): StoredLogBase => ({
+export const snapshotToLogBase = (end: LastIncluded): StoredLogBase => ({
   index: end.index,
   term: end.term,
   checksum: formatChecksum(resetChecksum(end)),
@@ -122,7 +122,7 @@ export const buildNextRow = (tail: LogTail, entry: Entry): EntryRow => ({
   end_bytes: tail.endBytes + Buffer.byteLength(entry.data),
   configuration_at: entry.kind === 'configuration' ? entry.index : tail.configurationAt,
   term_started_at: entry.kind === 'term-started' ? entry.index : tail.termStartedAt,
-  checksum: entryChecksum(tail.checksum, entry),
+  checksum: computeEntryChecksum(tail.checksum, entry),
 });
 
 export const insertEntryRow = (insert: Database.Statement, row: EntryRow): void => {
@@ -138,7 +138,7 @@ export const insertEntryRow = (insert: Database.Statement, row: EntryRow): void 
   );
 };
 
-export const tailOfRow = (row: EntryRow): LogTail => ({
+export const rowToLogTail = (row: EntryRow): LogTail => ({
   index: row.idx,
   term: row.term,
   endBytes: row.end_bytes,
@@ -147,7 +147,7 @@ export const tailOfRow = (row: EntryRow): LogTail => ({
   checksum: row.checksum,
 });
 
-export const tailOfBase = (base: StoredLogBase): LogTail => ({
+export const baseToLogTail = (base: StoredLogBase): LogTail => ({
   index: base.index,
   term: base.term,
   endBytes: base.endBytes,
@@ -156,7 +156,7 @@ export const tailOfBase = (base: StoredLogBase): LogTail => ({
   checksum: parseChecksum(base.checksum) ?? EMPTY_LOG_CHECKSUM,
 });
 
-export const entryOfRow = (row: EntryRow): Entry => ({
+export const rowToEntry = (row: EntryRow): Entry => ({
   index: row.idx,
   term: row.term,
   kind: row.kind,
@@ -164,9 +164,9 @@ export const entryOfRow = (row: EntryRow): Entry => ({
 });
 
 /** Asserts that `row` is entry `index` and follows an entry with the checksum `previous`. */
-export function assertFollows(row: EntryRow | undefined, index: LogIndex, previous: number): EntryRow {
+export function verifyChainedRow(row: EntryRow | undefined, index: LogIndex, previous: number): EntryRow {
   if (row === undefined || row.idx !== index) throw new EntryDamaged(index, 'is missing');
-  if (typeof row.data !== 'string' || entryChecksum(previous, entryOfRow(row)) !== row.checksum)
+  if (typeof row.data !== 'string' || computeEntryChecksum(previous, rowToEntry(row)) !== row.checksum)
     throw new EntryDamaged(index, `fails its checksum, or does not follow from entry ${index - 1}`);
   return row;
 }
@@ -187,7 +187,7 @@ export function* readVerifiedRows(
   let index = from;
   let checksum = previous;
   for (const row of rows) {
-    checksum = assertFollows(row, index, checksum).checksum;
+    checksum = verifyChainedRow(row, index, checksum).checksum;
     index += 1;
     yield row;
   }

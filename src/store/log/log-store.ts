@@ -186,11 +186,11 @@ function assertVote(next: HardState, current: HardState): void {
   );
 }
 
-/** The members of a log store that `lastIncludedAt` needs. */
+/** The members of a log store that `readLastIncludedAt` needs. */
 export type LastIncludedSource = Pick<LogStore, 'base' | 'termAt' | 'lastOfKind'>;
 
 /** Returns the term and configuration at `index`, or null if the log does not have that entry. */
-export function lastIncludedAt(log: LastIncludedSource, index: LogIndex): LastIncluded | null {
+export function readLastIncludedAt(log: LastIncludedSource, index: LogIndex): LastIncluded | null {
   const term = log.termAt(index);
   if (term === undefined) return null;
   const entry = log.lastOfKind('configuration', index);
@@ -206,7 +206,7 @@ export function lastIncludedAt(log: LastIncludedSource, index: LogIndex): LastIn
  * is not enough: if an older version of the log file was restored, it may have an entry at that index that was later
  * replaced. Comparing index and term detects this (Log Matching).
  */
-export function logContainsStateEnd(
+export function logContainsAppliedPosition(
   log: { readonly baseIndex: LogIndex; readonly lastIndex: LogIndex; termAt(index: LogIndex): Term | undefined },
   appliedIndex: LogIndex,
   end: LastIncluded | null,

@@ -8,7 +8,7 @@ import { toLogReadError } from './log-inspection.ts';
 import {
   encodeHardState,
   encodeLogBase,
-  LOG_FORMAT,
+  LOG_FORMAT_VERSION,
   LOG_SCHEMA,
   LOST_TAIL_META_KEY,
   type StoredLogBase,
@@ -47,7 +47,7 @@ export function createLogFile(
     database.exec(LOG_SCHEMA);
     const insert = database.prepare('INSERT INTO meta (name, value) VALUES (?, ?)');
     database.transaction(() => {
-      insert.run('log', toChecksummedJson({ format: LOG_FORMAT, instance: description.instance }));
+      insert.run('log', toChecksummedJson({ format: LOG_FORMAT_VERSION, instance: description.instance }));
       insert.run('hard-state', encodeHardState(description.hardState));
       insert.run('base', encodeLogBase(description.base));
       if (description.lostTail === true) insert.run(LOST_TAIL_META_KEY, toChecksummedJson({ lostTail: true }));

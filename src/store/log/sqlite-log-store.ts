@@ -8,17 +8,16 @@ import { type GroupPaths, groupPaths } from '../store-layout.ts';
 import { type GuardFile, type GuardRecord, openGuardFile } from './guard-file.ts';
 import { inspectLog, type LogInspection, toLogReadError, toLogStartupError } from './log-inspection.ts';
 import {
+  type AppliedPosition,
   compactToAppliedIndex,
-  finishReplacement,
+  finishLogReplacement,
   hasCorruptionMarker,
   inspectAndRecoverLog,
   removeCorruptionMarker,
-  type StateEnd,
   writeCorruptionMarker,
 } from './log-recovery.ts';
 import {
-  assertFollows,
-  baseAfterSnapshot,
+  baseToLogTail,
   buildNextRow,
   EMPTY_LOG_BASE,
   EMPTY_LOG_CHECKSUM,
@@ -27,15 +26,16 @@ import {
   type EntryRow,
   encodeHardState,
   encodeLogBase,
-  entryOfRow,
   INITIAL_HARD_STATE,
   INSERT_ENTRY_SQL,
   insertEntryRow,
   LOST_TAIL_META_KEY,
   type LogTail,
+  rowToEntry,
+  rowToLogTail,
   type StoredLogBase,
-  tailOfBase,
-  tailOfRow,
+  snapshotToLogBase,
+  verifyChainedRow,
 } from './log-rows.ts';
 import {
   assertResettable,
@@ -65,7 +65,7 @@ import { createLogFile, limitDatabaseSize, openLogFile } from './sqlite-log-file
  */
 const CHECKPOINT_DUE_FRAMES = 512;
 /** The WAL size at which `persist` runs a checkpoint without waiting for `maintain`. */
-export const CHECKPOINT_FORCED_FRAMES = 1024;
+export const WAL_CHECKPOINT_THRESHOLD_FRAMES = 1024;
 /** The maximum number of entries that one `read` returns. At 300,000 rows per second, such a read takes 14 ms. */
 export const READ_ENTRIES_MAX = 4096;
 /**
@@ -85,7 +85,7 @@ export interface SqliteLogStoreOptions {
   /** With `recover`, the log of a cluster member continues with its intact prefix and sets `lostTail`. */
   readonly onLostTail?: 'refuse' | 'recover';
   /** The last entry applied to the projection. A recovered log starts after it if the state is ahead of the log. */
-  readonly state?: StateEnd;
+  readonly state?: AppliedPosition;
   readonly walPreallocatedBytes?: number;
   /** The size limit above which writes fail as on a full disk. By default, only the device limits the size. */
   readonly logBytesMax?: number;
@@ -97,7 +97,7 @@ export function openLogStore(directory: DataDirectory, options: SqliteLogStoreOp
   const paths = groupPaths(directory.path, options.group);
   try {
     makeDirectoryDurably(paths.directory);
-    finishReplacement(paths);
+    finishLogReplacement(paths);
     if (!directory.logCreated) createLog(directory, paths);
     const { state } = options;
     const mustCompact = state !== undefined && hasCorruptionMarker(paths);
@@ -141,7 +141,7 @@ function createLog(directory: DataDirectory, paths: GroupPaths): void {
   openGuardFile(paths.guard, {
     ...INITIAL_HARD_STATE,
     lastIndex: 0,
-    checksum: tailOfBase(EMPTY_LOG_BASE).checksum,
+    checksum: baseToLogTail(EMPTY_LOG_BASE).checksum,
   }).close();
   directory.markLogCreated();
 }
@@ -237,7 +237,7 @@ class SqliteLog implements LogStore {
         for (const entry of write.entries) {
           const row = buildNextRow(tail, entry);
           insertEntryRow(this.#statements.insert, row);
-          tail = tailOfRow(row);
+          tail = rowToLogTail(row);
         }
         if (hardStateChanged) this.#statements.setMeta.run(encodeHardState(write.hardState), 'hard-state');
       });
@@ -250,7 +250,7 @@ class SqliteLog implements LogStore {
       }
       this.#observe('persist', performance.now() - startedAtMs);
       this.#walFrames = this.#framesToCheckpoint();
-      if (this.#walFrames >= CHECKPOINT_FORCED_FRAMES) this.#checkpoint();
+      if (this.#walFrames >= WAL_CHECKPOINT_THRESHOLD_FRAMES) this.#checkpoint();
     });
   }
 
@@ -264,10 +264,10 @@ class SqliteLog implements LogStore {
       let index = fromIndex;
       let bytes = 0;
       for (const row of this.#statements.from.iterate(fromIndex)) {
-        checksum = assertFollows(row, index, checksum).checksum;
+        checksum = verifyChainedRow(row, index, checksum).checksum;
         bytes += Buffer.byteLength(row.data);
         if (entries.length > 0 && bytes > maxBytes) return entries;
-        entries.push(entryOfRow(row));
+        entries.push(rowToEntry(row));
         index += 1;
         if (entries.length === READ_ENTRIES_MAX) return entries;
       }
@@ -292,7 +292,7 @@ class SqliteLog implements LogStore {
       const row = this.#row(index);
       if (row.kind !== kind)
         throw new EntryDamaged(through, `points to entry ${index} as ${kind}, which is ${row.kind}`);
-      return entryOfRow(row);
+      return rowToEntry(row);
     });
   }
 
@@ -330,7 +330,7 @@ class SqliteLog implements LogStore {
 
   resetTo(end: LastIncluded): void {
     assertResettable(end, { hardState: this.#hardState, base: this.#base });
-    const base = baseAfterSnapshot(end);
+    const base = snapshotToLogBase(end);
     this.#write('reset', () => {
       // This guard record is valid for both the old and the new log, so a crash here is not reported as corruption.
       this.#guard.writeSynced({ ...this.#hardState, lastIndex: 0, checksum: EMPTY_LOG_CHECKSUM });
@@ -339,7 +339,7 @@ class SqliteLog implements LogStore {
         this.#statements.setMeta.run(encodeLogBase(base), 'base');
       });
       this.#base = base;
-      this.#tail = tailOfBase(base);
+      this.#tail = baseToLogTail(base);
       this.#guard.writeSynced(this.#guardRecord());
       this.#walFrames = this.#framesToCheckpoint();
     });
@@ -409,15 +409,15 @@ class SqliteLog implements LogStore {
 
   /** Reads a row and verifies its checksum against the previous row. */
   #row(index: LogIndex): EntryRow {
-    return assertFollows(this.#statements.from.get(index), index, this.#checksumAt(index - 1));
+    return verifyChainedRow(this.#statements.from.get(index), index, this.#checksumAt(index - 1));
   }
 
   #tailAt(index: LogIndex): LogTail {
-    return index === this.#base.index ? tailOfBase(this.#base) : this.#runRead(() => tailOfRow(this.#row(index)));
+    return index === this.#base.index ? baseToLogTail(this.#base) : this.#runRead(() => rowToLogTail(this.#row(index)));
   }
 
   #checksumAt(index: LogIndex): number {
-    if (index === this.#base.index) return tailOfBase(this.#base).checksum;
+    if (index === this.#base.index) return baseToLogTail(this.#base).checksum;
     const checksum = this.#statements.checksum.get(index);
     if (checksum === undefined) throw new EntryDamaged(index, 'is missing');
     return checksum;

@@ -9,7 +9,7 @@ import { type LastIncluded, StorageRefused } from '../log/log-store.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
 import { writeLastIncluded } from '../state/projection-file.ts';
 import { recomputeStateHash } from '../state/projection-verify.ts';
-import { newerFormatError, STORE_FORMAT } from '../store-format.ts';
+import { newerFormatError, STORE_FORMAT_VERSION } from '../store-format.ts';
 
 /**
  * The metadata of a backup. A backup is a single file: a copy of the state plus this record, which identifies the
@@ -124,7 +124,8 @@ function readRecord(file: string): BackupRecord {
     const record = typeof text === 'string' ? parseChecksummedJson(text) : undefined;
     if (record === undefined) throw corruptBackupError(file, 'its record fails its checksum');
     const { format } = record;
-    if (!isNonNegativeInteger(format) || format > STORE_FORMAT) throw newerFormatError(file, format, STORE_FORMAT);
+    if (!isNonNegativeInteger(format) || format > STORE_FORMAT_VERSION)
+      throw newerFormatError(file, format, STORE_FORMAT_VERSION);
     if (!isNonNegativeInteger(record.index) || !isNonNegativeInteger(record.term))
       throw corruptBackupError(file, 'its record has invalid values');
     return record as unknown as BackupRecord;

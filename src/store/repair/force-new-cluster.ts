@@ -1,13 +1,13 @@
 import type { ClusterId, Configuration, LogIndex, Member } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import {
-  type Identity,
+  type NodeIdentity,
   openDataDirectory,
   readIdentity,
   toSingleNodeIdentity,
   writeIdentity,
 } from '../data-directory.ts';
-import { lastIncludedAt } from '../log/log-store.ts';
+import { readLastIncludedAt } from '../log/log-store.ts';
 import { openLogStore } from '../log/sqlite-log-store.ts';
 import { finishSnapshotInstall } from '../snapshots/snapshot-install.ts';
 
@@ -17,8 +17,8 @@ import { finishSnapshotInstall } from '../snapshots/snapshot-install.ts';
  * without this node are lost. The cluster gets a new id, so old members that return keep their data, but the two
  * clusters ignore each other.
  */
-export interface ForcedCluster {
-  readonly identity: Identity;
+export interface ForceNewClusterResult {
+  readonly identity: NodeIdentity;
   readonly oldClusterId: ClusterId;
   readonly lastIndex: LogIndex;
   /** The voters of the old configuration, excluding this node. */
@@ -34,7 +34,7 @@ export interface ForcedCluster {
 export function forceNewCluster(
   directory: string,
   accepted: boolean,
-): Result<ForcedCluster, { readonly message: string; readonly would?: ForcedCluster }> {
+): Result<ForceNewClusterResult, { readonly message: string; readonly would?: ForceNewClusterResult }> {
   const before = readIdentity(directory);
   if (before === undefined || !before.logCreated) return refused({ message: `${directory} contains no log` });
   const opened = openDataDirectory(directory, before.nodeId);
@@ -42,13 +42,13 @@ export function forceNewCluster(
     finishSnapshotInstall(opened);
     const log = openLogStore(opened, { verifyFrom: 1 });
     try {
-      const { configuration = null } = lastIncludedAt(log, log.lastIndex) ?? {};
+      const { configuration = null } = readLastIncludedAt(log, log.lastIndex) ?? {};
       if (configuration === null) return refused({ message: `${directory} was never a member of a cluster` });
       const { nodeId, instance } = opened.identity;
       const voters = [...configuration.members, ...(configuration.outgoing ?? [])].filter(
         ({ kind }) => kind === 'voter',
       );
-      const forced: ForcedCluster = {
+      const forced: ForceNewClusterResult = {
         identity: toSingleNodeIdentity(opened.identity),
         oldClusterId: opened.identity.clusterId,
         lastIndex: log.lastIndex + 1,

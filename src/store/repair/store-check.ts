@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from 'node:fs';
 import type { LogIndex, Term } from '../../raft/types.ts';
-import { type Identity, readIdentity } from '../data-directory.ts';
+import { type NodeIdentity, readIdentity } from '../data-directory.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
 import { inspectLog, type LogCorruption, type LogInspection, toCorruptInspection } from '../log/log-inspection.ts';
 import { findIntactPrefix } from '../log/log-recovery.ts';
@@ -9,7 +9,7 @@ import { verifyStateFile } from '../state/projection-verify.ts';
 import { groupPaths } from '../store-layout.ts';
 import {
   type AppliedIndexResult,
-  entriesLostAtLeast,
+  countMinLostEntries,
   planTruncation,
   readAppliedIndex,
   type TruncationPlan,
@@ -29,7 +29,7 @@ export type StoreReport =
 
 interface IntactStoreReport {
   readonly kind: 'whole';
-  readonly identity: Identity;
+  readonly identity: NodeIdentity;
   /** All entries from `firstIndex` to `lastIndex` were read and verified. */
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
@@ -44,7 +44,7 @@ interface IntactStoreReport {
 
 export interface CorruptStoreReport {
   readonly kind: 'damaged';
-  readonly identity: Identity;
+  readonly identity: NodeIdentity;
   readonly corruptions: readonly StoreCorruption[];
   readonly entriesLostAtLeast: number;
   readonly appliedIndex: AppliedIndexResult;
@@ -111,7 +111,7 @@ export function checkLockedStore(directory: string, group = 0): StoreReport {
     kind: 'damaged',
     identity,
     corruptions,
-    entriesLostAtLeast: entriesLostAtLeast(corrupt, plan),
+    entriesLostAtLeast: countMinLostEntries(corrupt, plan),
     appliedIndex: applied,
     plan,
     inspection: corrupt,

@@ -4,14 +4,14 @@ import Database from 'better-sqlite3';
 import type { Configuration, Incarnation, InstanceId, NodeId } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { type Identity, randomId, toSingleNodeIdentity, writeIdentity } from '../data-directory.ts';
+import { generateRandomId, type NodeIdentity, toSingleNodeIdentity, writeIdentity } from '../data-directory.ts';
 import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
 import { openGuardFile } from '../log/guard-file.ts';
-import { baseAfterSnapshot, EMPTY_LOG_BASE, tailOfBase } from '../log/log-rows.ts';
+import { baseToLogTail, EMPTY_LOG_BASE, snapshotToLogBase } from '../log/log-rows.ts';
 import { createLogFile } from '../log/sqlite-log-file.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
-import { rowHash, sumHashes } from '../state/entity-hash.ts';
+import { hashRow, sumHashes } from '../state/entity-hash.ts';
 import { enableWalInHeader } from '../state/projection-copy.ts';
 import { readStateFileMetadata, writeStateFileMetadata } from '../state/projection-file.ts';
 import { decodeMeta, encodeMeta } from '../state/rows.ts';
@@ -20,7 +20,7 @@ import { type BackupRecord, removeBackupRecord, verifyBackup } from './backup-fi
 
 interface RestoreResult {
   readonly backup: BackupRecord;
-  readonly identity: Identity;
+  readonly identity: NodeIdentity;
   /**
    * The names of the tokens in the backup. These tokens are valid again, even if they were revoked after the backup.
    */
@@ -60,7 +60,7 @@ function populateDirectory(
   nodeId: NodeId,
   file: string,
   { backup, meta, isPaused }: { readonly backup: BackupRecord; readonly meta: StateMeta; readonly isPaused: boolean },
-): Identity {
+): NodeIdentity {
   const paths = groupPaths(directory);
   // Claims in the state identify their sender by node and incarnation. The new incarnation is higher than all old ones,
   // so old claims have no owner and the first start reclaims them.
@@ -68,7 +68,7 @@ function populateDirectory(
   const identity = toSingleNodeIdentity({
     clusterId: backup.clusterId,
     nodeId,
-    instance: randomId() as InstanceId,
+    instance: generateRandomId() as InstanceId,
     incarnation: Math.max(0, ...incarnations) as Incarnation,
   });
   const { format } = backup;
@@ -85,9 +85,9 @@ function populateDirectory(
   removeBackupRecord(paths.state, { index, term, configuration });
   enableWalInHeader(paths.state);
   // Even the log of an empty state must begin with a configuration.
-  const base = index === 0 ? { ...EMPTY_LOG_BASE, configuration } : baseAfterSnapshot({ index, term, configuration });
+  const base = index === 0 ? { ...EMPTY_LOG_BASE, configuration } : snapshotToLogBase({ index, term, configuration });
   const hardState = { term, votedFor: null };
-  openGuardFile(paths.guard, { ...hardState, lastIndex: index, checksum: tailOfBase(base).checksum }).close();
+  openGuardFile(paths.guard, { ...hardState, lastIndex: index, checksum: baseToLogTail(base).checksum }).close();
   createLogFile(paths.log, { instance: identity.instance, hardState, base });
   syncDirectory(paths.directory);
   writeIdentity(directory, { format, ...identity, logCreated: true });
@@ -100,7 +100,7 @@ function pauseScheduling(file: string): void {
   try {
     const state = readStateFileMetadata(database, file);
     const meta = encodeMeta({ ...decodeMeta(state.meta), schedulingPaused: true });
-    const hash = sumHashes(state.hash - rowHash('meta', '', state.meta), rowHash('meta', '', meta));
+    const hash = sumHashes(state.hash - hashRow('meta', '', state.meta), hashRow('meta', '', meta));
     database.transaction(() => writeStateFileMetadata(database, { ...state, meta, hash }))();
   } finally {
     database.close();

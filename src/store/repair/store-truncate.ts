@@ -4,7 +4,7 @@ import type { Configuration, LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { syncDirectory, syncFile } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
-import { finishReplacement, hasOtherVoters, rewriteLog } from '../log/log-recovery.ts';
+import { finishLogReplacement, hasOtherVoters, rewriteLog } from '../log/log-recovery.ts';
 import type { LogTail } from '../log/log-rows.ts';
 import { StorageRefused } from '../log/log-store.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
@@ -59,7 +59,7 @@ export function truncateStore(directory: string, options: TruncateOptions): Resu
 function truncateLocked(directory: string, options: TruncateOptions): Result<TruncationResult, TruncateRefusal> {
   const paths = groupPaths(directory, options.group);
   const before = checkLockedStore(directory, options.group);
-  if (before.kind === 'unfinished-truncation') finishReplacement(paths);
+  if (before.kind === 'unfinished-truncation') finishLogReplacement(paths);
   const report = before.kind === 'unfinished-truncation' ? checkLockedStore(directory, options.group) : before;
   switch (report.kind) {
     case 'whole':
@@ -98,7 +98,7 @@ function truncateLocked(directory: string, options: TruncateOptions): Result<Tru
   const damagedCopy = copyCorruptFiles(paths, options.nowMs);
   if (plan.kind === 'keep-prefix' && plan.stateFile !== 'kept') moveStateFiles(paths, damagedCopy);
   const tail = prepareReplacement(paths, plan, report);
-  finishReplacement(paths);
+  finishLogReplacement(paths);
   return ok({
     kind: 'truncated',
     plan,

@@ -7,9 +7,9 @@ import {
   type IntactPrefix,
   type PlannedHardState,
   planHardState,
-  prefixContainsStateEnd,
+  prefixContainsAppliedPosition,
 } from '../log/log-recovery.ts';
-import { baseAfterSnapshot, type StoredLogBase, tailOfBase } from '../log/log-rows.ts';
+import { baseToLogTail, type StoredLogBase, snapshotToLogBase } from '../log/log-rows.ts';
 import { type LastIncluded, parseLastIncluded } from '../log/log-store.ts';
 
 /**
@@ -47,11 +47,11 @@ export function planTruncation(
   const containsStateEnd =
     applied.kind === 'at' &&
     prefix !== undefined &&
-    prefixContainsStateEnd(prefix, applied.index, applied.lastIncluded ?? null);
+    prefixContainsAppliedPosition(prefix, applied.index, applied.lastIncluded ?? null);
   if (applied.kind === 'at' && applied.index > 0 && !containsStateEnd) {
     const { lastIncluded } = applied;
     if (lastIncluded !== undefined && lastIncluded.term <= hardState.term)
-      return { kind: 'rest-on-projection', base: baseAfterSnapshot(lastIncluded), hardState };
+      return { kind: 'rest-on-projection', base: snapshotToLogBase(lastIncluded), hardState };
     const endBytes = prefix?.tail.endBytes ?? 0;
     // The checksum chain continues if the guard has the value. Otherwise a new chain starts, because no node has the
     // entries to compare it with.
@@ -90,7 +90,7 @@ export function planTruncation(
  * Returns a lower bound on the number of written entries that this plan loses. More may be lost, because the guard can
  * be one second old after a power failure.
  */
-export function entriesLostAtLeast(inspection: CorruptInspection, plan: TruncationPlan): number {
+export function countMinLostEntries(inspection: CorruptInspection, plan: TruncationPlan): number {
   const written = Math.max(inspection.guard?.lastIndex ?? 0, inspection.lastIndex ?? 0);
   switch (plan.kind) {
     case 'keep-prefix':
@@ -98,7 +98,7 @@ export function entriesLostAtLeast(inspection: CorruptInspection, plan: Truncati
     case 'rest-on-projection':
       return Math.max(0, written - plan.base.index);
     case 'impossible':
-      return Math.max(0, written - (inspection.base === undefined ? 0 : tailOfBase(inspection.base).index));
+      return Math.max(0, written - (inspection.base === undefined ? 0 : baseToLogTail(inspection.base).index));
   }
 }
 

@@ -5,7 +5,7 @@ import type { Task, TaskId } from '../../tasks/task.ts';
 import { formatHash } from '../state/entity-hash.ts';
 import { openStateFileReadOnly, readStateFileMetadata } from '../state/projection-file.ts';
 import { createRowVerifier } from '../state/projection-queries.ts';
-import { decodeExecution, decodeKey, decodeMeta, decodeTask, runKey } from '../state/rows.ts';
+import { decodeExecution, decodeIdempotencyRecord, decodeMeta, decodeTask, formatRunKey } from '../state/rows.ts';
 
 /** The metadata of a copy of the projection (see `Projection.copyTo`), or of the state.db of a stopped node. */
 
@@ -73,12 +73,12 @@ export function* readSnapshotEntities(file: string, batchRows: number = BATCH_RO
         'SELECT CAST(task_id AS TEXT), run, document, hash FROM executions ORDER BY task_id, run',
       ),
       ([taskId, run, document, hash]) =>
-        decodeExecution(taskId, Number(run), verifyRow('execution', runKey(taskId, Number(run)), document, hash)),
+        decodeExecution(taskId, Number(run), verifyRow('execution', formatRunKey(taskId, Number(run)), document, hash)),
     ))
       yield { ...emptyBatch, executions };
     for (const keys of batches(
       iterate<[string, string, bigint]>('SELECT key, document, hash FROM keys ORDER BY key'),
-      ([key, document, hash]) => decodeKey(key, verifyRow('key', key, document, hash)),
+      ([key, document, hash]) => decodeIdempotencyRecord(key, verifyRow('key', key, document, hash)),
     ))
       yield { ...emptyBatch, keys };
   } finally {

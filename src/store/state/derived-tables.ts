@@ -1,7 +1,7 @@
 import type Database from 'better-sqlite3';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import type { FailingTask, MissedCursor, MissedDueTimes } from './projection.ts';
+import type { FailingTask, MissedDueTimes, MissedRunsCursor } from './projection.ts';
 import type { WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 
 /**
@@ -30,7 +30,7 @@ const MISSED_SCHEMA = `
  * All skipped due times, ordered by time. They come from the event lists in `definitions`, so a rebuild reads every
  * definition once. The rebuild skips definitions that are not valid JSON; those are reported when they are read.
  */
-export const MISSED_TABLE: DerivedTable = {
+export const MISSED_RUNS_TABLE: DerivedTable = {
   marker: 'missed_index',
   schema: MISSED_SCHEMA,
   fill: `
@@ -73,7 +73,7 @@ const FAILING_TABLE: DerivedTable = {
   `,
 };
 
-export const DERIVED_TABLES: readonly DerivedTable[] = [MISSED_TABLE, FAILING_TABLE];
+export const DERIVED_TABLES: readonly DerivedTable[] = [MISSED_RUNS_TABLE, FAILING_TABLE];
 
 /** Rebuilds each derived table that is not valid for the applied index of the file. */
 export function rebuildStaleDerivedTables(database: Database.Database, appliedIndex: number): void {
@@ -98,7 +98,7 @@ interface MissedTableWriter {
   remove(id: bigint): void;
 }
 
-export function createMissedTableWriter(database: Database.Database): MissedTableWriter {
+export function createMissedRunsWriter(database: Database.Database): MissedTableWriter {
   const selectRows = database
     .prepare<[bigint], readonly [at: number, fromAt: number, throughAt: number]>(
       'SELECT at, from_at, through_at FROM missed WHERE task_id = ?',
@@ -153,7 +153,7 @@ export function prepareMissedRunsQuery(
       .slice(0, limit)
       .map(([atMs, taskId, fromMs, throughMs]): MissedDueTimes => ({ taskId, atMs, fromMs, throughMs }));
     const last = found.at(-1);
-    const through: MissedCursor | null = found.length < limit || last === undefined ? null : last;
+    const through: MissedRunsCursor | null = found.length < limit || last === undefined ? null : last;
     return { rows: found, through };
   };
 }
@@ -169,7 +169,7 @@ interface FailingTableWriter {
   remove(id: bigint): void;
 }
 
-export function createFailingTableWriter(database: Database.Database): FailingTableWriter {
+export function createFailingTasksWriter(database: Database.Database): FailingTableWriter {
   // The runs of a flush arrive in any order, and an earlier run may end after a later one has succeeded.
   const add = database.prepare<{ id: bigint; run: number; sinceMs: number }>(
     `INSERT INTO failing (id, since, run) SELECT @id, @sinceMs, @run

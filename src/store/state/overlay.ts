@@ -1,12 +1,12 @@
 import { InvariantBroken, invariant } from '../../invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
-import type { Entities, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
+import type { EntityStore, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { EntityRef } from '../../tasks/entry.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import type { ProjectionCounts } from './projection.ts';
-import { runKey } from './rows.ts';
+import { formatRunKey } from './rows.ts';
 
 interface ExecutionChangeInfo {
   /**
@@ -31,7 +31,7 @@ export interface FrozenOverlay {
  * that were read from the file.
  */
 export interface Overlay {
-  readonly entities: Entities;
+  readonly entities: EntityStore;
   readonly tasks: Collection<Task, TaskChangeInfo>;
   readonly executions: Collection<Execution, ExecutionChangeInfo>;
   readonly keys: Collection<IdempotencyRecord, null>;
@@ -109,7 +109,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
   let created: EntryCreations[] = [];
   let createdBefore: EntryCreations[] = [];
 
-  const entities: Entities = {
+  const entities: EntityStore = {
     task: (taskId) => tasks.get(taskId),
     addTask(task) {
       betweenEntries = false;
@@ -140,17 +140,17 @@ export function createOverlay(options: OverlayOptions): Overlay {
       if (before !== undefined) taskCounts[before.state] -= 1;
       tasks.put(taskId, undefined, { definitionChanged: true, resumed: false, createdBy: null });
     },
-    execution: (taskId, run) => executions.get(runKey(taskId, run)),
+    execution: (taskId, run) => executions.get(formatRunKey(taskId, run)),
     putExecution(execution, isNew = false) {
       betweenEntries = false;
       const { taskId, run } = execution;
-      const key = runKey(taskId, run);
+      const key = formatRunKey(taskId, run);
       const taskState = tasks.has(taskId) ? tasks.get(taskId)?.state : undefined;
       executions.put(key, execution, { taskState, isNew: isNew || executions.pending(key)?.note.isNew === true });
     },
     removeExecution(taskId, run) {
       betweenEntries = false;
-      executions.put(runKey(taskId, run), undefined, { taskState: undefined, isNew: false });
+      executions.put(formatRunKey(taskId, run), undefined, { taskState: undefined, isNew: false });
     },
     key: (key) => keys.get(key),
     putKey(record) {
@@ -173,24 +173,24 @@ export function createOverlay(options: OverlayOptions): Overlay {
       case 'task':
         return !tasks.has(ref.taskId);
       case 'execution':
-        return !executions.has(runKey(ref.taskId, ref.run));
+        return !executions.has(formatRunKey(ref.taskId, ref.run));
       case 'key':
         return !keys.has(ref.key);
       case 'open-executions':
         return (
           !tasks.has(ref.taskId) ||
-          (tasks.get(ref.taskId)?.openRuns.some((run) => !executions.has(runKey(ref.taskId, run))) ?? false)
+          (tasks.get(ref.taskId)?.openRuns.some((run) => !executions.has(formatRunKey(ref.taskId, run))) ?? false)
         );
     }
   }
 
   function pin(ref: EntityRef): void {
     if (ref.kind === 'key') keys.pin(ref.key);
-    else if (ref.kind === 'execution') executions.pin(runKey(ref.taskId, ref.run));
+    else if (ref.kind === 'execution') executions.pin(formatRunKey(ref.taskId, ref.run));
     else {
       tasks.pin(ref.taskId);
       if (ref.kind === 'task' || !tasks.has(ref.taskId)) return;
-      for (const run of tasks.get(ref.taskId)?.openRuns ?? []) executions.pin(runKey(ref.taskId, run));
+      for (const run of tasks.get(ref.taskId)?.openRuns ?? []) executions.pin(formatRunKey(ref.taskId, run));
     }
   }
 

@@ -2,12 +2,12 @@ import { Worker } from 'node:worker_threads';
 import { isCorruptionError, StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { WORKER_YOUNG_GENERATION_MIB } from './projection-limits.ts';
 import type {
-  OpenMessage,
-  RequestMessage,
   SerializedError,
   WorkerMessage,
+  WorkerOpenMessage,
   WorkerOperationName,
   WorkerRequest,
+  WorkerRequestMessage,
   WorkerResponse,
 } from './projection-protocol.ts';
 
@@ -24,7 +24,7 @@ export interface ProjectionChannel {
   on(event: 'message', onMessage: (message: WorkerMessage) => void): unknown;
   once(event: 'error', onError: (error: Error) => void): unknown;
   once(event: 'exit', onExit: (code: number) => void): unknown;
-  postMessage(message: RequestMessage): void;
+  postMessage(message: WorkerRequestMessage): void;
 }
 
 /** The worker's entry point: the TypeScript source in a checkout, or a `.js` file in a compiled package. */
@@ -51,7 +51,7 @@ export function startProjectionThread(): ProjectionThread {
     open(path) {
       if (failure !== null) throw new StorageFailed('the projection worker', failure);
       worker.ref();
-      worker.postMessage({ path } satisfies OpenMessage);
+      worker.postMessage({ path } satisfies WorkerOpenMessage);
       return worker;
     },
   };

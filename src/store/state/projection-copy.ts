@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type Database from 'better-sqlite3';
 import { syncDirectory } from '../durable-file.ts';
 import { corruptProjectionError } from './projection-file.ts';
-import { COPY_CHUNK_BYTES, COPY_PAUSE_MS_MIN } from './projection-limits.ts';
+import { SNAPSHOT_CHUNK_DELAY_MS_MIN, SNAPSHOT_COPY_CHUNK_BYTES } from './projection-limits.ts';
 import { verifyInBackground } from './projection-verify.ts';
 
 /**
@@ -44,7 +44,7 @@ export function createStateCopier(database: Database.Database, path: string): St
   const abortController = new AbortController();
 
   async function copyChunks(target: number): Promise<void> {
-    const buffer = Buffer.alloc(COPY_CHUNK_BYTES);
+    const buffer = Buffer.alloc(SNAPSHOT_COPY_CHUNK_BYTES);
     for (let position = 0; ; ) {
       const startedMs = performance.now();
       const bytes = readSync(source, buffer, 0, buffer.length, position);
@@ -55,7 +55,7 @@ export function createStateCopier(database: Database.Database, path: string): St
       if (position === 0) writeSync(target, WITHOUT_WAL, 0, WITHOUT_WAL.length, FORMAT_VERSIONS_OFFSET);
       fdatasyncSync(target);
       position += bytes;
-      await pause(Math.max(COPY_PAUSE_MS_MIN, performance.now() - startedMs));
+      await pause(Math.max(SNAPSHOT_CHUNK_DELAY_MS_MIN, performance.now() - startedMs));
       abortController.signal.throwIfAborted();
     }
   }

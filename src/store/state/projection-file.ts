@@ -5,13 +5,13 @@ import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';
 import { type LastIncluded, parseLastIncluded, StorageRefused } from '../log/log-store.ts';
 import { newerFormatError } from '../store-format.ts';
 import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
-import { formatHash, rowHash } from './entity-hash.ts';
+import { formatHash, hashRow } from './entity-hash.ts';
 import { EMPTY_COUNTS, INITIAL_STATE_META, type ProjectionCounts } from './projection.ts';
 import { SQLITE_CACHE_KIB } from './projection-limits.ts';
 import { encodeMeta } from './rows.ts';
 
 /** The format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. */
-export const PROJECTION_FORMAT = 1;
+export const PROJECTION_FORMAT_VERSION = 1;
 /** The `PRAGMA application_id` that identifies an xcron state file: the ASCII text 'xcst'. */
 const APPLICATION_ID = 0x78637374;
 
@@ -59,7 +59,7 @@ const SCHEMA = `
  * The index `tasks_with_history` contains the tasks with at least this many ended executions. Retention keeps more than
  * that, so its query can use the index.
  */
-export const INDEXED_HISTORY_MIN = 40;
+export const HISTORY_INDEX_EXECUTIONS_MIN = 40;
 
 export interface StateFileMetadata {
   readonly index: number;
@@ -146,12 +146,12 @@ function createSchema(database: Database.Database): void {
     database.exec(SCHEMA);
     for (const { schema } of DERIVED_TABLES) database.exec(schema);
     database.pragma(`application_id = ${APPLICATION_ID}`);
-    database.pragma(`user_version = ${PROJECTION_FORMAT}`);
+    database.pragma(`user_version = ${PROJECTION_FORMAT_VERSION}`);
     const meta = encodeMeta(INITIAL_STATE_META);
     writeStateFileMetadata(database, {
       index: 0,
       meta,
-      hash: rowHash('meta', '', meta),
+      hash: hashRow('meta', '', meta),
       counts: EMPTY_COUNTS,
       lastIncluded: null,
       refused: null,
@@ -165,9 +165,9 @@ function checkFormat(database: Database.Database, path: string): void {
   const tables = database.prepare('SELECT count(*) FROM sqlite_schema').pluck().get() as number;
   if (version === 0 && tables === 0 && !database.readonly) return;
   if (application !== APPLICATION_ID) throw corruptProjectionError(path, 'it is not an xcron projection');
-  if (version > PROJECTION_FORMAT && readStoredFormat(database) <= PROJECTION_FORMAT)
+  if (version > PROJECTION_FORMAT_VERSION && readStoredFormat(database) <= PROJECTION_FORMAT_VERSION)
     throw corruptProjectionError(path, `its header has format ${version}, but its table \`meta\` has another one`);
-  if (version > PROJECTION_FORMAT) throw newerFormatError(path, version, PROJECTION_FORMAT);
+  if (version > PROJECTION_FORMAT_VERSION) throw newerFormatError(path, version, PROJECTION_FORMAT_VERSION);
 }
 
 /**
@@ -213,7 +213,7 @@ export function readStateFileMetadata(database: Database.Database, path: string)
 
 export function writeStateFileMetadata(database: Database.Database, state: StateFileMetadata): void {
   const write = database.prepare('INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)');
-  write.run(FORMAT_KEY, String(PROJECTION_FORMAT));
+  write.run(FORMAT_KEY, String(PROJECTION_FORMAT_VERSION));
   write.run('applied_index', String(state.index));
   for (const { marker } of DERIVED_TABLES) write.run(marker, String(state.index));
   write.run('state', state.meta);

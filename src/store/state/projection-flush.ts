@@ -6,7 +6,7 @@ import {
   isCorruptionError,
   type LastIncluded,
   type LastIncludedSource,
-  lastIncludedAt,
+  readLastIncludedAt,
   StorageFailed,
 } from '../log/log-store.ts';
 import type { FrozenOverlay, Overlay } from './overlay.ts';
@@ -14,16 +14,16 @@ import type { ProjectionCounts } from './projection.ts';
 import type { ProjectionClient } from './projection-client.ts';
 import {
   ENTITIES_PER_CLOCK_CHECK,
-  FLUSH_AT_BYTES,
+  FLUSH_SLICE_CHARS_MAX,
+  FLUSH_SLICE_ROWS_MAX,
+  FLUSH_SLICES_IN_FLIGHT_MAX,
   FLUSH_TIME_BUDGET_MS,
   OVERLAY_BACKPRESSURE_FACTOR,
-  SLICE_CHARACTERS_MAX,
-  SLICE_ROWS_MAX,
-  SLICES_IN_FLIGHT_MAX,
+  OVERLAY_FLUSH_THRESHOLD_BYTES,
 } from './projection-limits.ts';
 import type { FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
 import { toExecutionRow, toTaskRow } from './row-columns.ts';
-import { encodeKey, encodeMeta, parseRunKey } from './rows.ts';
+import { encodeIdempotencyRecord, encodeMeta, parseRunKey } from './rows.ts';
 
 /**
  * Write-behind flushing of the projection: overlay → flushing → file.
@@ -105,7 +105,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
     const frozen = overlay.freeze();
     if (frozen.index === durableIndex) return;
     const refused = options.serializeRejections(frozen.index);
-    const end = log === undefined ? null : lastIncludedAt(log, frozen.index);
+    const end = log === undefined ? null : readLastIncludedAt(log, frozen.index);
     try {
       let acknowledged: Promise<unknown>[] = [];
       for (const slice of toFlushSlices(frozen)) {
@@ -115,7 +115,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
         written.catch(() => undefined);
         acknowledged.push(written);
         await nextTurn();
-        if (acknowledged.length < SLICES_IN_FLIGHT_MAX) continue;
+        if (acknowledged.length < FLUSH_SLICES_IN_FLIGHT_MAX) continue;
         await acknowledged[0];
         acknowledged = acknowledged.slice(1);
       }
@@ -176,7 +176,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
   }
 
   const hasReachedLimit = (factor: number): boolean =>
-    overlay.size >= flushAtEntities * factor || overlay.weight >= FLUSH_AT_BYTES * factor;
+    overlay.size >= flushAtEntities * factor || overlay.weight >= OVERLAY_FLUSH_THRESHOLD_BYTES * factor;
 
   /** Starts a flush without waiting for it. Errors are reported through `onFailure`. */
   const flushInBackground = (): void => {
@@ -275,7 +275,7 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   let characters = 0;
   let isBudgetSpent = createTimeBudget();
   function* yieldIfFull(): Generator<FlushSlice> {
-    if (rows === 0 || (rows < SLICE_ROWS_MAX && characters < SLICE_CHARACTERS_MAX && !isBudgetSpent())) return;
+    if (rows === 0 || (rows < FLUSH_SLICE_ROWS_MAX && characters < FLUSH_SLICE_CHARS_MAX && !isBudgetSpent())) return;
     yield slice;
     slice = emptySlice();
     rows = 0;
@@ -322,7 +322,7 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   }
   for (const [key, { value }] of frozen.keys) {
     if (value === undefined) slice.removedKeys.push(key);
-    else slice.keys.push({ key, expiresAtMs: value.expiresAtMs, document: encodeKey(value) });
+    else slice.keys.push({ key, expiresAtMs: value.expiresAtMs, document: encodeIdempotencyRecord(value) });
     rows += 1;
     yield* yieldIfFull();
   }

@@ -1,8 +1,8 @@
 /** All resource limits of the projection (invariant I10). */
 
 /** A flush starts when the overlay holds this many entities or bytes. */
-export const FLUSH_AT_ENTITIES = 5_000;
-export const FLUSH_AT_BYTES = 16 * 2 ** 20;
+export const OVERLAY_FLUSH_THRESHOLD_ENTITIES = 5_000;
+export const OVERLAY_FLUSH_THRESHOLD_BYTES = 16 * 2 ** 20;
 /**
  * A flush also starts when the oldest change is this old. Most runs go from claim to completion in less time, so their
  * rows are written only once. Meanwhile the changes are durable in the log.
@@ -33,10 +33,10 @@ export const ENTITIES_PER_CLOCK_CHECK = 16;
  * a million tasks, 250 random rows take about 15 ms. New tasks from the same entry stay together, up to a thousand.
  * Their ids are consecutive, so they take only 11 ms.
  */
-export const SLICE_ROWS_MAX = 250;
-export const SLICE_CHARACTERS_MAX = 256 * 2 ** 10;
+export const FLUSH_SLICE_ROWS_MAX = 250;
+export const FLUSH_SLICE_CHARS_MAX = 256 * 2 ** 10;
 /** The maximum number of slices that are sent but not yet written. Two are enough to keep the worker busy. */
-export const SLICES_IN_FLIGHT_MAX = 2;
+export const FLUSH_SLICES_IN_FLIGHT_MAX = 2;
 
 /**
  * The number of rows that one search step scans. The worker needs 2 ms if they are cached, and up to 30 ms if they come
@@ -56,9 +56,9 @@ export const UNFLUSHED_TASKS_SCAN_MAX = 1_000;
  * The maximum text size of one read response. Such a response takes the worker about 5 ms, and the event loop 2 ms to
  * parse.
  */
-export const RESPONSE_CHARACTERS_MAX = 256 * 2 ** 10;
+export const READ_RESPONSE_CHARS_MAX = 256 * 2 ** 10;
 /** The maximum number of entities in one fetch request. */
-export const FETCH_REFS_MAX = 1_000;
+export const FETCH_ENTITIES_MAX = 1_000;
 /** The maximum number of runs per task in one response to a retention query. */
 export const RUNS_PER_RESPONSE_MAX = 1_000;
 
@@ -75,5 +75,5 @@ export const WORKER_YOUNG_GENERATION_MIB = 4;
  * A snapshot is written and fsynced in chunks of this size. After each chunk, the copy pauses for as long as the chunk
  * took, to leave disk bandwidth for the log.
  */
-export const COPY_CHUNK_BYTES = 2 ** 20;
-export const COPY_PAUSE_MS_MIN = 2;
+export const SNAPSHOT_COPY_CHUNK_BYTES = 2 ** 20;
+export const SNAPSHOT_CHUNK_DELAY_MS_MIN = 2;

@@ -11,12 +11,12 @@ import {
 } from './projection-file.ts';
 import type {
   OpenedStateMetadata,
-  OpenMessage,
-  RequestMessage,
   SerializedError,
   WorkerMessage,
+  WorkerOpenMessage,
   WorkerOperationName,
   WorkerRequest,
+  WorkerRequestMessage,
   WorkerResponse,
 } from './projection-protocol.ts';
 import { createProjectionQueries } from './projection-queries.ts';
@@ -148,7 +148,7 @@ function serve(path: string, port: MessagePort): void {
 
   const handle = (name: WorkerOperationName, request: WorkerRequest<WorkerOperationName>): unknown =>
     name === 'replace' ? replace(request as WorkerRequest<'replace'>) : callHandler(current.handlers, name, request);
-  port.on('message', ({ id, name, request }: RequestMessage) => {
+  port.on('message', ({ id, name, request }: WorkerRequestMessage) => {
     const fail = (error: unknown): void => send({ type: 'error', id, error: serializeError(error, path) });
     try {
       const response = handle(name, request);
@@ -168,7 +168,7 @@ function serve(path: string, port: MessagePort): void {
 
 /** Waits for the path of the state file, opens it, and serves requests until the `close` request. */
 export function serveProjection(port: MessagePort): void {
-  port.once('message', ({ path }: OpenMessage) => {
+  port.once('message', ({ path }: WorkerOpenMessage) => {
     try {
       serve(path, port);
     } catch (error) {

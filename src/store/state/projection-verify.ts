@@ -7,22 +7,22 @@ import type { LogIndex } from '../../raft/types.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
-import { MISSED_TABLE } from './derived-tables.ts';
-import { formatHash, type RowKind, rowHash, sumHashes } from './entity-hash.ts';
+import { MISSED_RUNS_TABLE } from './derived-tables.ts';
+import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
 import {
+  buildIndexTags,
   caseFoldName,
-  executionDueAtOf,
+  findOpenAttempt,
+  getExecutionDueAtMs,
+  getSearchableName,
   hasLabels,
-  indexTagsOf,
-  missedDueTimesOf,
-  openAttemptOf,
-  searchableNameOf,
-  stateColumnOf,
+  listMissedDueTimes,
+  toStateColumn,
 } from './row-columns.ts';
-import { decodeExecution, decodeKey, decodeTask, runKey } from './rows.ts';
+import { decodeExecution, decodeIdempotencyRecord, decodeTask, formatRunKey } from './rows.ts';
 
 interface StateVerification {
   readonly appliedIndex: LogIndex;
@@ -80,7 +80,7 @@ function* verifyIncrementally(file: string): Generator<number, StateVerification
   const database = openStateFileReadOnly(file);
   try {
     const { index, meta, hash: recorded, counts } = readStateFileMetadata(database, file);
-    let hash = rowHash('meta', '', meta);
+    let hash = hashRow('meta', '', meta);
     let rows = 0;
     let corruptRows = 0;
     const examples: string[] = [];
@@ -172,7 +172,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     stored: bigint,
     derivedValuesMatch: () => boolean,
   ): CheckedRow {
-    const contribution = rowHash(kind, key, text);
+    const contribution = hashRow(kind, key, text);
     return { key, contribution, isIntact: contribution === stored && derivedValuesMatch() };
   }
 
@@ -211,11 +211,11 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
         if (text.startsWith(UNLABELLED_PREFIX) && !text.includes('"DueTimesSkipped"')) return labelled === 0n;
         const task = decodeTask(String(id) as TaskId, '{}', text);
         const { definition } = task;
-        const name = searchableNameOf(definition);
+        const name = getSearchableName(definition);
         return (
           equalsColumn(labelled, hasLabels(definition) ? 1 : 0) &&
           nameOf.get(id) === (name === null ? undefined : caseFoldName(name)) &&
-          indexTagsOf(definition).every((tag) => isTagged.get(tag, id) === 1) &&
+          buildIndexTags(definition).every((tag) => isTagged.get(tag, id) === 1) &&
           missedOf(id, task)
         );
       });
@@ -232,13 +232,13 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     );
     for (const [id, run, text, hash, state, dueAt, endedAt, nodeId, incarnation] of scan.iterate()) {
       const taskId = String(id) as TaskId;
-      yield checkRow('execution', runKey(taskId, Number(run)), text, hash, () => {
+      yield checkRow('execution', formatRunKey(taskId, Number(run)), text, hash, () => {
         const execution: Execution = decodeExecution(taskId, Number(run), text);
-        const sender = openAttemptOf(execution);
+        const sender = findOpenAttempt(execution);
         const isDue = stateOf.get(id) === 'scheduled';
         return (
-          state === stateColumnOf(execution) &&
-          equalsColumn(dueAt, isDue ? executionDueAtOf(execution) : null) &&
+          state === toStateColumn(execution) &&
+          equalsColumn(dueAt, isDue ? getExecutionDueAtMs(execution) : null) &&
           equalsColumn(endedAt, execution.endedAtMs) &&
           nodeId === (sender?.nodeId ?? null) &&
           equalsColumn(incarnation, sender?.incarnation ?? null)
@@ -252,7 +252,9 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
       'SELECT key, document, hash, expires_at FROM keys',
     );
     for (const [key, text, hash, expiresAt] of scan.iterate())
-      yield checkRow('key', key, text, hash, () => equalsColumn(expiresAt, decodeKey(key, text).expiresAtMs));
+      yield checkRow('key', key, text, hash, () =>
+        equalsColumn(expiresAt, decodeIdempotencyRecord(key, text).expiresAtMs),
+      );
   }
 
   return [
@@ -277,7 +279,7 @@ function createMissedRowsCheck(database: Database.Database, appliedIndex: number
   const validForIndex = database
     .prepare<[string], string>('SELECT value FROM meta WHERE name = ?')
     .pluck()
-    .get(MISSED_TABLE.marker);
+    .get(MISSED_RUNS_TABLE.marker);
   if (validForIndex !== String(appliedIndex)) return () => true;
   const selectMissed = database.prepare<[bigint], string>(
     `SELECT at || ' ' || from_at || ' ' || through_at FROM missed WHERE task_id = ?`,
@@ -285,7 +287,7 @@ function createMissedRowsCheck(database: Database.Database, appliedIndex: number
   const texts = selectMissed.pluck();
   return (id, task) => {
     const missed = new Set(
-      missedDueTimesOf(task).map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`),
+      listMissedDueTimes(task).map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`),
     );
     const stored = texts.all(id);
     return stored.length === missed.size && stored.every((one) => missed.has(one));

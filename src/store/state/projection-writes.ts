@@ -2,29 +2,29 @@ import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { createFailingTableWriter, createMissedTableWriter } from './derived-tables.ts';
-import { rowHash, sumHashes } from './entity-hash.ts';
+import { createFailingTasksWriter, createMissedRunsWriter } from './derived-tables.ts';
+import { hashRow, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import type {
   CreatedTasks,
   ExecutionRow,
   FlushSlice,
-  KeyRow,
+  IdempotencyKeyRow,
   TaskLabels,
   TaskRow,
   WorkerRequest,
 } from './projection-protocol.ts';
 import {
+  buildIndexTags,
   caseFoldName,
   countsAsHistory,
+  getSearchableName,
   hasLabels,
-  indexTagsOf,
-  labelsOf,
-  searchableNameOf,
+  toTaskLabels,
   toTaskRow,
 } from './row-columns.ts';
-import { decodeMeta, encodeTaskDefinition, runKey } from './rows.ts';
+import { decodeMeta, encodeTaskDefinition, formatRunKey } from './rows.ts';
 
 /** Writes to the state file. A flush is one transaction that consists of several slices. */
 interface ProjectionWrites {
@@ -40,8 +40,8 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export function createProjectionWrites(database: Database.Database, opened: StateFileMetadata): ProjectionWrites {
   const statements = prepareWrites(database);
-  const missedRows = createMissedTableWriter(database);
-  const failingRows = createFailingTableWriter(database);
+  const missedRows = createMissedRunsWriter(database);
+  const failingRows = createFailingTasksWriter(database);
   const newTasks = createRowBatch(database, 'tasks (id, state, due_at, finished_at, history, hash, status)', 7);
   const newDefinitions = createRowBatch(database, 'definitions (id, labelled, hash, definition)', 4);
   let state = opened;
@@ -74,7 +74,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     const { taskId, run, state: to, endedAtMs, nodeId, incarnation, document } = row;
     const id = BigInt(taskId);
     const old = row.isNew ? undefined : statements.oldExecution.get(id, run);
-    const newHash = rowHash('execution', runKey(taskId, run), document);
+    const newHash = hashRow('execution', formatRunKey(taskId, run), document);
     // Uses the task's state in the file. If the same flush changes that state, `putTask` corrects the waiting
     // executions.
     const parked = row.nextAttemptAtMs !== null && (statements.taskState.get(id) ?? 'scheduled') !== 'scheduled';
@@ -109,7 +109,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
   function putTask(row: TaskRow): void {
     const id = BigInt(row.taskId);
     const old = isNew(row.taskId) ? undefined : statements.oldTask.get(id);
-    const newHash = rowHash('task', row.taskId, row.status);
+    const newHash = hashRow('task', row.taskId, row.status);
     const history = historyChanges.get(row.taskId) ?? 0;
     historyChanges.delete(row.taskId);
     statements.putTask.run(id, row.state, row.dueAtMs, row.finishedAtMs, history, newHash, row.status, history);
@@ -146,10 +146,10 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     const id = BigInt(taskId);
     const { state, dueAtMs, finishedAtMs, status } = toTaskRow(task, false);
     const definitionRow = encodeTaskDefinition(task);
-    const [newHash, definitionHash] = [rowHash('task', taskId, status), rowHash('definition', taskId, definitionRow)];
+    const [newHash, definitionHash] = [hashRow('task', taskId, status), hashRow('definition', taskId, definitionRow)];
     newTasks.add(id, state, dueAtMs, finishedAtMs, 0, newHash, status);
-    newDefinitions.add(id, hasLabels(labelsOf(definition)) ? 1 : 0, definitionHash, definitionRow);
-    putLabels(id, labelsOf(definition));
+    newDefinitions.add(id, hasLabels(toTaskLabels(definition)) ? 1 : 0, definitionHash, definitionRow);
+    putLabels(id, toTaskLabels(definition));
     replaceHash(undefined, newHash + definitionHash);
     tasks[state] += 1;
   }
@@ -161,7 +161,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     // Most changes leave the labels unchanged, including a state change, which only appends to the task's history.
     const labelsUnchanged = before !== null && JSON.stringify(before) === JSON.stringify(labels);
     if (before !== null && !labelsUnchanged) removeLabels(id, before);
-    const newHash = rowHash('definition', taskId, definition);
+    const newHash = hashRow('definition', taskId, definition);
     statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
     replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(id, labels);
@@ -169,17 +169,17 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
   }
 
   function putLabels(id: bigint, labels: TaskLabels): void {
-    const name = searchableNameOf(labels);
+    const name = getSearchableName(labels);
     if (name !== null) statements.putName.run(id, caseFoldName(name));
-    for (const tag of indexTagsOf(labels)) statements.putTag.run(tag, id);
+    for (const tag of buildIndexTags(labels)) statements.putTag.run(tag, id);
   }
 
   const labelsInFile = (id: bigint): TaskLabels =>
-    labelsOf((JSON.parse(statements.definition.get(id) ?? '') as Pick<Task, 'definition'>).definition);
+    toTaskLabels((JSON.parse(statements.definition.get(id) ?? '') as Pick<Task, 'definition'>).definition);
 
   function removeLabels(id: bigint, labels: TaskLabels): void {
     statements.removeName.run(id);
-    for (const tag of indexTagsOf(labels)) statements.removeTag.run(tag, id);
+    for (const tag of buildIndexTags(labels)) statements.removeTag.run(tag, id);
   }
 
   function removeTask(taskId: TaskId): void {
@@ -198,8 +198,8 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     tasks[old[1]] -= 1;
   }
 
-  function putKey({ key, expiresAtMs, document }: KeyRow): void {
-    const newHash = rowHash('key', key, document);
+  function putKey({ key, expiresAtMs, document }: IdempotencyKeyRow): void {
+    const newHash = hashRow('key', key, document);
     replaceHash(statements.oldKey.get(key), newHash);
     statements.putKey.run(key, expiresAtMs, newHash, document);
   }
@@ -231,7 +231,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
       begin();
       for (const [taskId, delta] of historyChanges) statements.changeHistory.run(delta, BigInt(taskId));
       historyChanges.clear();
-      if (meta !== state.meta) replaceHash(rowHash('meta', '', state.meta), rowHash('meta', '', meta));
+      if (meta !== state.meta) replaceHash(hashRow('meta', '', state.meta), hashRow('meta', '', meta));
       const next: StateFileMetadata = {
         index,
         meta,

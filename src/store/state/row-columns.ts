@@ -20,20 +20,20 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
     finishedAtMs,
     status: encodeTaskStatus(task),
     definitionRow: withDefinition
-      ? { definition: encodeTaskDefinition(task), labels: labelsOf(definition), missed: missedDueTimesOf(task) }
+      ? { definition: encodeTaskDefinition(task), labels: toTaskLabels(definition), missed: listMissedDueTimes(task) }
       : null,
   };
 }
 
 export function toExecutionRow(execution: Execution, isNew: boolean): ExecutionRow {
   const { taskId, run, endedAtMs } = execution;
-  const sender = openAttemptOf(execution);
+  const sender = findOpenAttempt(execution);
   return {
     taskId,
     run,
     isNew,
-    state: stateColumnOf(execution),
-    nextAttemptAtMs: executionDueAtOf(execution),
+    state: toStateColumn(execution),
+    nextAttemptAtMs: getExecutionDueAtMs(execution),
     endedAtMs,
     failingSinceMs: failingSinceMs(execution),
     nodeId: sender?.nodeId ?? null,
@@ -46,18 +46,18 @@ export function toExecutionRow(execution: Execution, isNew: boolean): ExecutionR
  * The time at which the leader must next act on an execution. Null if only a report from a node or the target can
  * advance it.
  */
-export const executionDueAtOf = ({ state, nextAttemptAtMs }: Execution): number | null =>
+export const getExecutionDueAtMs = ({ state, nextAttemptAtMs }: Execution): number | null =>
   state === 'waiting' || state === 'running' ? nextAttemptAtMs : null;
 
 /** The attempt that a node is making or that the target is working on, if any. */
-export const openAttemptOf = (execution: Execution) =>
-  stateColumnOf(execution) === 'attempting' ? execution.attempts.at(-1) : undefined;
+export const findOpenAttempt = (execution: Execution) =>
+  toStateColumn(execution) === 'attempting' ? execution.attempts.at(-1) : undefined;
 
 /**
  * The value of the `state` column. `running` and `held` are stored as `attempting`, so that one index finds all open
  * attempts.
  */
-export const stateColumnOf = ({ state }: Execution) => (state === 'running' || state === 'held' ? 'attempting' : state);
+export const toStateColumn = ({ state }: Execution) => (state === 'running' || state === 'held' ? 'attempting' : state);
 
 /**
  * Returns the time since which a run has been failing, or null if it is not failing. A run that is waiting for a retry
@@ -72,7 +72,7 @@ export function failingSinceMs({ state, failures, attempts, endedAtMs, revivedAt
   return attempts.find(({ result }) => result === 'failed' || result === 'lost')?.endedAtMs ?? endedAtMs;
 }
 
-export function missedDueTimesOf({ taskId, records }: Task): readonly MissedDueTimes[] {
+export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDueTimes[] {
   const missed: MissedDueTimes[] = [];
   // A manually skipped run does not count as missed.
   for (const { type, by, atMs, fromMs, throughMs } of records)
@@ -88,7 +88,7 @@ export function missedDueTimesOf({ taskId, records }: Task): readonly MissedDueT
 export const countsAsHistory = (execution: Pick<Execution, 'state' | 'endedAtMs'>): boolean =>
   execution.endedAtMs !== null && execution.state !== 'failed';
 
-export function labelsOf({ name, tags, namespace, key, schedule }: TaskDefinition): TaskLabels {
+export function toTaskLabels({ name, tags, namespace, key, schedule }: TaskDefinition): TaskLabels {
   const calendars = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
   return {
     name,
@@ -103,27 +103,27 @@ export const hasLabels = ({ name, tags, namespace, key, calendars }: TaskLabels)
   name !== null || tags.length > 0 || (namespace ?? key ?? calendars) !== undefined;
 
 /** The text that a search by name matches. The dashboard and the CLI show an unnamed task by its key. */
-export const searchableNameOf = ({ name, key }: TaskLabels): string | null => name ?? key ?? null;
+export const getSearchableName = ({ name, key }: TaskLabels): string | null => name ?? key ?? null;
 
 /**
  * Keys, namespaces and calendars are stored in the `tags` table. Their encodings contain a line break, which is invalid
  * in a real tag, so they cannot collide with one.
  */
-export const tagOfKey = ({ namespace, key }: TaskKeyRef): string =>
+export const encodeTaskKeyAsTag = ({ namespace, key }: TaskKeyRef): string =>
   namespace === undefined ? `key\n${key}` : `key\n${namespace}\n${key}`;
-export const tagOfNamespace = (namespace: string): string => `namespace\n${namespace}`;
+export const encodeNamespaceAsTag = (namespace: string): string => `namespace\n${namespace}`;
 
-export const tagOfCalendar = (name: string): string => `calendar\n${name}`;
+export const encodeCalendarAsTag = (name: string): string => `calendar\n${name}`;
 
-export function indexTagsOf({ tags, namespace, key, calendars = [] }: TaskLabels): readonly string[] {
+export function buildIndexTags({ tags, namespace, key, calendars = [] }: TaskLabels): readonly string[] {
   if ((key ?? namespace) === undefined && calendars.length === 0) return tags;
   // A task falls back to the global calendar of that name if its namespace has none.
   const candidates = calendars.flatMap((name) => [...new Set([name, name.slice(name.indexOf('/') + 1)])]);
   return [
     ...tags,
-    ...candidates.map(tagOfCalendar),
-    ...(namespace === undefined ? [] : [tagOfNamespace(namespace)]),
-    ...(key === undefined ? [] : [tagOfKey({ ...(namespace === undefined ? {} : { namespace }), key })]),
+    ...candidates.map(encodeCalendarAsTag),
+    ...(namespace === undefined ? [] : [encodeNamespaceAsTag(namespace)]),
+    ...(key === undefined ? [] : [encodeTaskKeyAsTag({ ...(namespace === undefined ? {} : { namespace }), key })]),
   ];
 }
 

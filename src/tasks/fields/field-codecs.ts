@@ -3,7 +3,7 @@ import { ok, type Result, refused } from '../../result.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 
 /** A JSON Schema that carries the TypeScript type of its valid values. `is` exists only for the compiler. */
-export type Schema<T> = Readonly<Record<string, unknown>> & { readonly is?: T };
+export type TypedJsonSchema<T> = Readonly<Record<string, unknown>> & { readonly is?: T };
 
 /**
  * Validations that need the node or the schedule parser. They return the reason for a rejection, or null if the value
@@ -32,8 +32,8 @@ export interface FieldError {
  * whose type only the field knows.
  */
 export interface FieldCodec<Requested, Stored, Returned> {
-  readonly requestSchema: Schema<Requested>;
-  readonly responseSchema: Schema<Returned>;
+  readonly requestSchema: TypedJsonSchema<Requested>;
+  readonly responseSchema: TypedJsonSchema<Returned>;
   /**
    * Converts a value that matches the schema to its stored form. Returns null if it is equivalent to no value. Objects
    * are rebuilt, because their property order is stored. `stored` is the current value when a task is updated.
@@ -58,7 +58,7 @@ const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Numb
 /** Makes a field nullable: null in a request clears the field. */
 export const nullable = <A, K, S>(kind: FieldCodec<A, K, S>): FieldCodec<A | null, K, S> => ({
   ...kind,
-  requestSchema: { ...kind.requestSchema, type: [kind.requestSchema.type, 'null'] } as Schema<A | null>,
+  requestSchema: { ...kind.requestSchema, type: [kind.requestSchema.type, 'null'] } as TypedJsonSchema<A | null>,
   read: (value, checks, stored) => kind.read(value, checks, stored),
 });
 
@@ -73,7 +73,7 @@ export const enumField = <T extends string>(values: readonly T[], defaultValue: 
   placeholder: 'HOW',
 });
 
-export const textField = (schema: Schema<string>): FieldCodec<string, string, string | null> => ({
+export const textField = (schema: TypedJsonSchema<string>): FieldCodec<string, string, string | null> => ({
   requestSchema: { type: 'string', ...schema },
   responseSchema: { type: ['string', 'null'] },
   read: (value) => (value.isWellFormed() ? ok(value) : invalid('must not contain an unpaired surrogate')),
@@ -180,8 +180,8 @@ export const instantField: FieldCodec<string, number, string | null> = {
 };
 
 const DAY = '[0-9]{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12][0-9]|3[01])';
-export const DAYS_PATTERN = `^(${DAY})(?:/(${DAY}))?$`;
-const DAYS = new RegExp(DAYS_PATTERN);
+export const DATE_OR_RANGE_PATTERN = `^(${DAY})(?:/(${DAY}))?$`;
+const DAYS = new RegExp(DATE_OR_RANGE_PATTERN);
 const DAY_MS = 86_400_000;
 const dateOf = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
 /** A calendar name starts with a letter, so that it cannot be mistaken for a date. */
@@ -204,7 +204,7 @@ export const excludedDaysField = (
     maxItems,
     items: {
       type: 'string',
-      pattern: `${DAYS_PATTERN}|${CALENDAR_NAME_PATTERN}`,
+      pattern: `${DATE_OR_RANGE_PATTERN}|${CALENDAR_NAME_PATTERN}`,
       description: 'a day such as 2027-12-24, a range such as 2027-12-24/2027-12-26, or the name of a calendar',
     },
   },
@@ -311,7 +311,7 @@ export const weekdaysField: FieldCodec<string, readonly number[], string | null>
 };
 
 /** Returns the request value that resets a field to its default. Not every field accepts null. */
-export const resetValueOf = ({ requestSchema, show }: FieldCodec<unknown, unknown, unknown>): unknown =>
+export const getResetValue = ({ requestSchema, show }: FieldCodec<unknown, unknown, unknown>): unknown =>
   [requestSchema.type].flat().includes('null') ? null : show(undefined);
 
 /** Formats a field's response value as a user would type it. Returns an empty string if there is no value. */

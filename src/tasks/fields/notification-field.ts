@@ -1,7 +1,7 @@
 import { ok, refused } from '../../result.ts';
 import { parseCallbackUrl } from '../normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
-import type { FieldCodec, Schema } from './field-codecs.ts';
+import type { FieldCodec, TypedJsonSchema } from './field-codecs.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -36,12 +36,12 @@ export function mergeHeaders(stored: Headers, patch: Readonly<Record<string, str
  * An HTTP token (RFC 9110, section 5.6.2). Some valid names are still rejected, because xcron sets those headers
  * itself.
  */
-export const HEADER_NAMES = { pattern: "^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$" };
+export const HEADER_NAME_SCHEMA = { pattern: "^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$" };
 
 const REQUEST_PROPERTIES = {
   headers: {
     type: ['object', 'null'],
-    propertyNames: HEADER_NAMES,
+    propertyNames: HEADER_NAME_SCHEMA,
     additionalProperties: { type: ['string', 'null'] },
     description: 'Request headers of the notification. The rules for callback headers apply.',
   },
@@ -65,7 +65,7 @@ const RESPONSE_PROPERTIES = {
 const FAILURE_RESPONSE_PROPERTIES = { waiting: { type: 'boolean' }, recovered: { type: 'boolean' } };
 
 const notificationField = <U extends string | null>(
-  url: Schema<U>,
+  url: TypedJsonSchema<U>,
   requestProperties: object,
   responseProperties: object,
 ): FieldCodec<NotificationConfig<U>, NotificationConfig<U>, NotificationConfig<U> | null> => ({

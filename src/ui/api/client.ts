@@ -1,4 +1,4 @@
-import { type Problem, problemFromResponse, toWriteProblem, unreachableProblem } from './problem.ts';
+import { problemFromResponse, type RequestProblem, toWriteProblem, unreachableProblem } from './problem.ts';
 
 /**
  * The dashboard's HTTP client for the node that served the page. All paths are relative, so they work under any base
@@ -18,7 +18,7 @@ export type ApiResult<T> =
       /** Set if the cluster has no leader, so the value is a stale read of the node's local state. */
       readonly isStale?: true;
     }
-  | { readonly ok: false; readonly problem: Problem };
+  | { readonly ok: false; readonly problem: RequestProblem };
 
 /** Parses a response body. Throws if the body is malformed. */
 export type ResponseParser<T> = (text: string) => T;
@@ -36,7 +36,7 @@ interface ClientOptions {
   readonly base: string;
   readonly token: () => string | null;
   /** Called for each response that requires a token or rejects the current one. */
-  readonly onUnauthorized: (problem: Problem) => void;
+  readonly onUnauthorized: (problem: RequestProblem) => void;
   readonly fetch?: typeof globalThis.fetch;
 }
 

@@ -17,7 +17,10 @@ function tokenize(text: string): readonly Token[] {
  * Returns the source text of the member at the given path in `text`, which must be valid JSON, or undefined if the
  * member is missing. With duplicate keys, the last one wins.
  */
-export function jsonMemberText(text: string, [name, ...deeper]: readonly [string, ...string[]]): string | undefined {
+export function extractJsonMemberText(
+  text: string,
+  [name, ...deeper]: readonly [string, ...string[]],
+): string | undefined {
   const tokens = tokenize(text);
   let found: string | undefined;
   let depth = 0;
@@ -29,7 +32,7 @@ export function jsonMemberText(text: string, [name, ...deeper]: readonly [string
     if (token.text === '}' || token.text === ']') depth -= 1;
   }
   const [next, ...rest] = deeper;
-  return found === undefined || next === undefined ? found : jsonMemberText(found, [next, ...rest]);
+  return found === undefined || next === undefined ? found : extractJsonMemberText(found, [next, ...rest]);
 }
 
 function valueText(text: string, tokens: readonly Token[], from: number): string | undefined {

@@ -1,5 +1,5 @@
 /** Why a request failed. */
-export interface Problem {
+export interface RequestProblem {
   /**
    * `unreachable`: no response arrived. `signed_out`: the token is missing or wrong. `refused`: the node rejected the
    * request.
@@ -23,7 +23,7 @@ interface ProblemDocument {
   readonly errors?: unknown;
 }
 
-export function unreachableProblem(): Problem {
+export function unreachableProblem(): RequestProblem {
   return {
     kind: 'unreachable',
     title: 'The node is unreachable',
@@ -39,7 +39,7 @@ export function unreachableProblem(): Problem {
  * Adapts the error of a failed write. If the response was lost, the write may still have been executed, so unlike a
  * read it must not be retried blindly.
  */
-export function toWriteProblem(problem: Problem): Problem {
+export function toWriteProblem(problem: RequestProblem): RequestProblem {
   // A 5xx error from a proxy does not reveal whether the node executed the request.
   const isFromNode = problem.kind === 'signed_out' || problem.code !== null || (problem.status ?? 0) < 500;
   if (isFromNode && problem.kind !== 'unreachable') return problem;
@@ -51,7 +51,7 @@ export function toWriteProblem(problem: Problem): Problem {
   };
 }
 
-export function signedOutProblem(): Problem {
+export function signedOutProblem(): RequestProblem {
   return {
     kind: 'signed_out',
     title: 'You are signed out',
@@ -62,7 +62,7 @@ export function signedOutProblem(): Problem {
   };
 }
 
-export function missingTokenProblem(): Problem {
+export function missingTokenProblem(): RequestProblem {
   return {
     ...invalidTokenProblem(),
     title: 'No token was given',
@@ -70,7 +70,7 @@ export function missingTokenProblem(): Problem {
   };
 }
 
-export function invalidTokenProblem(): Problem {
+export function invalidTokenProblem(): RequestProblem {
   return {
     kind: 'signed_out',
     title: 'This is not a valid token',
@@ -83,7 +83,7 @@ export function invalidTokenProblem(): Problem {
 }
 
 /** Converts an error response to a Problem. The body may come from a proxy, so it can have any shape. */
-export function problemFromResponse(status: number, body: unknown, hadToken: boolean): Problem {
+export function problemFromResponse(status: number, body: unknown, hadToken: boolean): RequestProblem {
   const details: ProblemDocument = typeof body === 'object' && body !== null ? body : {};
   const code = typeof details.code === 'string' ? details.code : null;
   if (status === 401) {

@@ -1,5 +1,5 @@
 import type { Execution, ListedTask, RecentRun, Task } from '../../client/responses.ts';
-import { jsonMemberText } from './json-text.ts';
+import { extractJsonMemberText } from './json-text.ts';
 
 /**
  * The response types are generated from the API schemas. They describe the current version: during a rolling upgrade,
@@ -26,7 +26,7 @@ export interface TaskWithBody extends Task {
 
 export const parseTaskResponse = (text: string): TaskWithBody => ({
   ...(JSON.parse(text) as Task),
-  bodyText: jsonMemberText(text, ['callback', 'body']) ?? null,
+  bodyText: extractJsonMemberText(text, ['callback', 'body']) ?? null,
 });
 
 /** A single run, with the exact text of its body. */
@@ -37,5 +37,5 @@ export interface RunWithBody extends Execution {
 
 export const parseRunResponse = (text: string): RunWithBody => ({
   ...(JSON.parse(text) as Execution),
-  bodyText: jsonMemberText(text, ['sent', 'body']) ?? jsonMemberText(text, ['body']) ?? null,
+  bodyText: extractJsonMemberText(text, ['sent', 'body']) ?? extractJsonMemberText(text, ['body']) ?? null,
 });

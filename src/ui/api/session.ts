@@ -1,4 +1,4 @@
-import { invalidTokenProblem, missingTokenProblem, type Problem, signedOutProblem } from './problem.ts';
+import { invalidTokenProblem, missingTokenProblem, type RequestProblem, signedOutProblem } from './problem.ts';
 
 /**
  * The sign-in state of one browser tab. The API token is stored in sessionStorage, so it is discarded when the tab
@@ -10,10 +10,10 @@ export interface Session {
   /** Whether there is a token that the node has not rejected. */
   isSignedIn(): boolean;
   /** Returns the reason why the user has to sign in, or null if no sign-in is needed. */
-  refusal(): Problem | null;
+  refusal(): RequestProblem | null;
   signIn(token: string): void;
   signOut(): void;
-  onUnauthorized(problem: Problem): void;
+  onUnauthorized(problem: RequestProblem): void;
   /** Subscribes to session changes, and returns the unsubscribe function. */
   subscribe(listener: () => void): () => void;
 }
@@ -46,7 +46,7 @@ const VALID_TOKEN = /^[\x21-\x7e]+$/;
 
 export function createSession(storage: TokenStorage, channel?: TabChannel): Session {
   let token: string | null = tryStorage(() => storage.getItem(TOKEN_STORAGE_KEY)) ?? null;
-  let refusal: Problem | null = null;
+  let refusal: RequestProblem | null = null;
   const listeners = new Set<() => void>();
   const notifyListeners = (): void => {
     for (const listener of listeners) listener();
@@ -66,7 +66,7 @@ export function createSession(storage: TokenStorage, channel?: TabChannel): Sess
     );
     notifyListeners();
   };
-  const onUnauthorized = (problem: Problem): void => {
+  const onUnauthorized = (problem: RequestProblem): void => {
     refusal = problem;
     notifyListeners();
   };

@@ -2,14 +2,14 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { isBackNavigation } from '../components/scroll-position.ts';
 import type { ApiClient, QueryParams, ResponseParser } from './client.ts';
 import { toQueryString } from './client.ts';
-import type { Problem } from './problem.ts';
+import type { RequestProblem } from './problem.ts';
 
 /** The state of a GET request that is polled while its component is mounted. */
 export interface FetchState<T> {
   /** The latest response, or null before the first one. It is kept while the next request is in flight or fails. */
   readonly value: T | null;
   /** The error of the latest request, or null if that request succeeded. */
-  readonly problem: Problem | null;
+  readonly problem: RequestProblem | null;
   /** Whether `value` belongs to the current path and query rather than to earlier ones. */
   readonly current: boolean;
   reload(): void;
@@ -17,7 +17,7 @@ export interface FetchState<T> {
 
 interface State<T> {
   readonly value: T | null;
-  readonly problem: Problem | null;
+  readonly problem: RequestProblem | null;
   readonly url: string | null;
 }
 

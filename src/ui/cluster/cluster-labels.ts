@@ -4,7 +4,7 @@ import { isolateBidi } from '../components/names.ts';
 import { formatDuration } from '../components/relative-time.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
-import { targetName } from './target-labels.ts';
+import { formatTargetName } from './target-labels.ts';
 
 /** The short label of a live event, and the tone to show it in. */
 interface EventLabel {
@@ -153,7 +153,7 @@ function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel 
   const summarize = (targets: unknown, one: string, many: string): readonly string[] => {
     const [first, ...others] = targets as readonly Target[];
     if (first === undefined) return [];
-    return [`${targetName(first)} ${others.length === 0 ? one : `and ${others.length} more ${many}`}`];
+    return [`${formatTargetName(first)} ${others.length === 0 ? one : `and ${others.length} more ${many}`}`];
   };
   const downLabels = summarize(down, 'is down', 'are down');
   const label = [...downLabels, ...summarize(back, 'has recovered', 'have recovered')].join('; ');
@@ -196,7 +196,7 @@ export function formatLastContact({ lag_ms, alive }: Pick<MemberResponse, 'lag_m
  */
 const UNRESPONSIVE_AFTER_MS = 2_000;
 
-export const unresponsiveNodeIds = (
+export const listUnresponsiveNodeIds = (
   members: readonly Pick<MemberResponse, 'node_id' | 'alive' | 'lag_ms'>[],
 ): readonly string[] =>
   members

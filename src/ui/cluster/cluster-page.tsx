@@ -12,7 +12,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { replayUrl } from '../debug/replay-link.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
+import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { runUrl } from '../route.ts';
 import {
@@ -22,9 +22,9 @@ import {
   EVENT_RENDER_INTERVAL_MS,
   formatLastContact,
   formatReplicationLag,
+  listUnresponsiveNodeIds,
   prependEvents,
   RECENT_EVENTS_MAX,
-  unresponsiveNodeIds,
 } from './cluster-labels.ts';
 import { ConnectedWorkers } from './connected-workers.tsx';
 import {
@@ -37,7 +37,7 @@ import {
   transferLeadership,
   undrainNode,
 } from './operation.ts';
-import { AddMember, NodeOperations, OperationDialog } from './operations.tsx';
+import { AddMemberForm, NodeOperations, OperationDialog } from './operations.tsx';
 
 const REFRESH_INTERVAL_MS = 2_000;
 const RELOAD_THROTTLE_MS = 250;
@@ -46,7 +46,7 @@ const RELOAD_THROTTLE_MS = 250;
 export function ClusterPage({ page }: { readonly page: PageContext }) {
   const { client, events } = page;
   const { value, problem, reload } = useFetch<ClusterResponse>(client, 'v1/cluster', {}, REFRESH_INTERVAL_MS);
-  useReloadOn(events, affectsCluster, reload, RELOAD_THROTTLE_MS);
+  useReloadOnEvent(events, affectsCluster, reload, RELOAD_THROTTLE_MS);
   const [operation, setOperation] = useState<ClusterOperation | null>(null);
   const mayOperate = useHasRole('operator');
   return (
@@ -68,7 +68,7 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
             <div class="card-head title-row">
               <h2 id="members">Members</h2>
               <div class="buttons">
-                {mayOperate ? <AddMember onOperation={setOperation} command={value.join_command} /> : null}
+                {mayOperate ? <AddMemberForm onOperation={setOperation} command={value.join_command} /> : null}
                 {value.scheduling === 'paused' || !mayOperate ? null : (
                   <Button kind="danger" onClick={() => setOperation(pauseScheduling)}>
                     Pause all scheduling
@@ -115,7 +115,7 @@ interface ClusterAlertsProps {
 function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
   const mayOperate = useHasRole('operator');
   const isWithoutLeader = isLeaderless(useLastKnownStatus());
-  const unresponsive = unresponsiveNodeIds(cluster.members);
+  const unresponsive = listUnresponsiveNodeIds(cluster.members);
   return (
     <>
       {cluster.ready || (cluster.leader_id === null && !isWithoutLeader) ? null : (
@@ -303,7 +303,7 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
     {},
     HISTORY_REFRESH_INTERVAL_MS,
   );
-  useReloadOn(events, addsToHistory, reload);
+  useReloadOnEvent(events, addsToHistory, reload);
   const items = value?.items ?? [];
   return (
     <section class="card" aria-labelledby="history">

@@ -5,14 +5,14 @@ import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
 import {
   ClusterStatusContext,
+  findLastActivityMs,
   isLeaderless,
   type LastKnownStatus,
-  lastActivityMsOf,
   nextLastKnownStatus,
 } from '../components/last-known-status.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
-import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
+import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 
 const REFRESH_INTERVAL_MS = 3_000;
@@ -35,7 +35,7 @@ export function ClusterStatusProvider({
   const isHealthy = leader_id !== null && members.every(({ alive }) => alive);
   const intervalMs = isHealthy ? REFRESH_INTERVAL_MS : DEGRADED_REFRESH_INTERVAL_MS;
   const { value, problem, reload } = useFetch<ClusterResponse>(client, 'v1/cluster', {}, intervalMs);
-  useReloadOn(events, mayChangeLeader, reload);
+  useReloadOnEvent(events, mayChangeLeader, reload);
   useEffect(() => {
     if (value !== null) setStatus((before) => nextLastKnownStatus(before, value, Date.now()));
   }, [value]);
@@ -60,7 +60,7 @@ function NoLeaderAlert({ page, status }: { readonly page: PageContext; readonly 
   // A page opened after the leader was lost has to estimate that time from the statistics.
   const path = hadLeaderAtMs === null ? 'v1/stats' : null;
   const { value } = useFetch<StatisticsResponse>(page.client, path, { window: 'hour' }, 0);
-  const lastKnownAtMs = hadLeaderAtMs ?? (value === null ? null : lastActivityMsOf(value));
+  const lastKnownAtMs = hadLeaderAtMs ?? (value === null ? null : findLastActivityMs(value));
   const nowMs = useNow();
   const when =
     lastKnownAtMs === null ? 'from when it last had a leader' : `as of ${formatStartTime(lastKnownAtMs, nowMs)}`;

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
 import { targetCoversUrl } from '../../tasks/outage.ts';
-import { effectiveCallbackUrl, NOT_CONNECTED } from '../../tasks/receiver.ts';
+import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/receiver.ts';
 import type { ApiClient } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { Target, TargetList, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
@@ -10,9 +10,9 @@ import { Button } from '../components/button.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
-import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
+import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { describeOutage, formatDownTargetsTitle, targetName } from './target-labels.ts';
+import { describeOutage, formatDownTargetsTitle, formatTargetName } from './target-labels.ts';
 
 const REFRESH_INTERVAL_MS = 10_000;
 const RELOAD_THROTTLE_MS = 2_000;
@@ -26,7 +26,7 @@ export interface DownTargetList {
 
 export function useDownTargets({ client, events }: PageContext): DownTargetList {
   const { value, reload } = useFetch<TargetList>(client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
-  useReloadOn(events, affectsTargets, reload, RELOAD_THROTTLE_MS);
+  useReloadOnEvent(events, affectsTargets, reload, RELOAD_THROTTLE_MS);
   const targets = value?.items.filter(({ state }) => state !== 'up') ?? [];
   // Healthy targets are sorted last. If the list contains one, the truncation dropped only healthy targets.
   return { targets, isTruncated: value?.more === true && targets.length === value.items.length, reload };
@@ -38,7 +38,7 @@ type TaskCallback = Pick<Task, 'namespace' | 'callback'>;
 
 /** Returns the down or recovering target that this task's runs are waiting for, if there is one. */
 export function findDownTarget({ namespace, callback }: TaskCallback, { targets }: DownTargetList): Target | undefined {
-  const url = effectiveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
+  const url = resolveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
   return targets.find(({ target }) => targetCoversUrl(target, url));
 }
 
@@ -57,7 +57,7 @@ export function DownTargetsCard({
 }) {
   const { isTruncated, reload } = downTargets;
   // A disconnected worker is not a problem while no runs are waiting for it.
-  const targets = downTargets.targets.filter(({ reason, waiting }) => reason !== NOT_CONNECTED || waiting > 0);
+  const targets = downTargets.targets.filter(({ reason, waiting }) => reason !== NOT_CONNECTED_REASON || waiting > 0);
   const [isExpanded, setExpanded] = useState(false);
   const nowMs = useNow();
   if (targets.length === 0) return null;
@@ -69,7 +69,7 @@ export function DownTargetsCard({
       <ul class="rows" aria-labelledby="targets">
         {targets.slice(0, isExpanded ? targets.length : COLLAPSED_ROWS).map((target) => (
           <li key={target.target} class="row-target">
-            <span class="strong">{targetName(target)}</span>
+            <span class="strong">{formatTargetName(target)}</span>
             <span class="small quiet">{describeOutage(target, nowMs)}</span>
             <span class="number">{pluralize(target.waiting, 'run waiting', 'runs waiting')}</span>
             <RetryTargetButton client={page.client} target={target} onDone={reload} />
@@ -97,7 +97,7 @@ export function TargetDownAlert({
 }) {
   const nowMs = useNow();
   return (
-    <Alert kind="warn" title={`${targetName(target)} ${describeOutage(target, nowMs)}`}>
+    <Alert kind="warn" title={`${formatTargetName(target)} ${describeOutage(target, nowMs)}`}>
       {target.state === 'down'
         ? 'Waiting runs will be sent when the target recovers.'
         : 'Waiting runs are being sent now.'}{' '}
@@ -118,9 +118,9 @@ interface RetryTargetButtonProps {
  */
 function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
   const [triedAt, setTriedAt] = useState<string | null>(null);
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   // A probe cannot help a disconnected worker, which has to reconnect by itself.
-  const hasNoWorker = target.reason === NOT_CONNECTED;
+  const hasNoWorker = target.reason === NOT_CONNECTED_REASON;
   if (!useHasRole('editor') || target.state !== 'down' || hasNoWorker) return <span />;
   const retry = async (): Promise<void> => {
     const result = await client.send('POST', 'v1/targets/retry', { body: JSON.stringify({ url: target.target }) });
@@ -137,7 +137,7 @@ function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
           </>
         )}
       </span>
-      <Button onClick={() => void retry()} label={`Retry now: ${targetName(target)}`}>
+      <Button onClick={() => void retry()} label={`Retry now: ${formatTargetName(target)}`}>
         Retry now
       </Button>
       {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}

@@ -1,6 +1,6 @@
 import { useRef, useState } from 'preact/hooks';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
@@ -10,7 +10,7 @@ import { useHasRole } from '../components/permission.tsx';
 import { addMember, type ClusterOperation, createSnapshot, LOG_LEVELS, setLogLevel, setTrace } from './operation.ts';
 
 const OUTCOME_UNKNOWN_STATUS = 504;
-const isDefiniteFailure = ({ kind, status }: Problem): boolean =>
+const isDefiniteFailure = ({ kind, status }: RequestProblem): boolean =>
   kind === 'refused' && status !== OUTCOME_UNKNOWN_STATUS;
 
 interface OperationDialogProps {
@@ -24,7 +24,7 @@ interface OperationDialogProps {
 /** Asks the user to confirm a cluster operation, executes it once, and shows the outcome. */
 export function OperationDialog({ client, operation, onClose, onDone }: OperationDialogProps) {
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [warning, setWarning] = useState<string | null>(null);
   const [isForced, setForced] = useState(false);
   // After a lost response, the retry reuses the idempotency key, so it counts as the same operation. After a rejection,
@@ -93,7 +93,7 @@ interface AddMemberProps {
 }
 
 /** The form for adding a member. A second dialog asks for confirmation. */
-export function AddMember({ onOperation, command }: AddMemberProps) {
+export function AddMemberForm({ onOperation, command }: AddMemberProps) {
   const [isOpen, setOpen] = useState(false);
   const [nodeId, setNodeId] = useState('');
   const [instance, setInstance] = useState('');

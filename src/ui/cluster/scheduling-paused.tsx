@@ -1,7 +1,7 @@
 import type { ClusterResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 
 /** The interval for polling the cluster status, as a fallback in case the live event stream disconnects. */
@@ -11,7 +11,7 @@ const RELOAD_THROTTLE_MS = 250;
 /** Returns whether an operator has paused all scheduling. Pages that show due times warn about the pause. */
 export function useSchedulingPaused({ client, events }: PageContext): boolean {
   const { value, reload } = useFetch<ClusterResponse>(client, 'v1/cluster', {}, FALLBACK_POLL_INTERVAL_MS);
-  useReloadOn(
+  useReloadOnEvent(
     events,
     ({ kind }) => kind === 'SchedulingPaused' || kind === 'SchedulingResumed',
     reload,

@@ -9,7 +9,7 @@ export function formatDownTargetsTitle(targets: readonly Target[], isTruncated: 
   return `${isTruncated ? 'More than ' : ''}${pluralize(down, 'target', 'targets')} down`;
 }
 
-export const targetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
+export const formatTargetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
 
 /** Returns the text that follows a target's name, such as `has been down since 00:48 (502)`. */
 export function describeOutage({ state, since, reason }: Target, nowMs: number): string {

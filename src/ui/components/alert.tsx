@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import { Button } from './button.tsx';
 import { useLastKnownStatus } from './last-known-status.ts';
 import { formatStartTime } from './relative-time.ts';
@@ -31,7 +31,7 @@ export function Alert({ kind, title, children, onDismiss }: AlertProps) {
 }
 
 interface ProblemAlertProps {
-  readonly problem: Problem;
+  readonly problem: RequestProblem;
   readonly onDismiss?: () => void;
 }
 

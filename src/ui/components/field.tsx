@@ -6,10 +6,10 @@ export interface FormFieldProps {
   readonly hint?: ComponentChildren;
   readonly problem?: string | undefined;
   /** Renders the control, given the attributes that link it to its label, hint and error message. */
-  readonly children: (control: ControlProps) => ComponentChildren;
+  readonly children: (control: FormControlProps) => ComponentChildren;
 }
 
-export interface ControlProps {
+export interface FormControlProps {
   readonly id: string;
   readonly class: string;
   readonly 'aria-describedby': string | undefined;

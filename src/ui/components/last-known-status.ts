@@ -15,10 +15,10 @@ export interface LastKnownStatus {
   /** When the node first reported that it has no leader, or null while it has one. */
   readonly leaderlessSinceMs: number | null;
   /** The URLs of the other nodes. */
-  readonly others: readonly OtherNode[];
+  readonly others: readonly PeerNodeAddress[];
 }
 
-export interface OtherNode {
+export interface PeerNodeAddress {
   readonly nodeId: string;
   readonly url: string;
 }
@@ -40,7 +40,7 @@ export function nextLastKnownStatus(
   // A page that has just opened cannot know how long the leader has been missing, so it warns at once.
   const sinceMs = before === null ? nowMs - LEADERLESS_WARNING_DELAY_MS : nowMs;
   const candidates = hasLeader ? cluster.members.filter(({ alive }) => alive) : cluster.members;
-  const others = candidates.flatMap(({ node_id: nodeId, http_url }): readonly OtherNode[] => {
+  const others = candidates.flatMap(({ node_id: nodeId, http_url }): readonly PeerNodeAddress[] => {
     // A node without a leader may no longer know a member's URL, so the previous one is kept.
     const url = http_url ?? before?.others.find((one) => one.nodeId === nodeId)?.url;
     return url === undefined || nodeId === cluster.node_id ? [] : [{ nodeId, url: url.replace(/\/+$/, '') }];
@@ -56,7 +56,7 @@ export function nextLastKnownStatus(
 }
 
 /** Returns the time of the last activity in a node's statistics, accurate to one bucket. */
-export function lastActivityMsOf({ since, buckets }: StatisticsResponse): number {
+export function findLastActivityMs({ since, buckets }: StatisticsResponse): number {
   const newest = buckets.findLast(({ created, fires, succeeded }) => created + fires + succeeded > 0);
   return Math.max(Date.parse(since), newest === undefined ? 0 : Date.parse(newest.at));
 }

@@ -1,14 +1,14 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { Session } from '../api/session.ts';
-import { isSingleFile } from '../page.ts';
+import { isStandaloneFile } from '../page.ts';
 import { openSearch } from '../search/open-search.ts';
 import { Button } from './button.tsx';
 import { FormField } from './field.tsx';
 import { KeyboardHelp } from './keyboard-help.tsx';
 import { nextTheme, parseTheme, type Theme } from './theme.ts';
-import { setDisplayZone, useDisplayZone, zoneName } from './time-zone.ts';
+import { formatDisplayZoneName, setDisplayZone, useDisplayZone } from './time-zone.ts';
 
 interface PageLayoutProps {
   readonly session: Session;
@@ -55,13 +55,13 @@ function Header({ section, session }: { readonly section: NavSection | null; rea
   return (
     <header class="header">
       <div class="header-row">
-        <a class="brand" {...(isSingleFile ? {} : { href: './#/' })}>
+        <a class="brand" {...(isStandaloneFile ? {} : { href: './#/' })}>
           <img src="./icon.svg" alt="" width="24" height="24" />
           xcron
         </a>
         <nav aria-label="Pages">
           <ul class="nav">
-            {(isSingleFile ? [] : LINKS).map(([name, title, href]) => (
+            {(isStandaloneFile ? [] : LINKS).map(([name, title, href]) => (
               <li key={name}>
                 <a href={href} aria-current={name === section ? 'page' : undefined}>
                   {title}
@@ -76,14 +76,14 @@ function Header({ section, session }: { readonly section: NavSection | null; rea
           </Button>
         )}
         <div class="header-tools">
-          {isSingleFile ? null : (
+          {isStandaloneFile ? null : (
             <Button kind="plain" onClick={() => openSearch('')}>
               <span class="small">Search</span>
             </Button>
           )}
           <ZoneSwitch />
           <ThemeSwitch />
-          {isSingleFile || section === 'debugger' || section === 'sandbox' ? null : <KeyboardHelp />}
+          {isStandaloneFile || section === 'debugger' || section === 'sandbox' ? null : <KeyboardHelp />}
         </div>
       </div>
     </header>
@@ -93,7 +93,7 @@ function Header({ section, session }: { readonly section: NavSection | null; rea
 /** Shows the display time zone, and toggles all pages between local time and UTC. */
 function ZoneSwitch() {
   const zone = useDisplayZone();
-  const name = zoneName(Date.now());
+  const name = formatDisplayZoneName(Date.now());
   const other = zone === 'utc' ? 'local' : 'utc';
   const label = zone === 'utc' ? 'UTC' : `Local time (${name})`;
   return (
@@ -131,7 +131,7 @@ function ThemeSwitch() {
   );
 }
 
-function SignIn({ session, refusal }: { readonly session: Session; readonly refusal: Problem }) {
+function SignIn({ session, refusal }: { readonly session: Session; readonly refusal: RequestProblem }) {
   const [token, setToken] = useState('');
   return (
     <form

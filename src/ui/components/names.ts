@@ -10,7 +10,7 @@ export interface LabelledTask {
  * Returns a task's display name, falling back to its key, because applications often create tasks without a name. The
  * namespace is prefixed, because names and keys can repeat across namespaces.
  */
-export const taskLabel = ({ id, namespace, key, name }: LabelledTask): string =>
+export const formatTaskLabel = ({ id, namespace, key, name }: LabelledTask): string =>
   `${namespace == null ? '' : `${namespace}/`}${name ?? key ?? id}`;
 
 /** Matches bidi control characters and letters of right-to-left scripts (Unicode Standard Annex #9). */

@@ -9,7 +9,7 @@ export interface PagePosition {
 }
 
 /** Returns the position in a list whose cursors are stored in the page URL. */
-export function pagePositionOf(listUrl: string, cursors: PageCursors): PagePosition {
+export function getPagePosition(listUrl: string, cursors: PageCursors): PagePosition {
   const navigate = (to: PageCursors): void => {
     location.hash = paginatedUrl(listUrl, to);
   };

@@ -36,7 +36,7 @@ export function EmptyState({ title, children }: { readonly title: string; readon
 }
 
 /** The empty state that a new user sees first. */
-export const NoTasks = () => (
+export const NoTasksPlaceholder = () => (
   <EmptyState title="No tasks yet">
     <p>A task calls a URL at the right time: every night, each weekday at nine, or once in ten minutes from now.</p>
     <NewTaskLink>Create the first task</NewTaskLink>

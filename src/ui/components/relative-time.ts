@@ -1,4 +1,4 @@
-import { getDisplayZone, zoneName } from './time-zone.ts';
+import { formatDisplayZoneName, getDisplayZone } from './time-zone.ts';
 
 /** The units of a relative time, each with the number of them that make up the next unit. */
 
@@ -53,7 +53,8 @@ export function formatDateTime(atMs: number): string {
 }
 
 /** Formats a date and time in the display time zone, followed by the zone's name. */
-export const formatDateTimeWithZone = (atMs: number): string => `${formatDateTime(atMs)} ${zoneName(atMs)}`;
+export const formatDateTimeWithZone = (atMs: number): string =>
+  `${formatDateTime(atMs)} ${formatDisplayZoneName(atMs)}`;
 
 /** Formats hours and minutes, for views that show the time zone separately. */
 export const formatTimeOfDay = (atMs: number): string => formatDateTime(atMs).slice(11, 16);
@@ -71,7 +72,7 @@ const createBlockedTimeFormatter =
 const relativeTimeWhilePaused = createBlockedTimeFormatter('all scheduling is paused');
 const relativeTimeWhileTargetDown = createBlockedTimeFormatter('its target is down');
 
-export const nextRunFormatter = (isSchedulingPaused: boolean, isTargetDown: boolean): typeof formatRelativeTime =>
+export const getNextRunFormatter = (isSchedulingPaused: boolean, isTargetDown: boolean): typeof formatRelativeTime =>
   isSchedulingPaused ? relativeTimeWhilePaused : isTargetDown ? relativeTimeWhileTargetDown : formatRelativeTime;
 
 /** Formats the start of a condition as a time of day, with the day if it was not today. */

@@ -46,7 +46,7 @@ const localName = new Intl.DateTimeFormat('en', { timeZoneName: 'short' });
  * Returns the short name of the display time zone at the given time, such as `GMT+2`. It changes with daylight saving
  * time.
  */
-export const zoneName = (atMs: number): string =>
+export const formatDisplayZoneName = (atMs: number): string =>
   current === 'utc'
     ? 'UTC'
     : (localName.formatToParts(atMs).find(({ type }) => type === 'timeZoneName')?.value ?? 'local time');

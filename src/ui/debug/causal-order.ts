@@ -1,4 +1,4 @@
-import type { TracedMessage, TraceLine } from '../../trace/format.ts';
+import type { TracedMessage, TraceRecord } from '../../trace/format.ts';
 
 /**
  * Only election messages are ordered causally. Other messages are too numerous, and the narration never mentions them.
@@ -21,7 +21,7 @@ interface MessageCounts {
  * Returns the line indexes in time order, adjusted so that no election message is received before it was sent. Node
  * clocks differ by a few milliseconds (more under load), and an election takes only a few.
  */
-export function sortCausally(lines: readonly TraceLine[]): readonly number[] {
+export function sortCausally(lines: readonly TraceRecord[]): readonly number[] {
   const queues = new Map<string, number[]>();
   const messages = new Map<string, MessageCounts>();
   for (const [lineIndex, line] of lines.entries()) {
@@ -34,7 +34,7 @@ export function sortCausally(lines: readonly TraceLine[]): readonly number[] {
       messages.set(key, counts);
     }
   }
-  const isTooEarly = (line: TraceLine): boolean =>
+  const isTooEarly = (line: TraceRecord): boolean =>
     receivedMessageKeys(line).some((key) => {
       const { total, sent, got } = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
       return sent <= got && sent < total;
@@ -46,12 +46,12 @@ export function sortCausally(lines: readonly TraceLine[]): readonly number[] {
       .filter(({ lineIndexes, next }) => next < lineIndexes.length)
       .sort((one, other) => (one.lineIndexes[one.next] ?? 0) - (other.lineIndexes[other.next] ?? 0));
     const first =
-      heads.find(({ lineIndexes, next }) => !isTooEarly(lines[lineIndexes[next] ?? 0] as TraceLine)) ?? heads[0];
+      heads.find(({ lineIndexes, next }) => !isTooEarly(lines[lineIndexes[next] ?? 0] as TraceRecord)) ?? heads[0];
     const lineIndex = first?.lineIndexes[first.next];
     if (first === undefined || lineIndex === undefined) break;
     first.next += 1;
     order.push(lineIndex);
-    const line = lines[lineIndex] as TraceLine;
+    const line = lines[lineIndex] as TraceRecord;
     for (const key of sentMessageKeys(line)) (messages.get(key) as MessageCounts).sent += 1;
     for (const key of receivedMessageKeys(line)) {
       const counts = messages.get(key);
@@ -61,9 +61,9 @@ export function sortCausally(lines: readonly TraceLine[]): readonly number[] {
   return order;
 }
 
-const sentMessageKeys = (line: TraceLine): readonly string[] =>
+const sentMessageKeys = (line: TraceRecord): readonly string[] =>
   line.what === 'step' ? keysOf(line.sent, (peer) => `${line.node} ${peer}`) : [];
-const receivedMessageKeys = (line: TraceLine): readonly string[] =>
+const receivedMessageKeys = (line: TraceRecord): readonly string[] =>
   line.what === 'step' ? keysOf(line.got, (peer) => `${peer} ${line.node}`) : [];
 
 const keysOf = (messages: readonly TracedMessage[] = [], route: (peer: string) => string): readonly string[] =>

@@ -47,6 +47,6 @@ export interface ArrowLayout {
 }
 
 /** Returns a state's bounding box in the diagram, or the machine's start point if the state does not exist. */
-export function stateBoundsOf({ states, start }: ChartLayout, state: string | null): LayoutBox {
+export function getStateBounds({ states, start }: ChartLayout, state: string | null): LayoutBox {
   return states.find(({ id }) => id === state && id !== '') ?? { ...start, width: 0, height: 0 };
 }

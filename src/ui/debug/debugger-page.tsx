@@ -7,16 +7,16 @@ import { PageLayout } from '../components/layout.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { EmptyState } from '../components/placeholders.tsx';
 import { useDisplayZone } from '../components/time-zone.ts';
-import { isSingleFile, type PageContext } from '../page.ts';
+import { isStandaloneFile, type PageContext } from '../page.ts';
 import { Debugger, PLAYBACK_SPEEDS, TRACE_FILE_BYTES_MAX } from './debugger.ts';
-import { LineDetail } from './detail.tsx';
+import { TraceRecordDetail } from './detail.tsx';
 import { EventList } from './event-list.tsx';
 import { NodeLanes } from './lanes.tsx';
 import { describeUnsavedWork, type PendingNavigation, useLeaveWarning } from './leave-warning.ts';
 import { watchTraces } from './live-trace.ts';
 import { StatechartPanel } from './machines.tsx';
 import { ProjectionPanel } from './projection.tsx';
-import { Replay, useHistoricalTrace } from './replay.tsx';
+import { ReplayView, useHistoricalTrace } from './replay.tsx';
 
 /** The minimum time between renders. Users cannot see faster changes. */
 const RENDER_INTERVAL_MS = 100;
@@ -75,9 +75,9 @@ export function DebuggerPage({ page }: { readonly page: PageContext }) {
         <Toolbar debug={debug} confirmLeave={setPendingNavigation} />
         <TraceAlerts debug={debug} />
         {isPast ? (
-          <Replay debug={debug} past={past}>
+          <ReplayView debug={debug} past={past}>
             {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
-          </Replay>
+          </ReplayView>
         ) : debug.trace === null ? (
           <EmptyDebugger debug={debug} />
         ) : (
@@ -132,7 +132,7 @@ export function TraceView({
         <StatechartPanel debug={debug} />
         <EventList debug={debug} trace={trace} />
         <div class="details">
-          <LineDetail debug={debug} trace={trace} />
+          <TraceRecordDetail debug={debug} trace={trace} />
           <ProjectionPanel debug={debug} />
         </div>
       </div>
@@ -228,7 +228,7 @@ function Toolbar({ debug, confirmLeave }: ToolbarProps) {
         </p>
       </div>
       <div class="buttons">
-        {debug.source === 'live' || isSingleFile ? null : (
+        {debug.source === 'live' || isStandaloneFile ? null : (
           <Button kind="main" onClick={() => watch(debug, confirmLeave)}>
             Watch the cluster
           </Button>
@@ -386,14 +386,14 @@ function EmptyDebugger({ debug }: { readonly debug: Debugger }) {
     <div class="card">
       <EmptyState title={debug.problem === null ? 'No trace is open' : 'That file could not be opened'}>
         <p>
-          {isSingleFile
+          {isStandaloneFile
             ? 'Open a trace that was saved in the debugger of a node, '
             : 'Watch this cluster live: its nodes record the inputs and outputs of consensus while a client is watching. Or open a trace that was saved here, '}
           printed by <code>xcron cluster read-trace</code>, or written by the simulator:
         </p>
         <pre>npm run sim -- --seed 42 --trace seed-42.jsonl</pre>
         <p>You can drop a file anywhere on this page. It stays in this browser.</p>
-        {isSingleFile ? null : (
+        {isStandaloneFile ? null : (
           <p>
             To see an election, stop a node in the <a href="./sandbox">sandbox</a>.
           </p>

@@ -1,15 +1,15 @@
 import { EMPTY_TRACE_FILTER, matchesTraceFilter, type TraceFilter } from '../../trace/describe.ts';
-import { FoldHistory, type StateAtEntry } from '../../trace/fold-history.ts';
-import type { TraceHeader, TraceLine } from '../../trace/format.ts';
+import { type StateAtEntry, TaskStateReplayer } from '../../trace/fold-history.ts';
+import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
 import { findNodeDowntimes, isDownAt } from '../../trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../trace/read-trace.ts';
 import { TraceIndex } from '../../trace/trace-index.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import { isolateBidi } from '../components/names.ts';
 import type { ReplayedRun } from './historical-trace.ts';
 import type { TraceBatch } from './live-trace.ts';
-import { type MachineStep, MachineSteps } from './machine-steps.ts';
+import { type MachineStep, MachineStepIndex } from './machine-steps.ts';
 
 /**
  * The view model of the trace debugger: the open trace, the current position in it, and its warnings. The page renders
@@ -51,7 +51,7 @@ export class Debugger {
   name = '';
   /** A problem with the opened file, or with the watched node. */
   problem: { readonly title: string; readonly detail: string } | null = null;
-  connectionError: Problem | null = null;
+  connectionError: RequestProblem | null = null;
   lineIndex = 0;
   isFollowing = false;
   isPlaying = false;
@@ -68,11 +68,11 @@ export class Debugger {
   #savedEnd = 0;
   /** The selected step. The line index does not identify it, because one line may contain several steps. */
   #step: MachineStep | null = null;
-  #steps: MachineSteps | null = null;
+  #steps: MachineStepIndex | null = null;
   /** The node of the selected line. Its state machines are shown until the selection changes. */
   #lineNode: string | null = null;
   readonly #matches = new FilteredLines();
-  #folds: FoldHistory | null = null;
+  #folds: TaskStateReplayer | null = null;
   readonly #onChange: () => void;
 
   constructor(onChange: () => void) {
@@ -98,9 +98,9 @@ export class Debugger {
   }
 
   /** Samples the lines down to LINES_PER_POLL_MAX. A `gap` line per node records how many were dropped. */
-  #sample(lines: readonly TraceLine[]): readonly TraceLine[] {
+  #sample(lines: readonly TraceRecord[]): readonly TraceRecord[] {
     if (lines.length <= LINES_PER_POLL_MAX) return lines;
-    const kept: TraceLine[] = [];
+    const kept: TraceRecord[] = [];
     const dropped = new Map<string, { atMs: number; lines: number }>();
     const share = LINES_PER_POLL_MAX / lines.length;
     let credit = 0;
@@ -122,7 +122,7 @@ export class Debugger {
     return kept;
   }
 
-  setConnectionError(problem: Problem | null): void {
+  setConnectionError(problem: RequestProblem | null): void {
     this.connectionError = problem;
     this.#onChange();
   }
@@ -137,7 +137,7 @@ export class Debugger {
    * Opens a historical trace. If `run` is given, selects its task, filters the lines by that task, and moves to the
    * entry that claimed the run.
    */
-  openHistorical(header: TraceHeader, lines: readonly TraceLine[], name: string, run: ReplayedRun | null): void {
+  openHistorical(header: TraceHeader, lines: readonly TraceRecord[], name: string, run: ReplayedRun | null): void {
     this.cluster = header.clusterId;
     const trace = new TraceIndex(header, FILE_LIMITS);
     trace.append(lines);
@@ -161,7 +161,7 @@ export class Debugger {
   openFiles(files: readonly TraceFile[]): void {
     const problems: string[] = [];
     let header: TraceHeader | null = null;
-    let lines: readonly TraceLine[] = [];
+    let lines: readonly TraceRecord[] = [];
     const mergeHeaders = (one: TraceHeader | null, more: TraceHeader): TraceHeader =>
       one === null ? more : { ...one, nodes: [...new Set([...one.nodes, ...more.nodes])] };
     for (const { name, text } of files) {
@@ -210,8 +210,8 @@ export class Debugger {
   #open(trace: TraceIndex, source: TraceSource): void {
     this.trace = trace;
     this.source = source;
-    this.#folds = new FoldHistory(trace);
-    this.#steps = new MachineSteps(trace);
+    this.#folds = new TaskStateReplayer(trace);
+    this.#steps = new MachineStepIndex(trace);
     this.problem = null;
     this.connectionError = null;
     this.sampledOutLines = 0;
@@ -230,7 +230,7 @@ export class Debugger {
   exportFile(): { readonly name: string; readonly text: string } | null {
     const { trace } = this;
     if (trace === null) return null;
-    const lines: TraceLine[] = [];
+    const lines: TraceRecord[] = [];
     for (let lineIndex = trace.first; lineIndex < trace.end; lineIndex += 1) {
       const line = trace.line(lineIndex);
       if (line !== undefined) lines.push(line);

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { StepLine, TracedMessage } from '../../trace/format.ts';
+import type { StepRecord, TracedMessage } from '../../trace/format.ts';
 import { replayMatchesTrace, replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
@@ -7,7 +7,7 @@ import { diffFields } from './differences.ts';
 import { formatTraceTime } from './timestamps.ts';
 
 /** Shows the selected line: the role machine's transitions, the state changes, and the messages received and sent. */
-export function LineDetail({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
+export function TraceRecordDetail({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
   const line = trace.line(debug.lineIndex);
   if (line === undefined) return null;
   return (
@@ -33,10 +33,10 @@ export function LineDetail({ debug, trace }: { readonly debug: Debugger; readonl
   );
 }
 
-const stepBefore = (trace: TraceIndex, { node }: StepLine, lineIndex: number): StepLine | null =>
+const stepBefore = (trace: TraceIndex, { node }: StepRecord, lineIndex: number): StepRecord | null =>
   trace.stepAt(node, lineIndex - 1);
 
-function Step({ line, before }: { readonly line: StepLine; readonly before: StepLine | null }) {
+function Step({ line, before }: { readonly line: StepRecord; readonly before: StepRecord | null }) {
   const moves = replayRoleMachine(line).filter(({ event }) => event.type !== 'PROPOSED' && event.type !== 'READ_ASKED');
   const changes = before === null ? [] : diffFields(stateOf(before), stateOf(line));
   return (
@@ -114,7 +114,7 @@ function stateOf({
   commit,
   applied,
   peers,
-}: StepLine): Readonly<Record<string, unknown>> {
+}: StepRecord): Readonly<Record<string, unknown>> {
   const flat: Record<string, unknown> = { role, term, vote, leader, last, commit, applied };
   for (const [peer, { state, match, next, inFlight }] of Object.entries(peers ?? {})) {
     flat[`${peer}`] = `${state}, match ${match}, next ${next}, ${inFlight} in flight`;
@@ -124,7 +124,7 @@ function stateOf({
 
 const formatValue = (value: unknown): string => (value === null || value === undefined ? 'none' : String(value));
 
-function Messages(props: { readonly title: string; readonly arrow: string; readonly messages: StepLine['got'] }) {
+function Messages(props: { readonly title: string; readonly arrow: string; readonly messages: StepRecord['got'] }) {
   const { title, arrow, messages } = props;
   if (messages === undefined) return null;
   return (

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { describeTraceLine, EMPTY_TRACE_FILTER, type TraceFilter } from '../../trace/describe.ts';
-import type { TraceLine } from '../../trace/format.ts';
+import { describeTraceRecord, EMPTY_TRACE_FILTER, type TraceFilter } from '../../trace/describe.ts';
+import type { TraceRecord } from '../../trace/format.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import { Button } from '../components/button.tsx';
 import { FormField } from '../components/field.tsx';
@@ -216,7 +216,7 @@ const ROWS_BY_KEY: Readonly<Record<string, number>> = {
 
 interface RowProps {
   readonly trace: TraceIndex;
-  readonly line: TraceLine;
+  readonly line: TraceRecord;
   readonly lineIndex: number;
   readonly chosen: boolean;
 }
@@ -237,7 +237,7 @@ function Row({ trace, line, lineIndex, chosen }: RowProps) {
       <span class={`row-role${isStep ? ` role-${line.role}` : ''}`}>
         {isStep ? `${ROLE_ABBREVIATIONS[line.role]} ${line.term}` : ''}
       </span>
-      <span class="row-words">{describeTraceLine(line)}</span>
+      <span class="row-words">{describeTraceRecord(line)}</span>
     </div>
   );
 }

@@ -1,10 +1,10 @@
-import type { StepLine, TraceHeader, TransitionLine } from '../../trace/format.ts';
+import type { StepRecord, TraceHeader, TransitionRecord } from '../../trace/format.ts';
 import { replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
 
 /** The highlighted parts of a statechart diagram: the current state, and the transition that led to it. */
-export interface Highlight {
+export interface StatechartHighlight {
   readonly state: string | null;
   readonly move: { readonly event: string; readonly from: string; readonly to: string } | null;
   /** Whether a guard or the current state rejected the event. A rejected event has a different highlight. */
@@ -13,7 +13,7 @@ export interface Highlight {
   readonly key: string;
 }
 
-const NO_HIGHLIGHT: Highlight = { state: null, move: null, refused: false, key: '' };
+const NO_HIGHLIGHT: StatechartHighlight = { state: null, move: null, refused: false, key: '' };
 /** The maximum number of lines to scan backward for the last transition. */
 const LOOK_BACK_LINES = 20_000;
 
@@ -21,7 +21,7 @@ const LOOK_BACK_LINES = 20_000;
 export const isNodeMachine = (machine: string): boolean =>
   !['task', 'execution', 'attempt', 'target'].includes(machine);
 
-export function computeHighlight(machine: string, debug: Debugger): Highlight {
+export function computeHighlight(machine: string, debug: Debugger): StatechartHighlight {
   const { trace } = debug;
   if (trace === null) return NO_HIGHLIGHT;
   switch (machine) {
@@ -49,14 +49,14 @@ export function computeHighlight(machine: string, debug: Debugger): Highlight {
  * Highlights the selected role transition. One line may contain several, such as the whole election of a single-node
  * cluster.
  */
-function highlightSelectedRole({ roleStep, lineIndex }: Debugger): Highlight | null {
+function highlightSelectedRole({ roleStep, lineIndex }: Debugger): StatechartHighlight | null {
   if (roleStep === null) return null;
   const { event, from, to } = roleStep;
   const move = { event: event.type, from: from.role, to: to.role };
   return { state: to.role, move, refused: false, key: `${lineIndex} ${to.role}` };
 }
 
-function highlightRole(trace: TraceIndex, node: string | null, lineIndex: number): Highlight {
+function highlightRole(trace: TraceIndex, node: string | null, lineIndex: number): StatechartHighlight {
   const step = node === null ? null : trace.stepAt(node, lineIndex);
   if (step === null) return NO_HIGHLIGHT;
   const key = `${step.node} ${step.line}`;
@@ -71,7 +71,7 @@ function highlightRole(trace: TraceIndex, node: string | null, lineIndex: number
 
 const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['PROPOSED', 'READ_ASKED']);
 
-function lastTransitionOf(step: StepLine): Pick<Highlight, 'move' | 'refused'> | null {
+function lastTransitionOf(step: StepRecord): Pick<StatechartHighlight, 'move' | 'refused'> | null {
   const moves = replayRoleMachine(step);
   const last =
     moves.findLast(({ from, to }) => from.role !== to.role) ??
@@ -84,8 +84,8 @@ function lastTransitionOf(step: StepLine): Pick<Highlight, 'move' | 'refused'> |
 function highlightLastTransition(
   trace: TraceIndex,
   lineIndex: number,
-  matches: (line: TransitionLine) => boolean,
-): Highlight {
+  matches: (line: TransitionRecord) => boolean,
+): StatechartHighlight {
   for (let at = lineIndex; at >= Math.max(trace.first, lineIndex - LOOK_BACK_LINES); at -= 1) {
     const line = trace.line(at);
     if (line?.what !== 'move' || !matches(line)) continue;
@@ -122,7 +122,7 @@ const EXECUTION_MACHINE_EVENTS: Readonly<Record<string, string>> = {
   TaskCancelled: 'CANCEL',
 };
 
-function highlightEntity(machine: 'task' | 'execution', debug: Debugger): Highlight {
+function highlightEntity(machine: 'task' | 'execution', debug: Debugger): StatechartHighlight {
   const at = debug.folded;
   if (at === null) return NO_HIGHLIGHT;
   const { changes, events } = at.folded;

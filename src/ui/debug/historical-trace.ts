@@ -1,4 +1,4 @@
-import type { TraceHeader, TraceLine } from '../../trace/format.ts';
+import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution } from '../api/responses.ts';
 import type { ReplayLink } from './replay-link.ts';
@@ -8,7 +8,7 @@ export interface HistoricalTrace {
   readonly fromMs: number;
   readonly toMs: number;
   readonly header: TraceHeader;
-  readonly lines: readonly TraceLine[];
+  readonly lines: readonly TraceRecord[];
   /** The members that did not respond to the request, so their lines are missing. */
   readonly unreachableNodes: readonly string[];
   /** The number of lines that did not fit into the response. */
@@ -25,7 +25,7 @@ export interface ReplayedRun {
 interface TraceResponse {
   readonly header: TraceHeader;
   readonly nodes: readonly { readonly node_id: string; readonly answered: boolean; readonly skipped: number }[];
-  readonly items: readonly TraceLine[];
+  readonly items: readonly TraceRecord[];
 }
 
 export interface TraceLoadError {
@@ -66,13 +66,13 @@ async function fetchRunTimeRange(
   const result = await client.get<Execution>(`v1/tasks/${taskId}/executions/${run}`);
   if (!result.ok) return result.problem;
   return {
-    ...timeRangeOfRun(result.value, Date.now()),
+    ...computeRunTimeRange(result.value, Date.now()),
     run: { taskId, claimedMs: Date.parse(result.value.created_at) },
   };
 }
 
 /** Returns the range from a run's due time or creation, whichever is earlier, to its end (or now), plus a margin. */
-export function timeRangeOfRun(
+export function computeRunTimeRange(
   { scheduled_at, created_at, ended_at }: Pick<Execution, 'scheduled_at' | 'created_at' | 'ended_at'>,
   nowMs: number,
 ): TimeRange {

@@ -1,4 +1,4 @@
-import type { NoteLine, StepLine, TraceLine } from '../../trace/format.ts';
+import type { NoteRecord, StepRecord, TraceRecord } from '../../trace/format.ts';
 import { findNodeDowntimes, isDownAt, type NodeDowntime } from '../../trace/node-downtime.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { Debugger } from './debugger.ts';
@@ -30,7 +30,7 @@ export function NodeLanes({ debug, trace }: { readonly debug: Debugger; readonly
 }
 
 /** Sent callbacks get no marker, because they are not part of the node's lifecycle. */
-const hasTimelineMarker = (line: TraceLine | undefined): line is NoteLine =>
+const hasTimelineMarker = (line: TraceRecord | undefined): line is NoteRecord =>
   line?.what === 'note' && line.kind !== 'sent';
 
 function getVisibleTimeRange(debug: Debugger, trace: TraceIndex, nowMs: number): readonly [number, number] {
@@ -142,7 +142,7 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
 }
 
 /** Describes the node's current state for screen readers. */
-function describeLaneState(step: StepLine | null, downtime: NodeDowntime | null, time: string): string {
+function describeLaneState(step: StepRecord | null, downtime: NodeDowntime | null, time: string): string {
   if (downtime !== null) return `${time}, ${downtime.kind}`;
   return step === null ? time : `${time}, ${step.role}, term ${step.term}`;
 }
@@ -163,7 +163,7 @@ function RoleBadge({ role, downtime }: { readonly role: string | null; readonly 
   return <span class={`badge badge-${kind}`}>{role}</span>;
 }
 
-function RaftIndexes({ step }: { readonly step: StepLine }) {
+function RaftIndexes({ step }: { readonly step: StepRecord }) {
   return (
     <dl class="numbers">
       {(
@@ -183,7 +183,7 @@ function RaftIndexes({ step }: { readonly step: StepLine }) {
   );
 }
 
-function Peers({ peers }: { readonly peers: NonNullable<StepLine['peers']> }) {
+function Peers({ peers }: { readonly peers: NonNullable<StepRecord['peers']> }) {
   return (
     <ul class="peers small">
       {Object.entries(peers).map(([name, { state, match, next, inFlight }]) => (

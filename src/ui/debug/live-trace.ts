@@ -1,6 +1,6 @@
-import type { TraceHeader, TraceLine } from '../../trace/format.ts';
+import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 
 /**
  * Tails the traces of all members by polling the connected node. Each request resumes at the cursor of the previous
@@ -10,7 +10,7 @@ import type { Problem } from '../api/problem.ts';
 /** The trace lines from one poll. */
 export interface TraceBatch {
   readonly header: TraceHeader;
-  readonly lines: readonly TraceLine[];
+  readonly lines: readonly TraceRecord[];
 }
 
 /** Maps the label of an unreachable node to the label for its recovery. */
@@ -19,7 +19,7 @@ const RECOVERY_LABELS = { 'does not answer': 'answers again', 'is not seen': 'is
 export interface TraceListener {
   received(received: TraceBatch): void;
   /** Called when a request fails, and with null once the node responds again. */
-  onError(problem: Problem | null): void;
+  onError(problem: RequestProblem | null): void;
 }
 
 interface TraceResponse {
@@ -31,7 +31,7 @@ interface TraceResponse {
     readonly skipped: number;
     readonly restarted: boolean;
   }[];
-  readonly items: readonly TraceLine[];
+  readonly items: readonly TraceRecord[];
 }
 
 /** The time between polls. A hidden tab does not poll, so the nodes soon stop tracing for it. */
@@ -55,7 +55,7 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
   let lastHeader: TraceHeader | null = null;
   let lastMs = 0;
 
-  const createNote = (node: string, atMs: number, kind: string): TraceLine => {
+  const createNote = (node: string, atMs: number, kind: string): TraceRecord => {
     lines += 1;
     return { what: 'note', line: lines, atMs, node, kind };
   };
@@ -64,10 +64,10 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
    * Inserts lines for node downtime and gaps before the first line of the affected node. They are ordinary trace lines,
    * so a saved trace includes them.
    */
-  function annotateGaps({ nodes, items }: TraceResponse, atMs: number): readonly TraceLine[] {
+  function annotateGaps({ nodes, items }: TraceResponse, atMs: number): readonly TraceRecord[] {
     const wasDisconnected = connectedNode !== null && unreachable.has(connectedNode);
-    const prefixes = new Map<string | undefined, TraceLine[]>();
-    const last: TraceLine[] = [];
+    const prefixes = new Map<string | undefined, TraceRecord[]>();
+    const last: TraceRecord[] = [];
     for (const { node_id: node, answered, skipped, restarted } of nodes) {
       const label = unreachable.get(node);
       if (!answered) {
@@ -76,7 +76,7 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
         continue;
       }
       const firstMs = items.find((item) => item.node === node)?.atMs ?? atMs;
-      const prefix: TraceLine[] = [];
+      const prefix: TraceRecord[] = [];
       if (label !== undefined) prefix.push(createNote(node, firstMs, RECOVERY_LABELS[label]));
       if (restarted) prefix.push(createNote(node, firstMs, 'was started again'));
       // Lines that were lost while a node was unreachable are marked `unseen`, so that they do not count as dropped by
@@ -87,7 +87,7 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
       unreachable.delete(node);
       prefixes.set(node, prefix);
     }
-    const lines: TraceLine[] = [];
+    const lines: TraceRecord[] = [];
     for (const item of items) {
       lines.push(...(prefixes.get(item.node) ?? []), item);
       prefixes.delete(item.node);
@@ -101,7 +101,7 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
    */
   function markAllUnreachable(): void {
     if (connectedNode === null || lastHeader === null || unreachable.has(connectedNode)) return;
-    const notes: TraceLine[] = [];
+    const notes: TraceRecord[] = [];
     for (const node of members) {
       if (unreachable.has(node)) continue;
       const label = node === connectedNode ? 'does not answer' : 'is not seen';

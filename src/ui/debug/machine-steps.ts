@@ -1,4 +1,4 @@
-import type { TraceLine } from '../../trace/format.ts';
+import type { TraceRecord } from '../../trace/format.ts';
 import { type RoleTransition, replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 
@@ -18,7 +18,7 @@ export interface MachineStep {
 }
 
 /** Indexes the playback steps of a trace. A trace is append-only, so each line is read once. */
-export class MachineSteps {
+export class MachineStepIndex {
   readonly #trace: TraceIndex;
   #next: number;
   #steps: MachineStep[] = [];
@@ -55,7 +55,7 @@ export class MachineSteps {
 
 type StepWithoutPosition = Omit<MachineStep, 'lineIndex' | 'nth'>;
 
-function stepsOfNode(line: TraceLine): StepWithoutPosition[] {
+function stepsOfNode(line: TraceRecord): StepWithoutPosition[] {
   const { node = null } = line;
   const shared = { entry: null, node };
   if (line.what === 'move' && line.machine === 'node' && line.from !== line.to)

@@ -4,12 +4,12 @@ import { Button } from '../components/button.tsx';
 import {
   type ArrowLayout,
   type ChartLayout,
+  getStateBounds,
   type LabelLayout,
   type StateLayout,
-  stateBoundsOf,
 } from './chart-layout.ts';
 import type { Debugger } from './debugger.ts';
-import { computeHighlight, explainNoHighlight, type Highlight, isNodeMachine } from './highlight.ts';
+import { computeHighlight, explainNoHighlight, isNodeMachine, type StatechartHighlight } from './highlight.ts';
 
 /** The diagram layouts of all state machines. */
 const charts = drawn as readonly ChartLayout[];
@@ -27,7 +27,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
   useLayoutEffect(() => {
     if (isFitted || chart === undefined || box.current === null) return;
     const { clientWidth, clientHeight } = box.current;
-    const { x, y, width, height } = stateBoundsOf(chart, highlight.state);
+    const { x, y, width, height } = getStateBounds(chart, highlight.state);
     box.current.scrollLeft = x + (width - clientWidth) / 2;
     box.current.scrollTop = y + (height - clientHeight) / 2;
   }, [chart, highlight.state, isFitted]);
@@ -89,7 +89,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
   );
 }
 
-function Chart({ chart, highlight }: { readonly chart: ChartLayout; readonly highlight: Highlight }) {
+function Chart({ chart, highlight }: { readonly chart: ChartLayout; readonly highlight: StatechartHighlight }) {
   const { move } = highlight;
   const isTaken = (arrow: ArrowLayout): boolean =>
     move !== null &&
@@ -145,7 +145,7 @@ function Arrow({
 }: {
   readonly arrow: ArrowLayout;
   readonly taken: boolean;
-  readonly highlight: Highlight;
+  readonly highlight: StatechartHighlight;
 }) {
   return (
     <g class={taken ? 'chart-arrow chart-arrow-highlighted' : 'chart-arrow'}>
@@ -158,7 +158,7 @@ function Arrow({
   );
 }
 
-function State({ state, highlight }: { readonly state: StateLayout; readonly highlight: Highlight }) {
+function State({ state, highlight }: { readonly state: StateLayout; readonly highlight: StatechartHighlight }) {
   const isHighlighted = state.id !== '' && state.id === highlight.state;
   const stays = highlight.move !== null && highlight.move.from === highlight.move.to && highlight.move.to === state.id;
   const kind = state.id === '' ? ' chart-any' : state.isFinal ? ' chart-final' : '';

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
-import { taskHistoryOf } from '../../tasks/evolve.ts';
+import { buildTaskHistory } from '../../tasks/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { EntityChange, FoldedEntry, TracedTasks } from '../../trace/traced-tasks.ts';
+import type { EntityChange, FoldedEntry, TraceEntityStore } from '../../trace/traced-tasks.ts';
 import { Button } from '../components/button.tsx';
 import { escapeBidiOverrides, isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
@@ -167,7 +167,7 @@ function flattenEntity(entity: Task | Execution): Readonly<Record<string, unknow
 interface TaskHistoryProps {
   readonly debug: Debugger;
   readonly taskId: TaskId;
-  readonly state: TracedTasks;
+  readonly state: TraceEntityStore;
 }
 
 function TaskHistory({ debug, taskId, state }: TaskHistoryProps) {
@@ -202,7 +202,7 @@ function TaskHistory({ debug, taskId, state }: TaskHistoryProps) {
             <DetailField name="runs">{task.runCount}</DetailField>
           </dl>
           <ol class="life">
-            {taskHistoryOf(task).map(({ atMs, type, by }) => (
+            {buildTaskHistory(task).map(({ atMs, type, by }) => (
               <li key={`${atMs} ${type}`}>
                 <time>{formatOptionalTimestamp(atMs)}</time> <code>{type}</code> <span class="quiet">by {by}</span>
               </li>

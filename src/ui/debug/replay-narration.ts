@@ -1,8 +1,8 @@
 import type { RaftRole } from '../../raft/role.ts';
-import type { StepLine, TracedRole, TraceLine, TransitionLine } from '../../trace/format.ts';
-import { type MessageArrow, MessageArrows } from '../sandbox/message-arrows.ts';
-import { Narrator, nodeIdOf } from '../sandbox/narrator.ts';
-import type { NodeView } from '../sandbox/sandbox.ts';
+import type { StepRecord, TracedRole, TraceRecord, TransitionRecord } from '../../trace/format.ts';
+import { type MessageArrow, MessageArrowMatcher } from '../sandbox/message-arrows.ts';
+import { extractMemberNodeId, Narrator } from '../sandbox/narrator.ts';
+import type { SandboxNodeStatus } from '../sandbox/sandbox.ts';
 import { sortCausally } from './causal-order.ts';
 
 /** The narrated leadership changes of a real cluster. The lines of a node that has exited since then are missing. */
@@ -16,7 +16,7 @@ export interface ReplayMoment {
   /** The node that the moment concerns, or null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly sentence: string;
-  readonly nodes: readonly NodeView[];
+  readonly nodes: readonly SandboxNodeStatus[];
   /** The index of the trace line that the moment describes. */
   readonly line: number;
 }
@@ -24,9 +24,9 @@ export interface ReplayMoment {
 /** A message that has not arrived after this time counts as lost. Real networks are slower than the sandbox. */
 const IN_FLIGHT_MS_MAX = 1_000;
 
-export function narrateReplay(nodes: readonly string[], lines: readonly TraceLine[]): ReplayNarration {
+export function narrateReplay(nodes: readonly string[], lines: readonly TraceRecord[]): ReplayNarration {
   const narrator = new Narrator('leaders');
-  const arrows = new MessageArrows(IN_FLIGHT_MS_MAX);
+  const arrows = new MessageArrowMatcher(IN_FLIGHT_MS_MAX);
   const tracker = new NodeStatusTracker(nodes, lines);
   const moments: ReplayMoment[] = [];
   /** Messages whose delivery is unknown, because the receiver's own trace is missing. */
@@ -51,12 +51,12 @@ export function narrateReplay(nodes: readonly string[], lines: readonly TraceLin
   return { moments, arrows: arrows.all.map((arrow) => (unconfirmed.has(arrow) ? { ...arrow, isLost: false } : arrow)) };
 }
 
-function describeInitialLeader(nodes: readonly NodeView[]): string {
+function describeInitialLeader(nodes: readonly SandboxNodeStatus[]): string {
   const leader = nodes.find(({ role }) => role === 'leader')?.node;
   return leader === undefined ? 'At this time, there is no known leader.' : `At this time, ${leader} is the leader.`;
 }
 
-function describeLifecycleEvent({ machine, node, event }: TransitionLine): string | null {
+function describeLifecycleEvent({ machine, node, event }: TransitionRecord): string | null {
   if (machine !== 'node') return null;
   return Object.hasOwn(LIFECYCLE_LABELS, event) ? `${node} ${LIFECYCLE_LABELS[event]}.` : null;
 }
@@ -86,7 +86,7 @@ class NodeStatusTracker {
   /** The highest term whose leader is known to any node. */
   #term = -1;
 
-  constructor(nodes: readonly string[], lines: readonly TraceLine[]) {
+  constructor(nodes: readonly string[], lines: readonly TraceRecord[]) {
     for (const node of [...nodes].sort()) this.#statuses.set(node, UNKNOWN_NODE_STATUS);
     for (const node of nodes) {
       const first = lines.find((line) => line.node === node);
@@ -94,7 +94,7 @@ class NodeStatusTracker {
     }
   }
 
-  get all(): readonly NodeView[] {
+  get all(): readonly SandboxNodeStatus[] {
     return [...this.#statuses].map(([node, { role, leader, isSelfReported }]) => ({
       node,
       role,
@@ -115,23 +115,23 @@ class NodeStatusTracker {
     return this.#statuses.get(node)?.isSelfReported === false && !this.isDown(node);
   }
 
-  apply(line: TraceLine): void {
+  apply(line: TraceRecord): void {
     if (line.what === 'step') this.#applyStep(line);
     else if (line.what === 'move' && line.event === 'xstate.init')
       this.#statuses.set(line.node, { role: 'follower', leader: null, isSelfReported: true });
   }
 
-  #applyStep(line: StepLine): void {
+  #applyStep(line: StepRecord): void {
     const formerLeader = line.role === 'preCandidate' ? (line.before?.leader ?? null) : null;
-    if (formerLeader !== null) this.#markMissing(nodeIdOf(formerLeader), line.term, UNKNOWN_NODE_STATUS);
+    if (formerLeader !== null) this.#markMissing(extractMemberNodeId(formerLeader), line.term, UNKNOWN_NODE_STATUS);
     for (const { type, peer } of line.also ?? [])
       if (type === 'absent' && typeof peer === 'string')
-        this.#markMissing(nodeIdOf(peer), line.term, { ...UNKNOWN_NODE_STATUS, role: null });
+        this.#markMissing(extractMemberNodeId(peer), line.term, { ...UNKNOWN_NODE_STATUS, role: null });
     this.#recordRole(line.node, line);
   }
 
   #recordRole(node: string, { role, leader, term }: TracedRole): void {
-    const leaderId = leader === null ? null : nodeIdOf(leader);
+    const leaderId = leader === null ? null : extractMemberNodeId(leader);
     this.#statuses.set(node, { role, leader: leaderId, isSelfReported: true });
     if (leaderId === null || term < this.#term || term <= (this.#missingInTerm.get(leaderId) ?? -1)) return;
     if (term > this.#term)

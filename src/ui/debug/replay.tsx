@@ -68,7 +68,7 @@ interface ReplayProps {
 }
 
 /** Replays a historical trace as a narration, with the state machines and trace lines below it. */
-export function Replay({ debug, past, children }: ReplayProps) {
+export function ReplayView({ debug, past, children }: ReplayProps) {
   if (past === 'reading') return <p class="quiet">Loading the trace from the nodes …</p>;
   if (!('lines' in past))
     return (

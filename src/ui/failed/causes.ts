@@ -1,17 +1,18 @@
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
-import { targetName } from '../cluster/target-labels.ts';
+import { formatTargetName } from '../cluster/target-labels.ts';
 import { pluralize } from '../components/numbers.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
 
 type RunAndTaskCounts = FailureCausesResponse['retriable']['at_least_once'];
 
 /** Returns a key that uniquely identifies a failure cause. */
-export const causeId = ({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string => `${target} ${reason}`;
+export const formatCauseId = ({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string =>
+  `${target} ${reason}`;
 
 /** Describes a failure cause, such as `api.example returned 500`. */
 export function describeFailureCause({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string {
   const isStatus = /^\d+$/.test(reason);
-  return `${targetName({ target })}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;
+  return `${formatTargetName({ target })}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;
 }
 
 /** Sorts causes by first occurrence, newest first, so that a row keeps its position while its count grows. */

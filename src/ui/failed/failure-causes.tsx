@@ -4,21 +4,21 @@ import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { pluralize } from '../components/numbers.ts';
-import { Pagination, pagePositionOf } from '../components/pagination.tsx';
+import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { EmptyState, Skeleton } from '../components/placeholders.tsx';
 import { formatStartTime } from '../components/relative-time.ts';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl } from '../route.ts';
-import { causeId, describeFailureCause, sortByFirstFailure } from './causes.ts';
+import { describeFailureCause, formatCauseId, sortByFirstFailure } from './causes.ts';
 import { FailureFilters } from './failure-filters.tsx';
 import { FailureGroups } from './failure-groups.tsx';
 import { FailureTabs } from './failure-tabs.tsx';
 import { RetryDialog, type RetrySelection } from './retry-dialog.tsx';
-import { startOfRange } from './time-ranges.ts';
+import { resolveRangeStart } from './time-ranges.ts';
 
 const PAGE_SIZE = 50;
 /** The list is also polled, because the live event stream may disconnect. */
@@ -38,8 +38,8 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const [retrySelection, setRetrySelection] = useState<RetrySelection | null>(null);
   const { open: _, ...search } = filter;
   const { name, tag, target, to } = filter;
-  const apiFilter = omitEmpty({ name, tag, target, to, from: startOfRange(filter, nowMs) });
-  const position = pagePositionOf(failuresUrl(search), cursors);
+  const apiFilter = omitEmpty({ name, tag, target, to, from: resolveRangeStart(filter, nowMs) });
+  const position = getPagePosition(failuresUrl(search), cursors);
   const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };
   const { value, problem, current, reload } = useFetch<FailureCausesResponse>(
     client,
@@ -47,7 +47,7 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
     query,
     FALLBACK_POLL_INTERVAL_MS,
   );
-  useReloadOn(
+  useReloadOnEvent(
     events,
     ({ kind }) => kind === 'ExecutionFailed' || kind === 'ExecutionRevived',
     reload,
@@ -141,7 +141,7 @@ function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesPro
   const [open, setOpen] = useState(filter.open);
   useEffect(() => setOpen(filter.open), [filter.open]);
   const [only] = causes.length === 1 ? causes : [];
-  const shown = open === '' && only !== undefined ? causeId(only) : open;
+  const shown = open === '' && only !== undefined ? formatCauseId(only) : open;
   const toggle = (id: string): void => {
     const next = shown === id ? ALL_COLLAPSED : id;
     setOpen(next);
@@ -153,11 +153,11 @@ function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesPro
     <ul class="causes" aria-label="Failures">
       {sortByFirstFailure(causes).map((cause) => (
         <Cause
-          key={causeId(cause)}
+          key={formatCauseId(cause)}
           page={page}
           cause={cause}
-          isOpen={shown === causeId(cause)}
-          toggle={() => toggle(causeId(cause))}
+          isOpen={shown === formatCauseId(cause)}
+          toggle={() => toggle(formatCauseId(cause))}
           apiFilter={{ ...apiFilter, origin: cause.target, reason: cause.reason }}
           onRetry={onRetry}
         />

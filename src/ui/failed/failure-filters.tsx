@@ -3,7 +3,7 @@ import { Button } from '../components/button.tsx';
 import { useDebouncedFilter } from '../components/debounced-filter.ts';
 import { FormField } from '../components/field.tsx';
 import { parseDateTimeInput, toDateTimeInput } from '../components/relative-time.ts';
-import { getDisplayZone, zoneName } from '../components/time-zone.ts';
+import { formatDisplayZoneName, getDisplayZone } from '../components/time-zone.ts';
 import { type FailureFilter, failuresUrl } from '../route.ts';
 import { TIME_RANGE_PRESETS } from './time-ranges.ts';
 
@@ -102,7 +102,7 @@ function DateTimeField({ label, at, problem, onPick }: DateTimeFieldProps) {
   };
   const atMs = Date.parse(at);
   return (
-    <FormField label={`${label} (${zoneName(Number.isNaN(atMs) ? Date.now() : atMs)})`} problem={problem}>
+    <FormField label={`${label} (${formatDisplayZoneName(Number.isNaN(atMs) ? Date.now() : atMs)})`} problem={problem}>
       {(control) => (
         <input {...control} type="datetime-local" value={typed} onInput={(event) => type(event.currentTarget.value)} />
       )}

@@ -5,14 +5,14 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { ResponseExcerpt } from '../components/copy-button.tsx';
-import { isolateBidi, taskLabel } from '../components/names.ts';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
 import { formatStartTime } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
 import type { RetrySelection } from './retry-dialog.tsx';
@@ -41,7 +41,7 @@ export function FailureGroups({ page: { client, events }, filter, tasks, onRetry
     { ...filter, limit },
     FALLBACK_POLL_INTERVAL_MS,
   );
-  useReloadOn(
+  useReloadOnEvent(
     events,
     ({ kind }) => kind === 'ExecutionFailed' || kind === 'ExecutionRevived',
     reload,
@@ -77,7 +77,7 @@ interface GroupProps extends Pick<FailureGroupsProps, 'filter' | 'onRetry'> {
 function Group({ group, filter, onRetry }: GroupProps) {
   const { task, reason, count, first_at, last_at, newest } = group;
   const last = newest?.attempts.at(-1);
-  const name = isolateBidi(taskLabel(task));
+  const name = isolateBidi(formatTaskLabel(task));
   const mayRetry = useHasRole('editor') && task.state !== 'cancelled';
   return (
     <li class="execution">

@@ -1,19 +1,19 @@
 import { useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { MissedRuns, NamedTask, PaginatedResponse, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
-import { isolateBidi, taskLabel } from '../components/names.ts';
-import { Pagination, pagePositionOf } from '../components/pagination.tsx';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { EmptyState, Skeleton } from '../components/placeholders.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import type { PageCursors } from '../route.ts';
 import { describeMissedRuns } from '../tasks/history-labels.ts';
@@ -24,9 +24,9 @@ const PAGE_SIZE = 20;
 const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
 /** Lists the due times that were skipped. */
-export function MissedList({ page, cursors }: { readonly page: PageContext; readonly cursors: PageCursors }) {
+export function MissedRunsList({ page, cursors }: { readonly page: PageContext; readonly cursors: PageCursors }) {
   const { client, events } = page;
-  const position = pagePositionOf('#/missed', cursors);
+  const position = getPagePosition('#/missed', cursors);
   const query = { limit: PAGE_SIZE, cursor: position.cursor };
   const { value, problem, current, reload } = useFetch<PaginatedResponse<MissedRuns>>(
     client,
@@ -34,7 +34,7 @@ export function MissedList({ page, cursors }: { readonly page: PageContext; read
     query,
     FALLBACK_POLL_INTERVAL_MS,
   );
-  useReloadOn(events, ({ kind }) => kind === 'DueTimesSkipped', reload);
+  useReloadOnEvent(events, ({ kind }) => kind === 'DueTimesSkipped', reload);
   return (
     <>
       <div class="task-title">
@@ -97,7 +97,7 @@ function MissedRow({ missed, client }: { readonly missed: MissedRuns; readonly c
 function RunNowButton({ task, client }: { readonly task: NamedTask; readonly client: ApiClient }) {
   const [busy, setBusy] = useState(false);
   const [statusText, setStatusText] = useState('');
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   if (!useHasRole('editor')) return null;
   if (task.state === 'paused') {
     return (
@@ -126,7 +126,7 @@ function RunNowButton({ task, client }: { readonly task: NamedTask; readonly cli
       <span class="small quiet" role="status">
         {statusText}
       </span>
-      <Button disabled={busy} onClick={() => void run()} label={`Run now: ${isolateBidi(taskLabel(task))}`}>
+      <Button disabled={busy} onClick={() => void run()} label={`Run now: ${isolateBidi(formatTaskLabel(task))}`}>
         Run now
       </Button>
       {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { FailureCausesResponse, RetryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
@@ -34,7 +34,7 @@ export function RetryDialog({ client, selection: { filter, description }, onClos
   const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
   const [statusText, setStatusText] = useState('');
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const isClosed = useRef(false);
   useEffect(
     () => () => {

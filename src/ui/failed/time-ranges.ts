@@ -17,7 +17,7 @@ const ROUNDING_MS = 60_000;
  * Returns the start of a time range, or an empty string if it is unbounded. "Yesterday" is computed in the display time
  * zone.
  */
-export function startOfRange({ since, from }: Pick<FailureFilter, 'since' | 'from'>, nowMs: number): string {
+export function resolveRangeStart({ since, from }: Pick<FailureFilter, 'since' | 'from'>, nowMs: number): string {
   if (since === 'hour') return toRoundedIso(nowMs - HOUR_MS);
   if (since === 'week') return toRoundedIso(nowMs - 7 * 24 * HOUR_MS);
   if (since !== 'yesterday') return from;

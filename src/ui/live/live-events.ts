@@ -156,7 +156,7 @@ export function createLiveEvents({ client, setTimer, isVisible }: LiveOptions): 
  * Reloads a page's data after relevant events, throttled: soon after the first event, and then at most once per
  * `throttleMs`. A gap in the stream also triggers a reload.
  */
-export function useReloadOn(
+export function useReloadOnEvent(
   events: LiveEvents,
   isRelevant: (event: LiveEvent) => boolean,
   reload: () => void,

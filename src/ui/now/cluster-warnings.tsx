@@ -1,4 +1,4 @@
-import { unresponsiveNodeIds } from '../cluster/cluster-labels.ts';
+import { listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
 import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
 import { Alert } from '../components/alert.tsx';
 import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
@@ -8,7 +8,7 @@ export function ClusterWarnings() {
   const status = useLastKnownStatus();
   if (status === null) return null;
   const { members, leader_id, scheduling } = status.cluster;
-  const unresponsive = unresponsiveNodeIds(members);
+  const unresponsive = listUnresponsiveNodeIds(members);
   return (
     <>
       {!isLeaderless(status) && unresponsive.length > 0 ? (

@@ -8,7 +8,7 @@ import { taskListUrl } from '../route.ts';
 import { RunMarks } from '../tasks/run-marks.tsx';
 import { describeFailingRun, findFailingRun } from './failing-labels.ts';
 
-export const FAILING_TASKS_MAX = 10;
+export const FAILING_TASKS_SHOWN_MAX = 10;
 
 export interface FailingTasksResponse extends PaginatedResponse<TaskWithRuns> {
   readonly total: number;

@@ -5,18 +5,18 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { formatCount } from '../components/numbers.ts';
 import { NewTaskLink } from '../components/permission.tsx';
-import { NoTasks, Skeleton, SkeletonLines } from '../components/placeholders.tsx';
+import { NoTasksPlaceholder, Skeleton, SkeletonLines } from '../components/placeholders.tsx';
 import { formatDuration, formatTimeOfDay } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
-import { zoneName } from '../components/time-zone.ts';
+import { formatDisplayZoneName } from '../components/time-zone.ts';
 import { Timestamp } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
+import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { Plot } from '../plots/plot.tsx';
 import { taskListUrl } from '../route.ts';
 import { ClusterWarnings } from './cluster-warnings.tsx';
-import { FAILING_TASKS_MAX, FailingTasks, type FailingTasksResponse } from './failing-tasks.tsx';
+import { FAILING_TASKS_SHOWN_MAX, FailingTasks, type FailingTasksResponse } from './failing-tasks.tsx';
 import { bucketForecast, findPeakMinutes } from './forecast-buckets.ts';
 import { StatisticsPanel } from './statistics.tsx';
 
@@ -28,17 +28,21 @@ const REFRESH_INTERVAL_MS = 10_000;
 const RELOAD_THROTTLE_MS = 2_000;
 
 /** The overview page: current problems, runs in flight, and the forecast. */
-export function NowPage({ page }: { readonly page: PageContext }) {
+export function OverviewPage({ page }: { readonly page: PageContext }) {
   const { client, events } = page;
   const failing = useFetch<FailingTasksResponse>(
     client,
     'v1/tasks',
-    { failing: 'true', runs: 10, limit: FAILING_TASKS_MAX },
+    { failing: 'true', runs: 10, limit: FAILING_TASKS_SHOWN_MAX },
     REFRESH_INTERVAL_MS,
   );
-  useReloadOn(events, isRunOutcomeEvent, failing.reload, RELOAD_THROTTLE_MS);
+  useReloadOnEvent(events, isRunOutcomeEvent, failing.reload, RELOAD_THROTTLE_MS);
   const firstTask = useFetch<PaginatedResponse<unknown>>(client, 'v1/tasks', { limit: 1 }, 0);
-  useReloadOn(events, ({ kind }) => kind === 'TaskCreated' && firstTask.value?.items.length === 0, firstTask.reload);
+  useReloadOnEvent(
+    events,
+    ({ kind }) => kind === 'TaskCreated' && firstTask.value?.items.length === 0,
+    firstTask.reload,
+  );
   const downTargets = useDownTargets(page);
   return (
     <>
@@ -53,7 +57,7 @@ export function NowPage({ page }: { readonly page: PageContext }) {
       <ClusterWarnings />
       {firstTask.value?.items.length === 0 ? (
         <div class="card">
-          <NoTasks />
+          <NoTasksPlaceholder />
         </div>
       ) : (
         <>
@@ -87,7 +91,7 @@ function ActiveRuns({ page }: { readonly page: PageContext }) {
     { limit: RUNNING_ROWS_MAX },
     RUNNING_REFRESH_INTERVAL_MS,
   );
-  useReloadOn(events, isRunEvent, reload, RELOAD_THROTTLE_MS);
+  useReloadOnEvent(events, isRunEvent, reload, RELOAD_THROTTLE_MS);
   return (
     <section class="card" aria-labelledby="running">
       <div class="card-head">
@@ -153,7 +157,7 @@ function Forecast({ page }: { readonly page: PageContext }) {
   const peaks = findPeakMinutes(value);
   const runs = value.minutes.reduce((sum, one) => sum + one, 0);
   const due = `${formatCount(runs)} ${runs === 1 ? 'run is' : 'runs are'} due`;
-  const zone = zoneName(Date.parse(value.from));
+  const zone = formatDisplayZoneName(Date.parse(value.from));
   return (
     <section class="stack" aria-labelledby="next-day">
       <div class="title-row">

@@ -12,8 +12,8 @@ import {
   formatTimeOfDay,
 } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
-import { zoneName } from '../components/time-zone.ts';
-import { type LiveEvent, useReloadOn } from '../live/live-events.ts';
+import { formatDisplayZoneName } from '../components/time-zone.ts';
+import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { Plot } from '../plots/plot.tsx';
 import { failuresUrl } from '../route.ts';
@@ -32,7 +32,7 @@ export function StatisticsPanel({ page }: { readonly page: PageContext }) {
     { window },
     REFRESH_INTERVAL_MS,
   );
-  useReloadOn(page.events, affectsStatistics, reload, RELOAD_THROTTLE_MS);
+  useReloadOnEvent(page.events, affectsStatistics, reload, RELOAD_THROTTLE_MS);
   // A token that is scoped to tags may not read cluster-wide statistics.
   if (problem?.code === 'forbidden') return null;
   return (
@@ -222,7 +222,7 @@ const numberColumn = (
 
 const columnsOf = (bucketMs: number): readonly Column<StatisticsBucketResponse>[] => [
   {
-    title: `From (${zoneName(Date.now())})`,
+    title: `From (${formatDisplayZoneName(Date.now())})`,
     cell: ({ at }) => <time dateTime={at}>{formatDateTime(Date.parse(at))}</time>,
   },
   numberColumn('Runs', ({ fires }) => formatCount(fires)),

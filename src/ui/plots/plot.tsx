@@ -1,5 +1,5 @@
 import { useEffect, useId, useRef } from 'preact/hooks';
-import { linePath, niceAxisMax } from './scale.ts';
+import { buildSvgLinePath, roundUpAxisMax } from './scale.ts';
 
 /** One series of a plot. All series have the same number of values. */
 export interface PlotSeries {
@@ -57,7 +57,7 @@ export function Plot({
     current.addEventListener('click', pick);
     return () => current.removeEventListener('click', pick);
   }, [onPick, buckets]);
-  const max = niceAxisMax(kind === 'bars' ? highestStack(series, times.length) : highest(series));
+  const max = roundUpAxisMax(kind === 'bars' ? highestStack(series, times.length) : highest(series));
   return (
     <figure class="plot card">
       <figcaption class="plot-head">
@@ -97,7 +97,7 @@ export function Plot({
               <path
                 key={name}
                 class={`plot-line plot-${tone}`}
-                d={linePath(values, max, VIEWBOX_WIDTH, VIEWBOX_HEIGHT)}
+                d={buildSvgLinePath(values, max, VIEWBOX_WIDTH, VIEWBOX_HEIGHT)}
               />
             ))
           )}

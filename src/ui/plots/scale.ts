@@ -1,5 +1,5 @@
 /** Returns the upper end of an axis: the smallest round number that is at least `value`. */
-export function niceAxisMax(value: number): number {
+export function roundUpAxisMax(value: number): number {
   if (!(value > 0)) return 1;
   const magnitude = 10 ** Math.floor(Math.log10(value));
   for (const step of [1, 2, 5, 10]) if (value <= step * magnitude) return Math.max(1, step * magnitude);
@@ -10,7 +10,12 @@ export function niceAxisMax(value: number): number {
  * Returns the SVG path through the values from left to right, with gaps where values are missing. `y` is measured from
  * the top.
  */
-export function linePath(values: readonly (number | null)[], max: number, width: number, height: number): string {
+export function buildSvgLinePath(
+  values: readonly (number | null)[],
+  max: number,
+  width: number,
+  height: number,
+): string {
   const step = width / Math.max(1, values.length);
   let path = '';
   let isPenDown = false;

@@ -1,4 +1,4 @@
-import type { TracedMessage, TraceLine } from '../../trace/format.ts';
+import type { TracedMessage, TraceRecord } from '../../trace/format.ts';
 
 /** A message in the sequence diagram, attached to a narrated moment. */
 export interface MessageArrow {
@@ -24,7 +24,7 @@ const SANDBOX_LATENCY_MS_MAX = 5;
  * Matches the narrated messages with their deliveries. Messages have no IDs in a trace, so matching relies on FIFO
  * order between two nodes.
  */
-export class MessageArrows {
+export class MessageArrowMatcher {
   readonly all: MessageArrow[] = [];
   readonly #inFlight = new Map<MessageArrow, TracedMessage>();
   readonly #inFlightMsMax: number;
@@ -36,7 +36,7 @@ export class MessageArrows {
   /**
    * Marks the in-flight messages that arrived in this line or have timed out. `moment` is the index of the next moment.
    */
-  trackDeliveries(line: TraceLine, moment: number): void {
+  trackDeliveries(line: TraceRecord, moment: number): void {
     for (const arrow of this.#inFlight.keys()) {
       if (line.atMs - arrow.sentMs <= this.#inFlightMsMax) continue;
       arrow.isLost = true;
@@ -58,7 +58,7 @@ export class MessageArrows {
    * Adds arrows for the messages sent by a line that was narrated as `moment`. `canReach` returns whether a node is
    * currently reachable.
    */
-  addArrows(line: TraceLine, moment: number, canReach: (node: string) => boolean): void {
+  addArrows(line: TraceRecord, moment: number, canReach: (node: string) => boolean): void {
     if (line.what !== 'step') return;
     for (const message of line.sent ?? []) {
       const category = CATEGORY_BY_KIND[message.kind];

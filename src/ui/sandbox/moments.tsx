@@ -2,9 +2,9 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
 import type { MessageArrow } from './message-arrows.ts';
 import { getNodeStyle } from './node-labels.ts';
-import type { ScenarioMoment } from './sandbox.ts';
+import type { NarratedStep } from './sandbox.ts';
 
-type NarratedMoment = Pick<ScenarioMoment, 'atMs' | 'node' | 'sentence' | 'nodes'>;
+type NarratedMoment = Pick<NarratedStep, 'atMs' | 'node' | 'sentence' | 'nodes'>;
 
 interface SequenceDiagramProps {
   readonly moments: readonly NarratedMoment[];
@@ -70,7 +70,7 @@ function MomentRow({ moment, time, hint }: MomentRowProps) {
 }
 
 /** Renders a sentence with the node's name in bold, because on a phone all sentences share one column. */
-function Sentence({ sentence, node }: Pick<ScenarioMoment, 'sentence' | 'node'>) {
+function Sentence({ sentence, node }: Pick<NarratedStep, 'sentence' | 'node'>) {
   // A non-breaking space keeps a task's name on one line.
   const text = sentence.replace(/\b(task) (?=\d)/gi, '$1\u00a0');
   if (node === null || !text.startsWith(`${node} `)) return <>{text}</>;

@@ -1,5 +1,5 @@
 import { decodeEntry } from '../../tasks/entry-codec.ts';
-import type { NoteLine, StepLine, TracedEntry, TracedMessage, TraceLine } from '../../trace/format.ts';
+import type { NoteRecord, StepRecord, TracedEntry, TracedMessage, TraceRecord } from '../../trace/format.ts';
 
 /**
  * Narrates a trace for readers who do not know Raft: one short text per significant line. Each rule is explained the
@@ -23,7 +23,7 @@ export class Narrator {
   }
 
   /** Returns the narration of a line, or null if the line is not significant. */
-  narrate(line: TraceLine): string | null {
+  narrate(line: TraceRecord): string | null {
     if (line.what === 'note') return this.#describeNote(line);
     if (line.what !== 'step') return null;
     const state = this.#getOrCreateState(line.node);
@@ -57,20 +57,20 @@ export class Narrator {
     return ` ${rule}`;
   }
 
-  #observe(state: NodeState, { also = [], got = [], leader }: StepLine): void {
+  #observe(state: NodeState, { also = [], got = [], leader }: StepRecord): void {
     const gone = also.find(({ type }) => type === 'absent')?.peer;
-    if (typeof gone === 'string' && gone === leader) state.downLeader = nodeIdOf(gone);
+    if (typeof gone === 'string' && gone === leader) state.downLeader = extractMemberNodeId(gone);
     for (const message of got) if (VOTE_REQUEST_KINDS.has(message.kind)) state.voteRequests.set(message.peer, message);
   }
 
-  #describeNote({ node, kind, says }: NoteLine): string | null {
+  #describeNote({ node, kind, says }: NoteRecord): string | null {
     if (kind === 'started' && node !== undefined) this.#getOrCreateState(node).hasRestarted = true;
     const template = Object.hasOwn(NOTE_TEMPLATES, kind) ? NOTE_TEMPLATES[kind] : undefined;
     if (kind === 'task is created') return `${template?.(node, says)}${this.#explainOnce(COMMIT_BEFORE_RESPONSE)}`;
     return template?.(node, says) ?? null;
   }
 
-  #role(state: NodeState, { node, role, leader, before, moves = [], got = [], sent = [] }: StepLine): string | null {
+  #role(state: NodeState, { node, role, leader, before, moves = [], got = [], sent = [] }: StepRecord): string | null {
     const former = got.find(({ kind }) => kind === 'timeout-now')?.peer;
     if (former !== undefined && role === 'candidate') {
       state.isTransferee = true;
@@ -92,7 +92,8 @@ export class Narrator {
     if (role === 'preCandidate' && before.role !== 'preCandidate') {
       const { downLeader } = state;
       state.downLeader = null;
-      const silent = before.leader === null ? 'from any leader' : `from the leader, ${nodeIdOf(before.leader)},`;
+      const silent =
+        before.leader === null ? 'from any leader' : `from the leader, ${extractMemberNodeId(before.leader)},`;
       const why =
         downLeader === null
           ? `${node} has not heard ${silent} for a while`
@@ -102,14 +103,14 @@ export class Narrator {
     if (before.role === 'leader' && role !== 'leader')
       return moves.some(({ type }) => type === 'QUORUM_LOST')
         ? `${node} has lost contact with the majority. It steps down, because the other nodes may have elected another leader.`
-        : `${node} learns of a newer election. It steps down${leader === null ? '' : `, and follows ${nodeIdOf(leader)}`}.`;
+        : `${node} learns of a newer election. It steps down${leader === null ? '' : `, and follows ${extractMemberNodeId(leader)}`}.`;
     if (role === 'removed' && before.role !== 'removed') return `${node} is no longer a member.`;
     if (role === 'follower' && before.role === 'learner') return `${node} may vote from now on.`;
-    if (leader !== null && leader !== before.leader) return `${node} follows ${nodeIdOf(leader)}.`;
+    if (leader !== null && leader !== before.leader) return `${node} follows ${extractMemberNodeId(leader)}.`;
     return null;
   }
 
-  #describeVoteResponses(state: NodeState, line: StepLine): readonly string[] {
+  #describeVoteResponses(state: NodeState, line: StepRecord): readonly string[] {
     const responses = (line.sent ?? []).filter(({ kind }) => kind === 'vote-answer' || kind === 'pre-vote-answer');
     return responses.map(({ kind, peer, says }) => {
       const isVote = kind === 'vote-answer';
@@ -120,7 +121,7 @@ export class Narrator {
     });
   }
 
-  #describeDiscarded({ log, ...state }: NodeState, { node, wrote = [] }: StepLine): string | null {
+  #describeDiscarded({ log, ...state }: NodeState, { node, wrote = [] }: StepRecord): string | null {
     const [first] = wrote;
     if (first === undefined) return null;
     const replaced = [...log.values()].filter(({ index }) => index >= first.index);
@@ -136,7 +137,7 @@ export class Narrator {
     return `${node} discards ${this.#listTaskNames(lost)}. Only ${node} had ${pronounFor(lost)}, and no client received a success response.`;
   }
 
-  #describeWritten(state: NodeState, { node, role, commit, wrote = [], sent = [] }: StepLine): string | null {
+  #describeWritten(state: NodeState, { node, role, commit, wrote = [], sent = [] }: StepRecord): string | null {
     if (role === 'leader') {
       state.ackedIndex = Math.max(state.ackedIndex, commit);
       const events = wrote.filter(({ kind }) => kind === 'events');
@@ -156,7 +157,7 @@ export class Narrator {
   }
 
   /** Uses the commit index, because the `committed` effect comes later if the leader's own disk is slow. */
-  #describeCommitted({ log }: NodeState, { role, commit }: StepLine): string | null {
+  #describeCommitted({ log }: NodeState, { role, commit }: StepRecord): string | null {
     if (role !== 'leader' || commit <= this.#committedIndex) return null;
     const events = [...log.values()].filter(
       ({ index, kind }) => kind === 'events' && index > this.#committedIndex && index <= commit,
@@ -200,7 +201,7 @@ const COMMIT_BEFORE_RESPONSE = 'A client gets this response only after the task 
 
 function explainVoteRejection(
   { log, voteRequests }: NodeState,
-  { last, leader, vote }: StepLine,
+  { last, leader, vote }: StepRecord,
   peer: string,
 ): string {
   const request = voteRequests.get(peer)?.says;
@@ -208,15 +209,15 @@ function explainVoteRejection(
   const term = lastEntryTerm ?? 0;
   const [lastTerm, lastIndex] = [Number(request?.lastTerm ?? term), Number(request?.lastIndex ?? last)];
   if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `the log of ${peer} is behind its own`;
-  if (leader !== null) return `it is still in contact with the leader, ${nodeIdOf(leader)}`;
-  if (vote !== null) return `it has voted for ${nodeIdOf(vote)}`;
+  if (leader !== null) return `it is still in contact with the leader, ${extractMemberNodeId(leader)}`;
+  if (vote !== null) return `it has voted for ${extractMemberNodeId(vote)}`;
   // A trace may begin after the last entry was written.
   return lastEntryTerm === undefined && lastIndex < last
     ? `the log of ${peer} is behind its own`
     : 'it knows of a later election';
 }
 
-type NoteFields = NoteLine['says'];
+type NoteFields = NoteRecord['says'];
 
 const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: NoteFields) => string>> = {
   started: (node) => `${node} restarts with only the state on its disk.`,
@@ -241,7 +242,7 @@ const pronounFor = ({ length }: readonly TracedEntry[]): string => (length === 1
 const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Returns the node ID of a member ID such as `n1/i1`. */
-export const nodeIdOf = (member: string): string => member.split('/', 1)[0] ?? member;
+export const extractMemberNodeId = (member: string): string => member.split('/', 1)[0] ?? member;
 
 /** Returns the name of the task that a log entry creates. */
 function taskName(data: string): string {

@@ -1,10 +1,10 @@
 import { Button } from '../components/button.tsx';
 import { describeNodeRole, getNodeStyle } from './node-labels.ts';
-import type { NodeView } from './sandbox.ts';
+import type { SandboxNodeStatus } from './sandbox.ts';
 import type { SandboxActionKind } from './scenario.ts';
 
 interface NodeCardProps {
-  readonly status: NodeView;
+  readonly status: SandboxNodeStatus;
   readonly onAction: (action: SandboxActionKind) => void;
 }
 

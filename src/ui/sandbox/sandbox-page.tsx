@@ -4,7 +4,7 @@ import { Alert } from '../components/alert.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { PageLayout } from '../components/layout.tsx';
 import { TraceView, useDebugger } from '../debug/debugger-page.tsx';
-import { isSingleFile, type PageContext } from '../page.ts';
+import { isStandaloneFile, type PageContext } from '../page.ts';
 import { nextSandboxHint } from './hints.ts';
 import { SequenceDiagram } from './moments.tsx';
 import { NodeCard } from './node-card.tsx';
@@ -126,7 +126,7 @@ function Trace({ sandbox }: { readonly sandbox: Sandbox }) {
   return (
     <div class="debugger">
       <p class="quiet">
-        This is the <a {...(isSingleFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
+        This is the <a {...(isStandaloneFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
       </p>
       {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
     </div>

@@ -2,9 +2,9 @@ import { type RaftRole, roleOf } from '../../raft/role.ts';
 import type { Host } from '../../sim/host.ts';
 import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
-import type { TraceHeader, TraceLine } from '../../trace/format.ts';
-import { MessageArrows } from './message-arrows.ts';
-import { Narrator, nodeIdOf } from './narrator.ts';
+import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
+import { MessageArrowMatcher } from './message-arrows.ts';
+import { extractMemberNodeId, Narrator } from './narrator.ts';
 import type { PresetAction } from './preset-scenarios.ts';
 import type { SandboxAction, SandboxActionKind, SandboxScenario } from './scenario.ts';
 import { SimulatedClients } from './simulated-clients.ts';
@@ -23,7 +23,7 @@ const SLOW_DISK_FACTOR = 100;
  */
 const IDLE_THRESHOLD_MS = 500;
 
-export interface NodeView {
+export interface SandboxNodeStatus {
   readonly node: string;
   /** The node's Raft role, or null if the node is stopped. */
   readonly role: RaftRole | null;
@@ -38,7 +38,7 @@ export interface NodeView {
 }
 
 /** One narrated step of a scenario. */
-export interface ScenarioMoment {
+export interface NarratedStep {
   readonly atMs: number;
   /** The node that the moment concerns, or null if it concerns the whole cluster. */
   readonly node: string | null;
@@ -46,14 +46,14 @@ export interface ScenarioMoment {
   /** Whether the cluster is idle, so that nothing more happens until the user acts. */
   readonly isIdle: boolean;
   /** The state of all nodes after this moment. */
-  readonly nodes: readonly NodeView[];
+  readonly nodes: readonly SandboxNodeStatus[];
 }
 
 export class Sandbox {
   readonly header: TraceHeader;
-  readonly lines: TraceLine[] = [];
-  readonly moments: ScenarioMoment[] = [];
-  readonly arrows = new MessageArrows();
+  readonly lines: TraceRecord[] = [];
+  readonly moments: NarratedStep[] = [];
+  readonly arrows = new MessageArrowMatcher();
   readonly #world: World;
   readonly #requests: SimulatedClients;
   readonly #seed: number;
@@ -71,7 +71,7 @@ export class Sandbox {
     this.#planned = actions;
     this.#presetActions = presetActions;
     const file = createTraceFile((line) => {
-      if ('what' in line) this.lines.push(line as TraceLine);
+      if ('what' in line) this.lines.push(line as TraceRecord);
     });
     this.#world = new World({ seed, file, checker: null, shape: CLUSTER_SHAPE });
     this.#world.isHealed = true;
@@ -84,7 +84,7 @@ export class Sandbox {
     this.#addMoment(null, 'Three nodes have just started, and there is no leader yet.');
   }
 
-  get nodes(): readonly NodeView[] {
+  get nodes(): readonly SandboxNodeStatus[] {
     return this.#world.hosts.map((host) => this.#viewOf(host));
   }
 
@@ -191,13 +191,13 @@ export class Sandbox {
     this.moments.push({ atMs: this.#nowUs / 1_000, node, sentence, isIdle, nodes: this.nodes });
   }
 
-  #viewOf(host: Host): NodeView {
+  #viewOf(host: Host): SandboxNodeStatus {
     const { process: running, disk, nodeId } = host;
     const role = running?.core.role;
     return {
       node: nodeId,
       role: role === undefined ? null : roleOf(role),
-      leader: role?.context.leader == null ? null : nodeIdOf(role.context.leader),
+      leader: role?.context.leader == null ? null : extractMemberNodeId(role.context.leader),
       isCutOff: this.#world.isCutOff(host),
       isSlow: disk.slowness > 1,
       tasks: disk.entries.filter(({ kind }) => kind === 'events').map(({ data }) => this.#requests.nameOf(data)),
@@ -233,7 +233,7 @@ export class Sandbox {
   }
 }
 
-function describeIdleCluster(nodes: readonly NodeView[]): string {
+function describeIdleCluster(nodes: readonly SandboxNodeStatus[]): string {
   const leader = nodes.find(({ role }) => role === 'leader');
   if (leader !== undefined)
     return `The cluster is idle. ${leader.node} is the leader and keeps sending heartbeats to the other nodes.`;

@@ -3,7 +3,7 @@ import type { World } from '../../sim/world.ts';
 import { encodeEntry } from '../../tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
-import { nodeIdOf } from './narrator.ts';
+import { extractMemberNodeId } from './narrator.ts';
 
 /** The time that a node takes to forward a request to the leader. */
 const FORWARD_DELAY_MS = 1;
@@ -38,7 +38,9 @@ export class SimulatedClients {
     const task = `task ${this.#count}`;
     this.#recordNote(entryNode, 'asked for a task', { task });
     const leaderId = entryNode.process?.core.role.context.leader ?? null;
-    const leader = this.#world.hosts.find(({ nodeId }) => leaderId !== null && nodeId === nodeIdOf(leaderId));
+    const leader = this.#world.hosts.find(
+      ({ nodeId }) => leaderId !== null && nodeId === extractMemberNodeId(leaderId),
+    );
     if (leader === undefined) {
       this.#recordNote(entryNode, entryNode.process === null ? 'is off' : 'knows no leader', { task });
       return;

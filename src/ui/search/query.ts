@@ -1,8 +1,8 @@
 import type { ApiClient, ApiResult, QueryParams } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { Execution, PaginatedResponse, Task } from '../api/responses.ts';
 import { TASK_ID_PATTERN } from '../route.ts';
-import { parseRunId, type RunId, type SearchResult, toRunResult, toTaskResult } from './results.ts';
+import { type ParsedRunId, parseRunId, type SearchResult, toRunResult, toTaskResult } from './results.ts';
 
 /**
  * Searches the node for tasks and runs. The text may be a name, key, tag, ID or part of a URL, so all of these lookups
@@ -31,7 +31,12 @@ export interface SearchResults {
 }
 
 /** Runs all lookups for a search text. Resolves to the first error, or to null. */
-export async function searchTasksAndRuns({ client, text, signal, onResults }: SearchOptions): Promise<Problem | null> {
+export async function searchTasksAndRuns({
+  client,
+  text,
+  signal,
+  onResults,
+}: SearchOptions): Promise<RequestProblem | null> {
   // A stale read is good enough for a search, and also works without a leader.
   const get = <T>(path: string, query: QueryParams = {}): Promise<ApiResult<T>> =>
     client.get<T>(path, { ...query, consistency: 'stale' }, signal);
@@ -53,7 +58,7 @@ export async function searchTasksAndRuns({ client, text, signal, onResults }: Se
       ),
   ];
   const partials: SearchResults[] = lookups.map(() => completeResults([]));
-  let problem: Problem | null = null;
+  let problem: RequestProblem | null = null;
   await Promise.all(
     lookups.map(async (lookup, at) => {
       const response = await lookup;
@@ -80,7 +85,7 @@ const mapResult =
 
 async function findRun(
   get: <T>(path: string, query?: QueryParams) => Promise<ApiResult<T>>,
-  { taskId, id, run }: RunId,
+  { taskId, id, run }: ParsedRunId,
 ): Promise<ApiResult<SearchResults>> {
   const path = `v1/tasks/${taskId}/executions`;
   const [task, runs] = await Promise.all([

@@ -1,7 +1,7 @@
 import { hasRole, type Role } from '../../tasks/grant.ts';
 import type { Execution, NamedTask, Task } from '../api/responses.ts';
 import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
-import { taskLabel } from '../components/names.ts';
+import { formatTaskLabel } from '../components/names.ts';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { runUrl, taskListUrl } from '../route.ts';
 import { formatRunState } from '../tasks/run-labels.ts';
@@ -67,7 +67,7 @@ type MatchedTask = Pick<Task, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
 export const toTaskResult = (task: MatchedTask): SearchResult => ({
   id: `task-${task.id}`,
   kind: 'Task',
-  title: taskLabel(task),
+  title: formatTaskLabel(task),
   detail: [task.name === null ? null : task.key, task.callback.url].filter((part) => part !== null).join(' · '),
   destination: `#/tasks/${task.id}`,
 });
@@ -76,14 +76,14 @@ export const toTaskResult = (task: MatchedTask): SearchResult => ({
  * A parsed run ID, which the target receives as `webhook-id`. It consists of the task ID and either the due time or the
  * run number.
  */
-export interface RunId {
+export interface ParsedRunId {
   readonly taskId: string;
   readonly id: string;
   /** The run number, or null if the ID contains the due time instead. */
   readonly run: number | null;
 }
 
-export function parseRunId(text: string): RunId | null {
+export function parseRunId(text: string): ParsedRunId | null {
   const [id, taskId = '', run] = /^([1-9]\d{0,18})-(?:run-([1-9]\d{0,14})|\d{1,15})$/.exec(text) ?? [];
   return id === undefined ? null : { taskId, id, run: run === undefined ? null : Number(run) };
 }
@@ -95,7 +95,7 @@ export const toRunResult = (task: NamedTask, execution: Execution): SearchResult
   return {
     id: `run-${id}`,
     kind: 'Run',
-    title: `Run ${run} of ${taskLabel(task)}`,
+    title: `Run ${run} of ${formatTaskLabel(task)}`,
     detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(summary)}`,
     destination: runUrl(task.id, run),
   };

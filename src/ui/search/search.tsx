@@ -1,5 +1,5 @@
 import { useEffect, useId, useState } from 'preact/hooks';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { ClusterOperation } from '../cluster/operation.ts';
 import { OperationDialog } from '../cluster/operations.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
@@ -163,7 +163,7 @@ function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProp
 
 interface SearchState extends SearchResults {
   readonly isBusy: boolean;
-  readonly problem: Problem | null;
+  readonly problem: RequestProblem | null;
 }
 
 const EMPTY_STATE: SearchState = { results: [], isTruncated: false, isBusy: false, problem: null };

@@ -1,14 +1,14 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { TaskWithRuns } from '../api/responses.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
-import { isolateBidi, taskLabel } from '../components/names.ts';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import type { TaskListFilter } from '../route.ts';
-import { type BulkAction, type BulkTarget, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
+import { type BulkAction, type BulkActionScope, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
 
 const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
   ['pause', 'Pause'],
@@ -19,7 +19,7 @@ const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
 
 interface BulkRequest {
   readonly verb: BulkAction;
-  readonly chosen: BulkTarget;
+  readonly chosen: BulkActionScope;
   /** The affected tasks, such as "12 tasks". */
   readonly description: string;
 }
@@ -37,7 +37,7 @@ interface BulkActions {
  */
 export function useBulkActions(client: ApiClient, onDone: () => void): BulkActions {
   const [statusText, setStatusText] = useState('');
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [busy, setBusy] = useState(false);
   const [pending, setPending] = useState<BulkRequest | null>(null);
   const execute = async ({ verb, chosen }: BulkRequest): Promise<void> => {
@@ -123,7 +123,7 @@ interface RowMenuProps {
 
 /** The action menu of one row in the task list. */
 export const RowMenu = ({ task, act }: RowMenuProps) => (
-  <Menu label={`Actions: ${isolateBidi(taskLabel(task))}`}>
+  <Menu label={`Actions: ${isolateBidi(formatTaskLabel(task))}`}>
     {task.state === 'scheduled' || task.state === 'completed' ? (
       <Button kind="plain" onClick={() => act('run')}>
         {task.state === 'completed' ? 'Run again' : 'Run now'}

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { BulkResponse, PaginatedResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
@@ -8,7 +8,7 @@ import type { TaskListFilter } from '../route.ts';
 export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';
 
 /** The tasks that a bulk action applies to: explicit IDs, or all tasks that match the list's filter. */
-export type BulkTarget = { readonly ids: readonly string[] } | { readonly matching: TaskListFilter };
+export type BulkActionScope = { readonly ids: readonly string[] } | { readonly matching: TaskListFilter };
 
 /** The maximum number of task IDs in one request. */
 const IDS_MAX = 1_000;
@@ -26,9 +26,9 @@ export const formatTaskCount = (count: number): string => pluralize(count, 'task
 export async function runBulkAction(
   client: ApiClient,
   verb: BulkAction,
-  chosen: BulkTarget,
+  chosen: BulkActionScope,
   onProgress: (message: string) => void,
-): Promise<Problem | null> {
+): Promise<RequestProblem | null> {
   if ('matching' in chosen && chosen.matching.state === 'failing') {
     const ids = await fetchFailingIds(client, chosen.matching);
     if (!ids.ok) return ids.problem;
@@ -75,7 +75,7 @@ async function fetchFailingIds(
   return { ok: true, value: ids.slice(0, IDS_MAX) };
 }
 
-export function toBulkFilter(chosen: BulkTarget): Readonly<Record<string, unknown>> {
+export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, unknown>> {
   if ('ids' in chosen) return { ids: chosen.ids };
   const { name, state, tag } = chosen.matching;
   const wanted = {

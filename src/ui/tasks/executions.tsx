@@ -9,18 +9,18 @@ import { formatMilliseconds } from '../components/numbers.ts';
 import { EmptyState, SkeletonLines } from '../components/placeholders.tsx';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { Timestamp } from '../components/timestamp.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { Plot } from '../plots/plot.tsx';
 import { runUrl } from '../route.ts';
-import { describeSendTime, NOTABLE_DELAY_MS } from './run-delays.ts';
+import { describeSendTime, START_DELAY_THRESHOLD_MS } from './run-delays.ts';
 import {
   attemptDurationMs,
+  createNextAttemptFormatter,
   describeAttempt,
-  excerptTitle,
   formatElapsed,
+  formatExcerptTitle,
   getRetryAdvice,
-  nextAttemptFormatter,
   startDelayMs,
 } from './run-labels.ts';
 
@@ -43,7 +43,7 @@ export function RunList({ page, taskId, isPaused, intervalMs }: RunListProps) {
   const [limit, setLimit] = useState(initialPageSize);
   const path = `v1/tasks/${taskId}/executions`;
   const { value, problem, reload } = useFetch<PaginatedResponse<Execution>>(page.client, path, { limit }, intervalMs);
-  useReloadOn(page.events, (event) => event.task_id === taskId, reload);
+  useReloadOnEvent(page.events, (event) => event.task_id === taskId, reload);
   const more = value !== null && value.next_cursor !== null && limit < ITEMS_MAX;
   return (
     <section class="card" aria-labelledby="executions">
@@ -95,7 +95,7 @@ function ExecutionItem({ execution, isNewest, isPaused }: ExecutionItemProps) {
         </a>
         <Timestamp at={scheduled_at} full />
         <TriggerBadges execution={execution} />
-        {lateMs === null || lateMs < NOTABLE_DELAY_MS ? null : (
+        {lateMs === null || lateMs < START_DELAY_THRESHOLD_MS ? null : (
           <span class="quiet small number">delayed by {formatElapsed(lateMs)}</span>
         )}
       </div>
@@ -113,7 +113,7 @@ export function NextAttempt({ execution, isPaused }: Omit<ExecutionItemProps, 'i
     <>
       {next_attempt_at === null || state !== 'waiting' || isPaused || last === undefined ? null : (
         <p class="small quiet">
-          Next attempt <Timestamp at={next_attempt_at} format={nextAttemptFormatter(last)} />
+          Next attempt <Timestamp at={next_attempt_at} format={createNextAttemptFormatter(last)} />
         </p>
       )}
       {deadline_at == null ? null : (
@@ -185,7 +185,7 @@ function AttemptItem({ attempt, isOpen, times }: AttemptItemProps) {
         {attempt.report == null || attempt.result === 'succeeded' ? null : <Report report={attempt.report} />}
         {attempt.excerpt === null || attempt.excerpt === '' ? null : (
           <details class="excerpt" open={isOpen}>
-            <summary class="small">{excerptTitle(attempt)}</summary>
+            <summary class="small">{formatExcerptTitle(attempt)}</summary>
             <ResponseExcerpt text={attempt.excerpt} />
           </details>
         )}
@@ -224,7 +224,7 @@ export function RunChart({ page, taskId }: { readonly page: PageContext; readonl
   const path = `v1/tasks/${taskId}/executions`;
   const query = { limit: CHART_RUNS };
   const { value, reload } = useFetch<PaginatedResponse<Execution>>(page.client, path, query, CHART_REFRESH_INTERVAL_MS);
-  useReloadOn(page.events, (event) => event.task_id === taskId, reload, CHART_RELOAD_THROTTLE_MS);
+  useReloadOnEvent(page.events, (event) => event.task_id === taskId, reload, CHART_RELOAD_THROTTLE_MS);
   const runs = value?.items.filter(({ ended_at }) => ended_at !== null).toReversed() ?? [];
   if (runs.length < CHART_RUNS_MIN) return null;
   const took = (hasSucceeded: boolean) =>

@@ -22,12 +22,13 @@ export function describeHistoryRecord(record: TaskRecord): string {
     `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
   if (changed.length > 0) return `Updated: ${changed.map(describeField).join(', ')}`;
   if (type !== SKIPPED_RECORD_TYPE) return RECORD_LABELS[type] ?? type;
-  if (isMissed(record) || record.reason !== undefined) return `Skipped: ${describeSkipReason(record.reason)}`;
+  if (isMissedRunsRecord(record) || record.reason !== undefined) return `Skipped: ${describeSkipReason(record.reason)}`;
   return 'Skipped manually';
 }
 
 /** Whether a history record describes missed due times. A manual skip does not count as missed. */
-export const isMissed = ({ type, by }: TaskRecord): boolean => type === SKIPPED_RECORD_TYPE && by === 'schedule';
+export const isMissedRunsRecord = ({ type, by }: TaskRecord): boolean =>
+  type === SKIPPED_RECORD_TYPE && by === 'schedule';
 
 const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   no_sender: 'no node could send it',

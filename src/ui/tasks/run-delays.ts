@@ -5,7 +5,7 @@ import { formatElapsed, startDelayMs } from './run-labels.ts';
 /** Explains what delayed a run and for how long, as far as its timestamps show. */
 
 /** The shortest start delay that the dashboard explains. Shorter delays are normal. */
-export const NOTABLE_DELAY_MS = 1_000;
+export const START_DELAY_THRESHOLD_MS = 1_000;
 
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);
 
@@ -21,7 +21,7 @@ export function describeRunStart(run: Execution, earlier: Execution | null): str
   const began = `${what} at ${formatDateTimeWithZone(Date.parse(beganAt))}`;
   const lateMs = startDelayMs(beganAt, attempts);
   if (lateMs === null) return `${began}.`;
-  if (lateMs < NOTABLE_DELAY_MS) return `${began}, sent ${formatElapsed(Math.max(0, lateMs))} later.`;
+  if (lateMs < START_DELAY_THRESHOLD_MS) return `${began}, sent ${formatElapsed(Math.max(0, lateMs))} later.`;
   return `${began}, sent ${formatElapsed(lateMs)} late${explainDelay(beganAt, attempts[0], earlier)}.`;
 }
 
@@ -33,7 +33,7 @@ function explainDelay(beganAt: string, first: Attempt | undefined, earlier: Exec
     return `: run ${earlier?.run} was still in progress until ${formatTime(earlier?.ended_at ?? '')}`;
   const heldMs = first.started_at === null ? 0 : Date.parse(first.started_at) - Math.max(claimedMs, dueMs);
   // Any remaining delay occurred before the claim.
-  return heldMs < NOTABLE_DELAY_MS
+  return heldMs < START_DELAY_THRESHOLD_MS
     ? ''
     : `: ${first.node_id} held it for ${formatElapsed(heldMs)} before it could send it`;
 }

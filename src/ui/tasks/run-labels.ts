@@ -105,7 +105,7 @@ export function describeAttempt({ result, status, error }: Attempt): string {
  * Creates the formatter for the "Next attempt" time. If that time has passed and the last failure counts against the
  * circuit breaker, the run is shown as waiting for its target.
  */
-export const nextAttemptFormatter =
+export const createNextAttemptFormatter =
   (last: Attempt): typeof formatRelativeTime =>
   (atMs, nowMs) =>
     atMs < nowMs && failedAtTarget(last) ? 'as soon as its target recovers' : formatRelativeTime(atMs, nowMs);
@@ -117,7 +117,7 @@ const failedAtTarget = ({ status, error }: Pick<LastRun, 'status' | 'error'>): b
  * Returns the title of a response excerpt. Without a status, the text does not come from the target. After a success,
  * it is a response body or a job report.
  */
-export const excerptTitle = ({ status, error }: Pick<Attempt, 'status' | 'error'>): string =>
+export const formatExcerptTitle = ({ status, error }: Pick<Attempt, 'status' | 'error'>): string =>
   error === 'job_failed' ? 'Failure report' : status === null ? 'Details' : status < 300 ? 'Output' : 'Response body';
 
 /**

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import { type Execution, parseRunResponse, type RunWithBody, type Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down-targets.tsx';
@@ -10,16 +10,16 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
-import { escapeBidiOverrides, isolateBidi, taskLabel } from '../components/names.ts';
+import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { LoadingPage } from '../components/placeholders.tsx';
 import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { runUrl } from '../route.ts';
 import { AttemptList, NextAttempt, TriggerBadges } from './executions.tsx';
-import { describeRunStart, NOTABLE_DELAY_MS } from './run-delays.ts';
+import { describeRunStart, START_DELAY_THRESHOLD_MS } from './run-delays.ts';
 import { startDelayMs } from './run-labels.ts';
 
 /** The run is also polled, because the live event stream may disconnect. */
@@ -47,11 +47,11 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
     task.reload();
     fetchedRun.reload();
   };
-  useReloadOn(events, (event) => event.task_id === taskId, reload);
+  useReloadOnEvent(events, (event) => event.task_id === taskId, reload);
   const isSchedulingPaused = useSchedulingPaused(page);
   const downTargets = useDownTargets(page);
   const earlier = usePreviousRun(client, task.value, fetchedRun.value);
-  const name = task.value === null ? `task ${taskId}` : taskLabel(task.value);
+  const name = task.value === null ? `task ${taskId}` : formatTaskLabel(task.value);
   useTitle(`Run ${run} of ${isolateBidi(name)}`);
   const problem = fetchedRun.problem ?? task.problem;
   if (fetchedRun.value === null) {
@@ -111,7 +111,8 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
 /** Fetches the previous run if this run was late and its task queues overlapping runs. */
 function usePreviousRun(client: ApiClient, task: Task | null, fetchedRun: Execution | null): Execution | null {
   const isLate =
-    fetchedRun !== null && (startDelayMs(fetchedRun.scheduled_at, fetchedRun.attempts) ?? 0) >= NOTABLE_DELAY_MS;
+    fetchedRun !== null &&
+    (startDelayMs(fetchedRun.scheduled_at, fetchedRun.attempts) ?? 0) >= START_DELAY_THRESHOLD_MS;
   const mayHaveWaited = isLate && fetchedRun.trigger === 'schedule' && fetchedRun.run > 1 && task?.overlap === 'queue';
   const path = mayHaveWaited ? `v1/tasks/${fetchedRun.task_id}/executions/${fetchedRun.run - 1}` : null;
   return useFetch<Execution>(client, path, {}, 0).value;
@@ -125,7 +126,7 @@ interface RunActionsProps {
 
 function RunActions({ client, execution: { task_id, run, state }, onDone }: RunActionsProps) {
   const [busy, setBusy] = useState(false);
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const mayRetry = useHasRole('editor') && (state === 'failed' || state === 'waiting');
   const retry = async (): Promise<void> => {
     setBusy(true);

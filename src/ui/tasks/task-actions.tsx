@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { BackfillResponse, Task, TaskWithBody } from '../api/responses.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -10,7 +10,7 @@ import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
-import { zoneName } from '../components/time-zone.ts';
+import { formatDisplayZoneName } from '../components/time-zone.ts';
 import { buildBackfillRequest, buildRunRequest, describeBackfill, validateBackfillRange } from './manual-runs.ts';
 
 interface TaskActionsProps {
@@ -22,7 +22,7 @@ interface TaskActionsProps {
 
 /** The action buttons of a task. A completed task can be run again; a cancelled task can only be duplicated. */
 export function TaskActions({ client, task, onDone }: TaskActionsProps) {
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [busy, setBusy] = useState(false);
   const [statusText, setStatusText] = useState('');
   const [dialog, setDialog] = useState<'cancel' | 'run' | null>(null);
@@ -207,7 +207,10 @@ function BackfillForm({ client, task, act }: Omit<RunDialogProps, 'onClose'>) {
   return (
     <>
       {(['from', 'to'] as const).map((end) => (
-        <FormField key={end} label={`Backfill ${end === 'from' ? 'from' : 'until'} (${zoneName(Date.now())})`}>
+        <FormField
+          key={end}
+          label={`Backfill ${end === 'from' ? 'from' : 'until'} (${formatDisplayZoneName(Date.now())})`}
+        >
           {(control) => (
             <input
               {...control}

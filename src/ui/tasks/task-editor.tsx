@@ -1,13 +1,13 @@
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
-import type { Problem } from '../api/problem.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import { type Preview, parseTaskResponse, type Task, type TaskWithBody } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { FormField } from '../components/field.tsx';
-import { isolateBidi, taskLabel } from '../components/names.ts';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { useNamespace } from '../components/permission.tsx';
 import { LoadingPage } from '../components/placeholders.tsx';
 import { TaskName } from '../components/task-name.tsx';
@@ -29,7 +29,7 @@ import {
 } from './task-form.ts';
 
 /** The form for a new task, either empty or copied from another task. */
-export function NewTask({ page, like }: { readonly page: PageContext; readonly like: string | null }) {
+export function NewTaskPage({ page, like }: { readonly page: PageContext; readonly like: string | null }) {
   const template = useFetch<TaskWithBody>(
     page.client,
     like === null ? null : `v1/tasks/${like}`,
@@ -50,9 +50,9 @@ function duplicateOf(task: TaskWithBody): TaskForm {
   return { ...form, schedule: rescheduleIfPast(form.schedule, Date.now()) };
 }
 
-export function EditTask({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
+export function EditTaskPage({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const fetched = useFetch<TaskWithBody>(page.client, `v1/tasks/${taskId}`, {}, 0, parseTaskResponse);
-  useTitle(`Edit ${isolateBidi(fetched.value ? taskLabel(fetched.value) : `task ${taskId}`)}`);
+  useTitle(`Edit ${isolateBidi(fetched.value ? formatTaskLabel(fetched.value) : `task ${taskId}`)}`);
   return (
     <WhenLoaded fetched={fetched}>
       {(task) => <Editor page={page} formKey={`edit ${taskId}`} initial={toTaskForm(task)} task={task} />}
@@ -101,7 +101,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
     initEditorState(loadDraft(formKey), initial, version),
   );
   const { form, before } = draft;
-  const [problem, setProblem] = useState<Problem | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [wasSubmitted, setSubmitted] = useState(false);
   const [sending, setSending] = useState(false);
   const element = useRef<HTMLFormElement>(null);
@@ -139,7 +139,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   };
 
   /** Sends a draft. `text` is its request body. */
-  const send = async (now: TaskDraft, text: string): Promise<Problem | null> => {
+  const send = async (now: TaskDraft, text: string): Promise<RequestProblem | null> => {
     const sending = sent.current?.text === text ? sent.current : { text, key: randomIdempotencyKey() };
     sent.current = sending;
     saveDraft(formKey, { ...now, sent: sending });
@@ -154,7 +154,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
    * Handles a version conflict by rebasing the draft. If another user changed fields of this form, the user reviews
    * them before saving again.
    */
-  const resolveConflict = async (taskId: string, before: TaskDraft): Promise<Problem | null> => {
+  const resolveConflict = async (taskId: string, before: TaskDraft): Promise<RequestProblem | null> => {
     const now = await client.get<TaskWithBody>(`v1/tasks/${taskId}`, {}, undefined, parseTaskResponse);
     if (!now.ok) return now.problem;
     const rebased = rebaseDraft(before, toTaskForm(now.value), now.value.version);
@@ -397,7 +397,7 @@ const DEBOUNCE_MS = 200;
 /** The live preview of the schedule being typed. */
 interface PreviewState {
   readonly response: Preview | null;
-  readonly problem: Problem | null;
+  readonly problem: RequestProblem | null;
 }
 
 function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): PreviewState {

@@ -1,7 +1,7 @@
 import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { TaskWithBody } from '../api/responses.ts';
-import { changedPolicyMembers, DEFAULT_POLICIES, type PolicyForm, toPolicyForm } from './policy-form.ts';
+import { DEFAULT_POLICIES, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
 import { validateScheduleLength } from './schedule-text.ts';
 
 /** The values of the task form, all as text. */
@@ -64,7 +64,7 @@ export function buildCreateRequest(form: TaskForm): DraftRequest {
     form.timezone === '' ? null : ['timezone', text(form.timezone)],
     ['callback', callbackMembers(form, headers.length === 0 ? null : headers)],
     retry.length === 0 ? null : ['retry', retry],
-    ...changedPolicyMembers(form, DEFAULT_TASK_FORM),
+    ...diffPolicyFields(form, DEFAULT_TASK_FORM),
   ]);
   return { text: formatMembers(request), problems };
 }
@@ -93,7 +93,7 @@ export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftReque
     changed('timezone') && form.timezone !== '' ? ['timezone', text(form.timezone)] : null,
     callback.length === 0 ? null : ['callback', callback],
     retry.length === 0 ? null : ['retry', retry],
-    ...changedPolicyMembers(form, before),
+    ...diffPolicyFields(form, before),
   ]);
   return { text: formatMembers(request), problems: validateForm(form) };
 }

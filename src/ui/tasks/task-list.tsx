@@ -8,16 +8,16 @@ import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { useDebouncedFilter } from '../components/debounced-filter.ts';
 import { FormField } from '../components/field.tsx';
-import { isolateBidi, taskLabel } from '../components/names.ts';
-import { Pagination, pagePositionOf } from '../components/pagination.tsx';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { NewTaskLink, useHasRole } from '../components/permission.tsx';
-import { EmptyState, NoTasks, Skeleton } from '../components/placeholders.tsx';
-import { nextRunFormatter } from '../components/relative-time.ts';
+import { EmptyState, NoTasksPlaceholder, Skeleton } from '../components/placeholders.tsx';
+import { getNextRunFormatter } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { type PageCursors, type TaskListFilter, taskListUrl } from '../route.ts';
 import { openSearch } from '../search/open-search.ts';
@@ -40,7 +40,7 @@ interface TaskListProps {
 
 export function TaskList({ page, filter, cursors }: TaskListProps) {
   const address = taskListUrl(filter);
-  const position = pagePositionOf(address, cursors);
+  const position = getPagePosition(address, cursors);
   const query = { ...queryOf(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
   const fetched = useFetch<PaginatedResponse<TaskWithRuns>>(page.client, 'v1/tasks', query, FALLBACK_POLL_INTERVAL_MS);
   const { value, problem, current } = fetched;
@@ -51,7 +51,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
     selection.clear();
     fetched.reload();
   });
-  useReloadOn(
+  useReloadOnEvent(
     page.events,
     (event) =>
       (position.cursor === null && matchesNewTask(filter, event)) ||
@@ -63,7 +63,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const columns = columnsOf(isSchedulingPaused, downTargets, mayEdit ? selection : null, (task) => (
     <RowMenu
       task={task}
-      act={(verb) => bulk.act({ verb, chosen: { ids: [task.id] }, description: isolateBidi(taskLabel(task)) })}
+      act={(verb) => bulk.act({ verb, chosen: { ids: [task.id] }, description: isolateBidi(formatTaskLabel(task)) })}
     />
   ));
   const hasMore = value?.next_cursor != null || position.cursor !== null;
@@ -136,7 +136,7 @@ const columnsOf = (
         {selection === null ? null : (
           <input
             type="checkbox"
-            aria-label={`Select ${isolateBidi(taskLabel(task))}`}
+            aria-label={`Select ${isolateBidi(formatTaskLabel(task))}`}
             checked={selection.isAll || selection.ids.has(task.id)}
             onClick={(event) => selection.toggle(task.id, event.shiftKey)}
           />
@@ -176,7 +176,7 @@ const columnsOf = (
   {
     title: 'Next',
     cell: (task) => (
-      <Timestamp at={task.next_at} format={nextRunFormatter(isSchedulingPaused, isTargetDown(task, downTargets))} />
+      <Timestamp at={task.next_at} format={getNextRunFormatter(isSchedulingPaused, isTargetDown(task, downTargets))} />
     ),
   },
   {
@@ -221,7 +221,7 @@ function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; r
       </EmptyState>
     );
   }
-  return <NoTasks />;
+  return <NoTasksPlaceholder />;
 }
 
 const VIEWS_STORAGE_KEY = 'xcron-views';

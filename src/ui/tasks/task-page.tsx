@@ -17,18 +17,18 @@ import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/schedulin
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
-import { isolateBidi, taskLabel } from '../components/names.ts';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { LoadingPage } from '../components/placeholders.tsx';
-import { type formatRelativeTime, nextRunFormatter } from '../components/relative-time.ts';
+import { type formatRelativeTime, getNextRunFormatter } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
-import { useReloadOn } from '../live/live-events.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { taskListUrl } from '../route.ts';
 import { RunChart, RunList } from './executions.tsx';
-import { describeHistoryRecord, formatDueTimeRange, isMissed } from './history-labels.ts';
+import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from './history-labels.ts';
 import { describePolicies, toPolicyForm } from './policy-form.ts';
 import { describeRunDetails } from './run-labels.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
@@ -45,10 +45,10 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
     problem,
     reload,
   } = useFetch<TaskWithBody>(client, path, {}, FALLBACK_POLL_INTERVAL_MS, parseTaskResponse);
-  useReloadOn(events, (event) => event.task_id === taskId, reload);
+  useReloadOnEvent(events, (event) => event.task_id === taskId, reload);
   const isSchedulingPaused = useSchedulingPaused(page);
   const downTargets = useDownTargets(page);
-  useTitle(isolateBidi(task ? taskLabel(task) : `Task ${taskId}`));
+  useTitle(isolateBidi(task ? formatTaskLabel(task) : `Task ${taskId}`));
   if (task === null) {
     if (problem === null) return <LoadingPage title="Task" />;
     return problem.code === 'task_not_found' ? (
@@ -91,7 +91,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
           />
         </div>
         <div class="stack">
-          <TaskDetails task={task} formatNextRun={nextRunFormatter(isSchedulingPaused, downTarget !== undefined)} />
+          <TaskDetails task={task} formatNextRun={getNextRunFormatter(isSchedulingPaused, downTarget !== undefined)} />
           <NextTimes client={client} task={task} />
           <TaskHistory page={page} task={task} />
         </div>
@@ -246,7 +246,7 @@ function NextTimes({ client, task }: { readonly client: ApiClient; readonly task
 function TaskHistory({ page, task }: { readonly page: PageContext; readonly task: Task }) {
   const path = `v1/tasks/${task.id}/events`;
   const { value, reload } = useFetch<PaginatedResponse<TaskRecord>>(page.client, path, {}, FALLBACK_POLL_INTERVAL_MS);
-  useReloadOn(page.events, (event) => event.task_id === task.id, reload);
+  useReloadOnEvent(page.events, (event) => event.task_id === task.id, reload);
   if (value === null) return null;
   return (
     <section class="card card-body" aria-labelledby="records">
@@ -255,7 +255,7 @@ function TaskHistory({ page, task }: { readonly page: PageContext; readonly task
         {value.items.toReversed().map((record, position) => (
           <li
             key={`${record.at} ${value.items.length - position}`}
-            class={isMissed(record) ? 'record-missed' : undefined}
+            class={isMissedRunsRecord(record) ? 'record-missed' : undefined}
           >
             <div>{describeHistoryRecord(record)}</div>
             <div class="quiet small">

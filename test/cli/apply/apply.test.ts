@@ -94,7 +94,7 @@ test('apply changes nothing if one task is invalid, and reports its line', async
   assert.deepEqual(states(), []);
 });
 
-test('after a task set is renamed, apply warns about tasks moved from the old set and says how to cancel the rest', async (t) => {
+test('after a task set is renamed, apply lists the tasks that it moved and prints a command to cancel those left in the old set', async (t) => {
   const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   const renamed = FILE.slice(0, FILE.indexOf('  - key: often')).replace('set: billing', 'set: money');

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { FILE_FORMATS } from '../../../src/cli/apply/export.ts';
-import { rawJsonAt, rawJsonItemsAt } from '../../../src/http/requests/json-body.ts';
+import { TASK_FILE_FORMATS } from '../../../src/cli/apply/export.ts';
+import { extractRawJson, extractRawJsonItems } from '../../../src/http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { anyCharacter } from '../../any-character.ts';
 import { isThorough } from '../../thorough.ts';
@@ -118,9 +118,9 @@ type Api = Awaited<ReturnType<typeof startInMemoryNode>>['api'];
 /** Returns the definition of each task, including its body exactly as the node stores it. */
 async function definitions(api: Api) {
   const { text } = await api.inject('GET', '/v1/tasks?limit=1000');
-  const all = rawJsonItemsAt(text, ['items']).map((item) => {
+  const all = extractRawJsonItems(text, ['items']).map((item) => {
     const { id: _, created_at: __, updated_at: ___, next_at: ____, version: _____, ...fields } = JSON.parse(item);
-    return { ...fields, written: rawJsonAt(item, ['callback', 'body']) };
+    return { ...fields, written: extractRawJson(item, ['callback', 'body']) };
   });
   return all.toSorted((one, other) => (one.key < other.key ? -1 : 1));
 }
@@ -140,7 +140,7 @@ test('export round-trips: applying it changes nothing, and creates identical tas
     const { status, text } = await api.inject('POST', '/v1/tasks', { text: write(keys[at] ?? `key ${at}`) });
     assert.equal(status, 201, text);
   }
-  for (const format of FILE_FORMATS) {
+  for (const format of TASK_FILE_FORMATS) {
     const file = join(createTemporaryDirectory(t), `tasks.${format}`);
     writeFileSync(file, (await runCliInProcess(['export', '--format', format, '--server', url])).out);
     const again = await runCliInProcess(['apply', file, '--server', url]);

@@ -97,7 +97,7 @@ describe('parseTaskFile with pasted YAML', () => {
     ['narrow no-break spaces', '\u202f'],
     ['ideographic spaces', '\u3000'],
   ] as const)
-    test(`${name} in YAML are treated as whitespace next to syntax, and are preserved between words`, () => {
+    test(`the YAML parser treats ${name} as whitespace next to YAML syntax, but preserves them between words`, () => {
       const withInnerSpace = { ...expected, callback: { ...expected.callback, body: { kind: `x${space}y` } } };
       assert.deepEqual(read(clean.replaceAll(': ', `:${space}`)), expected);
       assert.deepEqual(read(clean.replace(/^ +/gm, (indent) => space.repeat(indent.length))), expected);
@@ -111,13 +111,13 @@ describe('parseTaskFile with pasted YAML', () => {
   test('zero-width characters are stripped from YAML keys and values', () => {
     assert.deepEqual(read(clean.replaceAll(': ', ':\u200b ').replace('- ', '- \u2060')), expected);
   });
-  test('a no-break space that cannot be repaired is reported with its line number', () => {
+  test('the task file parser reports the line number of a no-break space that it cannot replace with a normal space', () => {
     const text = clean.replace('x y', 'costs:\u00a05');
     assert.match(parseErrors('a.yaml', text)[0] ?? '', /^a\.yaml:7: a no-break space \(U\+00A0\), .* quotation marks$/);
     assert.equal(read(clean.replace('x y', '"costs:\u00a05"')).callback.body.kind, 'costs:\u00a05');
     assert.equal(read(clean.replace('x y', 'costs\u00a0:\u00a05')).callback.body.kind, 'costs\u00a0:\u00a05');
   });
-  test('a code fence around a task file is ignored, and other backticks are reported', () => {
+  test('the task file parser ignores a Markdown code fence around the file, and reports other stray backticks as errors', () => {
     for (const [start, end] of [
       ['```yaml', '```'],
       ['\n```', '```\n\n'],
@@ -198,7 +198,7 @@ describe('parseTaskFile reports each error with its line number', () => {
     assert.match(parseErrors('a.toml', '[[tasks]]\nkey = nightly\n')[0] ?? '', /^a\.toml:2: .*quotation marks/));
 });
 
-test('a Kubernetes manifest in a task file is rejected by kind, and a CronJob suggests task import', () => {
+test('the task file parser rejects a Kubernetes manifest, naming its kind, and suggests xcron task import for a CronJob', () => {
   const cronJob = 'apiVersion: batch/v1\nkind: CronJob\nmetadata:\n  name: a\nspec:\n  schedule: */5 * * * *\n';
   const problems = parseErrors('a.yaml', `${cronJob}---\napiVersion: v1\nkind: ConfigMap\n`);
   assert.match(problems[0] ?? '', /^a\.yaml:1: this is a Kubernetes CronJob: "xcron task import"/);

@@ -66,7 +66,7 @@ test('xcron cluster audit prints a table of operations and their outcomes', asyn
   assert.match(out, /remove-member +unknown /);
 });
 
-test('--node sends a node operation to the URL that the node advertises', async (t) => {
+test('with --node, the CLI sends a node-local admin operation to the URL that the named node advertises', async (t) => {
   const other = await startFakeNode(t, () => ok({ node_id: 'n2', audited: true, level: 'debug', before: 'info' }));
   const first = await startFakeNode(t, () =>
     ok({ node_id: 'n1', members: [{ node_id: 'n2', http_url: other.url }, { node_id: 'n3' }] }),
@@ -82,7 +82,7 @@ test('--node sends a node operation to the URL that the node advertises', async 
   );
 });
 
-test('a request made over HTTPS, and its token, are never forwarded to a node over plain HTTP', async (t) => {
+test('the CLI never forwards an HTTPS request or its API token to a node that advertises a plain HTTP URL', async (t) => {
   const tls = createSelfSigned('localhost');
   const before = getGlobalDispatcher();
   const trustingAgent = new Agent({ connect: { ca: tls.cert } });

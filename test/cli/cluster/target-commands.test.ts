@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXIT } from '../../../src/cli/action.ts';
+import { EXIT_CODES } from '../../../src/cli/action.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 test('target set sends --concurrency as a number, or as null for "default"', async (t) => {
@@ -108,7 +108,7 @@ test('target set sends only the settings that are given, and needs at least one'
     assert.deepEqual(JSON.parse(node.requests.at(-1)?.body ?? ''), { url, ...expected });
   }
   const { code, err } = await set();
-  assert.deepEqual([code, node.requests.length], [EXIT.usage, 3]);
+  assert.deepEqual([code, node.requests.length], [EXIT_CODES.usage, 3]);
   assert.match(err, /--concurrency, --health-check/);
 });
 

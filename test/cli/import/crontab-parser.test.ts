@@ -4,11 +4,11 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/import/crontab-parser.ts';
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
-import { buildImportLines, type ImportFields } from '../../../src/cli/import/import-requests.ts';
+import { buildImportLines, type ImportTaskSettings } from '../../../src/cli/import/import-requests.ts';
 import { UNDECODABLE_MARKER } from '../../../src/text-encoding.ts';
 
 const parseTasks = (text: string) => parseCrontabFile(text).tasks;
-function buildLines(text: string, options: ImportFields, salt = '') {
+function buildLines(text: string, options: ImportTaskSettings, salt = '') {
   const file = parseImportFile(text, { path: '' });
   assert.ok(file.ok, text);
   return buildImportLines(file.value, options, salt);
@@ -131,7 +131,7 @@ describe('parseCrontabFile', () => {
     assert.deepEqual(commandsOf(mixed), ['deploy /srv/run', 'deploy /srv/clean up', '/srv/other it']);
   });
 
-  test('a crontab on standard input has no user column unless it names a well-known user', () => {
+  test('in a crontab on standard input, the word after the schedule is parsed as a user only if it is a well-known one such as root', () => {
     const commandOf = (text: string) => parseCrontabFile(text).tasks[0]?.command;
     assert.equal(commandOf('*/5 * * * * deploy /srv/tick'), 'deploy /srv/tick');
     assert.equal(commandOf('0 3 * * * root /srv/tick'), '/srv/tick');
@@ -160,7 +160,7 @@ describe('parseCrontabFile', () => {
     for (const other of ['php /srv/a.php', 'report --all', 'sync', 'poll > /var/log/a', '/srv/b'])
       assert.equal(parseCrontabFile(`@daily deploy /srv/run\n@daily ${other}`).tasks.length, 2);
   });
-  test('a line in /etc/cron.d without a user is rejected instead of losing its first word', () => {
+  test('a line in /etc/cron.d that lacks the user column is rejected, so that its command’s first word is not taken as the user', () => {
     for (const command of ['/srv/run >> /var/log/run', 'echo "Hello" >> /var/log/a', 'cd /srv && run']) {
       const { tasks, refused } = parseCrontabFile(`* * * * * ${command}`, { path: '/srv/shop/cron.d/shop' });
       assert.deepEqual(tasks, []);
@@ -367,7 +367,7 @@ describe('buildImportLines', () => {
       before,
     );
   });
-  test('identical crontab lines get different keys, and --repeat generates new ones', () => {
+  test('identical crontab lines get different idempotency keys, and --repeat generates new keys for a repeated import', () => {
     const [one, other] = keys('0 1 * * * a\n0 1 * * * a');
     assert.notEqual(one, other);
     assert.notEqual(keys('0 1 * * * a', 'salt')[0], one);

@@ -122,7 +122,7 @@ describe('task import', () => {
     );
   });
 
-  test('task import uses the machine’s time zone by default, as cron does, and says so', async (t) => {
+  test('task import defaults to the machine’s time zone, as cron does, and prints which zone it used', async (t) => {
     const node = await startKeyTrackingNode(t);
     const command = ['task', 'import', writeCrontab(t, '0 1 * * * a%b\nCRON_TZ=UTC\n0 1 * * * c'), ...URL_FLAG];
     const environment = { XCRON_SERVER: node.url, TZ: 'Asia/Tokyo' };

@@ -76,7 +76,7 @@ describe('importing Kubernetes CronJobs', () => {
     }
   });
 
-  test('a CronJob step such as */2 becomes an explicit range if both day fields are set, to match Kubernetes', () => {
+  test('when a CronJob restricts both day of month and weekday, import expands a step such as */2 to fire on the same days', () => {
     const schedules = ['0 0 */2 * 1', '0 0 */2 * *', 'TZ=Asia/Tokyo 5 4 1 * */3'].map(
       (line) => buildTasks(INVOICES.replace('15 6 * * 1-5', line))[0]?.schedule,
     );

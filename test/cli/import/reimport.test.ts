@@ -148,7 +148,7 @@ test('reimporting reports tasks whose lines were changed or removed, and --prune
   ]);
 });
 
-test('a line shared by two crontabs is one task, which is pruned only when both have removed it', async (t) => {
+test('a line that appears in two imported crontabs is one task, which --prune cancels only after both files drop the line', async (t) => {
   const { api, run } = await setUpImport(t);
   const [one, other] = [
     ['--timezone', 'UTC', '--set', 'web1'],

@@ -10,7 +10,7 @@ const parseErrors = (text: string, path = 'a.timer') =>
   read(text, path).refused.map(({ line, reason }) => `${line}: ${reason}`);
 
 describe('importing systemd timers', () => {
-  test('a systemd timer becomes an entry with overlap, misfire and jitter policies', () => {
+  test('a systemd timer is imported as a task with overlap, misfire and jitter policies', () => {
     const text =
       '[Unit]\nDescription=x\n\n[Timer]\nOnCalendar=Mon..Fri 09:00\nRandomizedDelaySec=1h 30min\nPersistent=no\n';
     const { entries } = read(text, '/etc/systemd/system/report.timer');
@@ -89,7 +89,7 @@ describe('converting systemd calendar events to schedules', () => {
   ] as const;
   for (const [event, schedule] of lines)
     test(event, () => assert.deepEqual(convertCalendarEvent(event), { ok: true, value: { schedule, timezone: null } }));
-  test('a calendar event may end with a time zone', () =>
+  test('the systemd timer parser accepts an OnCalendar expression that ends with a time zone', () =>
     assert.deepEqual(convertCalendarEvent('weekly  Pacific/Auckland'), {
       ok: true,
       value: { schedule: '0 0 * * 1', timezone: 'Pacific/Auckland' },

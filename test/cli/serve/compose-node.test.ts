@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pino } from 'pino';
 import { reservePort } from '../../../ops/scripts/ports.ts';
-import { composeNode, joinCommand } from '../../../src/cli/serve/compose-node.ts';
+import { composeNode, formatJoinCommand } from '../../../src/cli/serve/compose-node.ts';
 import { loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
-import { tryToListen } from '../../../src/cli/serve/listen-address.ts';
+import { probeListenAddress } from '../../../src/cli/serve/listen-address.ts';
 import type { SettingName, SettingValues } from '../../../src/cli/serve/settings.ts';
 import { readPackageManifest } from '../../../src/cli/version.ts';
 import { createTemporaryDirectory, occupyPort } from '../cli-harness.ts';
@@ -56,7 +56,7 @@ test('composeNode closes everything that it opened if startup fails at any stage
         },
       });
     await assert.rejects(startTestNode(dataDir, port, unreadable), new RegExp(`cannot read ${setting}`));
-    assert.equal(await tryToListen('127.0.0.1', port), null, `with ${open} open`);
+    assert.equal(await probeListenAddress('127.0.0.1', port), null, `with ${open} open`);
   }
   const portInUse = await startTestNode(dataDir, await occupyPort(t));
   assert.equal(portInUse.ok ? null : portInUse.error.code, 'EADDRINUSE');
@@ -64,14 +64,14 @@ test('composeNode closes everything that it opened if startup fails at any stage
   const last = await startTestNode(dataDir, port);
   assert.ok(last.ok);
   await last.value.stop();
-  assert.equal(await tryToListen('127.0.0.1', port), null);
+  assert.equal(await probeListenAddress('127.0.0.1', port), null);
 });
 
 test('the join command contains the cluster name and the NATS URLs without credentials', () => {
   const natsUrl = ['nats://user:secret@10.0.0.1:4222', '10.0.0.2:4222', 'tls://nats.example.com'];
   assert.equal(
-    joinCommand({ natsUrl, cluster: 'demo' }),
+    formatJoinCommand({ natsUrl, cluster: 'demo' }),
     'xcron serve --join --node-id NAME --cluster demo --nats-url nats://10.0.0.1:4222,nats://10.0.0.2:4222,tls://nats.example.com',
   );
-  assert.equal(joinCommand({ natsUrl: [], cluster: 'demo' }), null);
+  assert.equal(formatJoinCommand({ natsUrl: [], cluster: 'demo' }), null);
 });

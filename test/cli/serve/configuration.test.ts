@@ -3,13 +3,13 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { formatConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
 import {
-  cliFlagOf,
-  envVariableOf,
   SETTING_NAMES,
   SETTINGS,
   type SettingName,
   type SettingValues,
-  tomlKeyOf,
+  toCliFlag,
+  toEnvVarName,
+  toTomlKey,
 } from '../../../src/cli/serve/settings.ts';
 import { createOperatorModeConfig, createUserSeed } from '../../transport/nats-credentials.ts';
 import {
@@ -30,7 +30,7 @@ describe('configuration sources', () => {
     assert.deepEqual(warnings, []);
   });
 
-  test('notification_format is still accepted under its released name notice_format, from every source', () => {
+  test('the notification_format setting is also accepted under its old name notice_format, from every configuration source', () => {
     const given = [
       { flags: { noticeFormat: 'chat' } },
       { environment: { XCRON_NOTICE_FORMAT: 'chat' } },
@@ -103,14 +103,14 @@ describe('configuration sources', () => {
         const [flag, variable, inFile] = samples[name];
         const { values, sources } = loadValidConfiguration({
           ...(byFlag ? { flags: { [name]: flag } } : {}),
-          ...(byEnvironment ? { environment: { [envVariableOf(name)]: variable } } : {}),
-          ...(byFile ? tomlSource(`# first line\n${tomlKeyOf(name)} = "${inFile}"\n`) : {}),
+          ...(byEnvironment ? { environment: { [toEnvVarName(name)]: variable } } : {}),
+          ...(byFile ? tomlSource(`# first line\n${toTomlKey(name)} = "${inFile}"\n`) : {}),
         });
         const winner = byFlag ? flag : byEnvironment ? variable : byFile ? inFile : undefined;
         const from = byFlag
-          ? cliFlagOf(name)
+          ? toCliFlag(name)
           : byEnvironment
-            ? envVariableOf(name)
+            ? toEnvVarName(name)
             : byFile
               ? './xcron.toml:2'
               : 'default';
@@ -122,9 +122,9 @@ describe('configuration sources', () => {
   });
 
   test('the TOML key, the environment variable and the flag are derived from the setting name', () => {
-    assert.equal(tomlKeyOf('httpPort'), 'http_port');
-    assert.equal(envVariableOf('httpPort'), 'XCRON_HTTP_PORT');
-    assert.equal(cliFlagOf('httpPort'), '--http-port');
+    assert.equal(toTomlKey('httpPort'), 'http_port');
+    assert.equal(toEnvVarName('httpPort'), 'XCRON_HTTP_PORT');
+    assert.equal(toCliFlag('httpPort'), '--http-port');
   });
 
   test('an empty environment variable counts as unset, but an empty flag is a value', () => {
@@ -267,7 +267,7 @@ describe('invalid configuration is rejected with a specific message', () => {
 
 describe('listening on a non-loopback address', () => {
   const open = { flags: { httpHost: '0.0.0.0' } };
-  test('a non-loopback host without an API token is rejected, with the possible remedies', () => {
+  test('binding to a non-loopback host without an API token is a configuration error, and the message lists the remedies', () => {
     for (const httpHost of ['0.0.0.0', '::', '10.1.2.3', 'example.com']) {
       assert.match(
         configurationErrors({ flags: { httpHost } }).join(),
@@ -377,7 +377,7 @@ describe('NATS and cluster settings', () => {
       const secret = name === 'natsSeed' ? `SU${'B'.repeat(56)}` : 'not-for-anybody-to-see';
       assert.match(
         configurationErrors({ flags: { [name]: secret } }).join(),
-        new RegExp(`set ${envVariableOf(name)}, or give .*-file`),
+        new RegExp(`set ${toEnvVarName(name)}, or give .*-file`),
       );
       const files = { f: `${secret}\n` };
       const flags = { natsUser: 'u', [`${name}File`]: 'f' };
@@ -454,7 +454,7 @@ describe('the API token setting (I11)', () => {
 });
 
 describe('configuration keys of the original xcron', () => {
-  test('the original xcron.toml is accepted, with a warning for each obsolete key', () => {
+  test('an xcron.toml written for the legacy Go xcron is accepted, with a warning for each obsolete key', () => {
     const text =
       'env = "prod"\nhttp_port = 9100\nmonitor_port = 9910\npeer_port = 9200\nraft_dir = "old"\n\n[peer]\npeer_hosts = ["a:1", "b:2"]\n';
     const { values, warnings } = loadValidConfiguration(tomlSource(text));

@@ -78,7 +78,7 @@ describe('a new node refuses to start if another directory or a cluster was prob
       assert.equal(problems.length, 1, problems.join('\n'));
       assert.match(problems[0] ?? '', message);
     });
-    test(`an existing node still starts despite ${name}`, () => {
+    test(`a node with an existing data directory skips the checks for new nodes, and starts despite ${name}`, () => {
       const nodes = [...(start.nodes ?? []), '/srv/app/data', '/srv/app/~/data'];
       assert.deepEqual(startupErrors({ ...start, nodes }), []);
     });
@@ -130,7 +130,7 @@ describe('a new node refuses to start if another directory or a cluster was prob
     }
   });
 
-  test('a new node starts if its data directory and its cluster are unambiguous', () => {
+  test('the startup checks for a new node accept valid data directory paths and cluster settings', () => {
     const natsUrl = '127.0.0.1';
     const starts: readonly StartupCase[] = [
       {},

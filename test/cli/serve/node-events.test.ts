@@ -73,7 +73,7 @@ test('the backlog warning includes the queue’s name, depth and age, and the re
   });
 });
 
-test('a node that fails to fence itself cancels its pending restart after a full disk, and logs the remedy', () => {
+test('a node that fails to mark its log as stale cancels its automatic restart after a full disk, and logs the remedy', () => {
   const remedies: string[] = [];
   const log = pino({ level: 'error' }, { write: (line: string) => remedies.push(String(JSON.parse(line).remedy)) });
   let mayRestart = (): boolean => assert.fail('no restart is pending');

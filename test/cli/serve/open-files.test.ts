@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import {
   checkMaxInFlight,
-  defaultMaxInFlight,
+  computeDefaultMaxInFlight,
   readOpenFilesLimit,
-  readReportLimit,
+  readOpenFilesLimitFromReport,
 } from '../../../src/cli/serve/open-files.ts';
 import { resolveEmbeddedSettings } from '../../../src/embedded/node-settings.ts';
 
@@ -20,7 +20,7 @@ function evaluate(soft: number, hard: number, module: string, expression: string
 test('max_in_flight defaults to 4096, or to at most half of a lower file descriptor limit', () => {
   const limits = [256, 1_024, 4_096, 10_239, 10_240, Number.POSITIVE_INFINITY];
   assert.deepEqual(
-    limits.map((limit) => defaultMaxInFlight(limit)),
+    limits.map((limit) => computeDefaultMaxInFlight(limit)),
     [128, 512, 1_024, 4_095, 4_096, 4_096],
   );
 });
@@ -36,7 +36,7 @@ test('Node raises the soft file limit to the hard limit, and /proc and the diagn
     evaluate(256, 900, 'cli/serve/open-files.ts', '[m.readOpenFilesLimit(), m.readReportLimit()]'),
     '900,900',
   );
-  assert.equal(readReportLimit(), readOpenFilesLimit());
+  assert.equal(readOpenFilesLimitFromReport(), readOpenFilesLimit());
 });
 
 test('an embedded node accepts max_in_flight, and rejects values out of range or above the file limit', () => {

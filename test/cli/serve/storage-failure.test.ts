@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXIT } from '../../../src/cli/action.ts';
+import { EXIT_CODES } from '../../../src/cli/action.ts';
 import { diagnoseStorageError, printStorageDiagnosis } from '../../../src/cli/serve/storage-failure.ts';
 import { StorageFailed, StorageRefused } from '../../../src/store/log/log-store.ts';
 
@@ -42,6 +42,6 @@ test('the error for a data directory from another xcron version is printed on a 
     new StorageRefused('format', 'it has format 2; this xcron knows 1', 'Run the newer xcron.'),
   );
   assert.ok(newer !== null);
-  assert.equal(printStorageDiagnosis(terminal, newer), EXIT.storage);
+  assert.equal(printStorageDiagnosis(terminal, newer), EXIT_CODES.storage);
   assert.deepEqual(printed, ['xcron: it has format 2; this xcron knows 1. Run the newer xcron.']);
 });

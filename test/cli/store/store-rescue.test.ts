@@ -6,7 +6,7 @@ import { groupPaths } from '../../../src/store/store-layout.ts';
 import { createTaskOn, startReadyNode } from '../../support/running-node.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
-test('store rescue does not claim that no task is missing when it cannot determine what was lost', async (t) => {
+test('store rescue prints "No task is missing" only if it can verify that no data was lost', async (t) => {
   const directory = createTemporaryDirectory(t);
   const at = (name: string): string => join(directory, name);
   const node = await startReadyNode(at('d'));

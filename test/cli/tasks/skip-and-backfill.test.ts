@@ -23,7 +23,7 @@ async function setUpCli(t: TestContext, rejectedPaths = /^$/) {
   return { api, run };
 }
 
-test('task skip skips the next run, and with --at never skips any other run', async (t) => {
+test('task skip skips the next run, and task skip --at skips only the run that is due at the given time', async (t) => {
   const { run } = await setUpCli(t);
   const at = '2027-01-01T01:00:00.000Z';
   const skipped = `the run due at ${at} is skipped; next at 2027-01-01T02:00:00.000Z`;

@@ -17,7 +17,7 @@ const page = (items: readonly string[], next: string | null = null): FakeRespons
   ok(`{"items":[${items.join(',')}],"next_cursor":${JSON.stringify(next)}}`);
 
 describe('task update', () => {
-  test('task update changes only the given fields, by id or key, and clears those given as empty', async (t) => {
+  test('task update changes only the given fields of a task selected by id or key, and clears a field given an empty value', async (t) => {
     const node = await startFakeNode(t, () => ok(sampleTaskJson()));
     const runCommand = async (...flags: readonly string[]) => {
       const { code, out, err } = await runCliInProcess(['task', 'update', ...flags, '--server', node.url]);

@@ -42,7 +42,7 @@ test('pause-scheduling through a follower stops all callbacks, and resuming send
     assert.equal(new Set(seconds).size, seconds.length);
   }));
 
-test('a repeated pause-scheduling is not acknowledged before the pause is in effect on all nodes (I6)', () =>
+test('a repeated pause-scheduling request is acknowledged only after the pause is in effect on all nodes (I6)', () =>
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const silent = followerOf(cluster);
@@ -133,7 +133,7 @@ test('a drained node is assigned no runs until it is undrained', () =>
     );
   }));
 
-test('draining the last node that can send is refused unless accept_no_sender is set', () =>
+test('draining the last node that can send callbacks is rejected unless accept_no_sender is set', () =>
   withCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
     const drain = (nodeId: string, acceptNoSender: boolean) =>
@@ -160,7 +160,7 @@ test('transfer-leadership works through a follower, and repeating it changes not
     assert.deepEqual(await follower.node.operate(request, by, null), { outcome: 'done', changed: false });
   }));
 
-test('transfer-leadership reports done when the requesting node is chosen as the new leader', () =>
+test('transfer-leadership has the outcome "done" when the node that received the request becomes the new leader', () =>
   withCluster(async (cluster) => {
     // The other follower is drained, so only the requesting node can become the leader.
     const follower = followerOf(cluster);
@@ -274,7 +274,7 @@ test('an operation repeated with the same request id returns its first outcome p
     }
   }));
 
-test('add-member refuses a new instance of a live member, and unknown nodes cannot be removed or undrained', () =>
+test('add-member rejects a live member’s node id with a new data directory, and operations on unknown nodes are rejected', () =>
   withCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
     const { nodeId } = followerOf(cluster);

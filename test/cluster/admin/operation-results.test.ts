@@ -52,7 +52,7 @@ test('every node’s audit log records the result of each operation, including a
     assert.notEqual(leaderOf(cluster).nodeId, nodeId);
   }));
 
-test('adding a member that is not running returns a warning, and a rejected promotion gives the same reason on retry', () =>
+test('add-member warns if the new member is not running, and a retry of a rejected promotion returns the same reason', () =>
   withCluster(async (cluster) => {
     const { node } = followerOf(cluster);
     const add = { type: 'add-member', nodeId: 'n9', instance: 'i9', kind: 'learner' } as const;

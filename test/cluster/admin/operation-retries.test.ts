@@ -95,7 +95,7 @@ test('a retried operation returns its recorded result, regardless of the current
   assert.ok(result.outcome === 'refused' && result.message === 'another was elected', JSON.stringify(result));
 });
 
-test('a node that became leader through a transfer reports the retried transfer as done', async () => {
+test('a leadership transfer request that is retried on the new leader has the outcome "done"', async () => {
   const transferee = createLeader({ record: recordOf(transfer('n1')) });
   assert.deepEqual(await transferee.decide({ type: 'transfer-leadership', to: null }, 'test', ID), {
     outcome: 'done',

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type OperationContext, validateOperation } from '../../../src/cluster/admin/validate.ts';
+import { type OperationValidationContext, validateOperation } from '../../../src/cluster/admin/validate.ts';
 import type { Member } from '../../../src/raft/types.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';
-import { LIMITS_MAX } from '../../../src/tasks/named-limits.ts';
+import { CONFIGURED_LIMITS_MAX } from '../../../src/tasks/named-limits.ts';
 
-function createContext(drained: readonly string[], unresponsive: readonly string[] = []): OperationContext {
+function createContext(drained: readonly string[], unresponsive: readonly string[] = []): OperationValidationContext {
   const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }) as unknown as Member);
   return { self: 'n1', members, meta: { ...EMPTY_META, drained }, isAlive: (nodeId) => !unresponsive.includes(nodeId) };
 }
 
-const validateRemoval = (nodeId: string, context: OperationContext, acceptLostMajority = false): string => {
+const validateRemoval = (nodeId: string, context: OperationValidationContext, acceptLostMajority = false): string => {
   const verdict = validateOperation({ type: 'remove-member', nodeId, acceptLostMajority }, context);
   return verdict.kind === 'refused' ? verdict.code : verdict.kind;
 };
@@ -21,7 +21,7 @@ test('removing the last node that can send callbacks is refused', () => {
   assert.equal(validateRemoval('n2', createContext(['n1'], ['n3'])), 'would_lose_majority');
 });
 
-test('removing a member is allowed if it sends no callbacks, or if accept_lost_majority is set', () => {
+test('remove-member is allowed if another node can still send callbacks, or if accept_lost_majority is set', () => {
   assert.equal(validateRemoval('n2', createContext(['n1', 'n2', 'n3'])), 'go');
   assert.equal(validateRemoval('n3', createContext(['n1', 'n2'], ['n3'])), 'go');
   assert.equal(validateRemoval('n3', createContext(['n1', 'n2']), true), 'go');
@@ -48,7 +48,9 @@ test('set-target sets and clears a concurrency limit, up to a maximum number of 
     ['already', 'go', 'go'],
   );
   assert.equal(set('http://b', null, known), 'already');
-  const many = Object.fromEntries(Array.from({ length: LIMITS_MAX }, (_, at) => [`http://${at}`, { concurrency: 2 }]));
+  const many = Object.fromEntries(
+    Array.from({ length: CONFIGURED_LIMITS_MAX }, (_, at) => [`http://${at}`, { concurrency: 2 }]),
+  );
   assert.deepEqual([set('http://a', 2, many), set('http://1', 3, many)], ['refused', 'go']);
 });
 

@@ -144,7 +144,7 @@ test('a body shorter than its Content-Length fails with connection_closed, with 
   }
 });
 
-test('a non-HTTP, oversized or 101 response fails with response_invalid', async (t) => {
+test('a response that is not HTTP, is oversized or has status 101 fails the attempt with response_invalid', async (t) => {
   const responses = [
     'SSH-2.0-OpenSSH_9.2\r\n',
     'HTTP/1.1 abc OK\r\n\r\n',
@@ -190,7 +190,7 @@ test('a huge response body is read only up to the limit, and the HTTP status sti
   }
 });
 
-test('a response without a body has its status and a null excerpt', async (t) => {
+test('the outcome for a response without a body has the HTTP status and a null body excerpt', async (t) => {
   for (const status of [200, 204, 304, 404, 500]) {
     const target = await startHttpTarget(t, (_request, response) => response.writeHead(status).end());
     const outcome = await sendAndWait(createTestSender(t), createCallbackRequest(target.url));

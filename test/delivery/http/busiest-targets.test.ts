@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-  BusiestTargets,
   METRICS_TARGETS_MAX,
+  TargetRequestCounter,
   TRACKED_TARGETS_MAX,
 } from '../../../src/delivery/http/busiest-targets.ts';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
@@ -20,8 +20,8 @@ const refused: CallbackOutcome = {
   endedAtMs: 1_001,
 };
 
-test('BusiestTargets counts the requests of a target by result, and sums their durations', () => {
-  const busiest = new BusiestTargets();
+test('TargetRequestCounter counts the requests of a target by result, and sums their durations', () => {
+  const busiest = new TargetRequestCounter();
   for (const outcome of [response(200), response(204), response(500), response(301), refused, response(200, -5_000)])
     busiest.record('http://a', outcome);
   busiest.record('http://b', { kind: 'withheld', reason: 'closed' });
@@ -30,8 +30,8 @@ test('BusiestTargets counts the requests of a target by result, and sums their d
   ]);
 });
 
-test('BusiestTargets replaces a formerly busy target with currently busy ones', () => {
-  const busiest = new BusiestTargets();
+test('TargetRequestCounter replaces a formerly busy target with currently busy ones', () => {
+  const busiest = new TargetRequestCounter();
   const call = (target: string, times: number): void => {
     for (let at = 0; at < times; at += 1) busiest.record(target, response(200));
   };
@@ -43,8 +43,8 @@ test('BusiestTargets replaces a formerly busy target with currently busy ones', 
   assert.ok(!listed.includes('http://before'));
 });
 
-test('BusiestTargets stays bounded for any number of hosts, and listed counters never decrease (I10)', () => {
-  const busiest = new BusiestTargets();
+test('TargetRequestCounter uses bounded memory for any number of hosts, and the counters that it reports never decrease (I10)', () => {
+  const busiest = new TargetRequestCounter();
   let before = new Map<string, number>();
   for (let round = 1; round <= 50; round += 1) {
     for (let host = 0; host < TRACKED_TARGETS_MAX; host += 1) {

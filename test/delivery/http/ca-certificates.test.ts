@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:https';
 import { dirname } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { TrustEnvironment } from '../../../src/delivery/http/ca-certificates.ts';
+import type { CaCertificateEnvVars } from '../../../src/delivery/http/ca-certificates.ts';
 import { createAuthority } from './self-signed.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
 import { listen, writeCertificateFile } from './test-servers.ts';
@@ -11,7 +11,7 @@ const privateCa = createAuthority('House Authority');
 const otherCa = createAuthority('Another Authority');
 
 /** Calls a server whose certificate was issued by a private CA, and returns the status or the error code. */
-async function callPrivateServer(t: TestContext, environment: TrustEnvironment): Promise<string> {
+async function callPrivateServer(t: TestContext, environment: CaCertificateEnvVars): Promise<string> {
   const server = createServer(privateCa.issue('intranet.example'), (_request, response) => response.end());
   const { port } = await listen(t, server);
   const sender = createTestSender(t, {

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { createServer as createTlsServer } from 'node:tls';
 import { createCallbackServer } from '../../../src/client/receive.ts';
 import { systemClock } from '../../../src/clock.ts';
-import { Receivers } from '../../../src/delivery/http/receivers.ts';
+import { ReceiverRegistry } from '../../../src/delivery/http/receivers.ts';
 import { createSelfSigned } from './self-signed.ts';
 import {
   createCallbackRequest,
@@ -75,7 +75,7 @@ for (const [ending, connectMsMax] of [
     await closed.promise;
   });
 
-test('a probe needs no free slot, and fails after the sender has closed', async (t) => {
+test('a connection probe runs even if all concurrency slots are in use, but fails once the sender is closed', async (t) => {
   const target = await startHttpTarget(t, () => {});
   const sender = createTestSender(t, { limits: { perTargetMax: 1 } });
   void sendAndWait(sender, createCallbackRequest(target.url));
@@ -87,8 +87,8 @@ test('a probe needs no free slot, and fails after the sender has closed', async 
   assert.equal(await probe(sender, target.url), false);
 });
 
-test('a worker URL is reachable while its worker is connected', async (t) => {
-  const receivers = new Receivers(systemClock);
+test('a connection probe of a worker URL succeeds only while that worker is connected', async (t) => {
+  const receivers = new ReceiverRegistry(systemClock);
   const sender = createTestSender(t, { receivers });
   assert.equal(await probe(sender, 'xcron://shop/close'), false);
   const [nodeEnd, workerEnd] = duplexPair();

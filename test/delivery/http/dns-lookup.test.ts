@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { type Clock, systemClock } from '../../../src/clock.ts';
-import { createNameServerProbe, createSharedLookup, type Lookup } from '../../../src/delivery/http/dns-lookup.ts';
+import { createNameServerProbe, createSharedDnsLookup, type DnsLookup } from '../../../src/delivery/http/dns-lookup.ts';
 import { until } from './sender-fixture.ts';
 
 /**
@@ -19,7 +19,7 @@ function createLookupFixture(t: TestContext, concurrency: number, clock: Clock =
   const hanging = new Map<string, () => void>();
   const started: string[] = [];
   const probed: string[] = [];
-  const lookup: Lookup = (hostname, _options, found) => {
+  const lookup: DnsLookup = (hostname, _options, found) => {
     started.push(hostname);
     const respond = () => found(null, [{ address: '127.0.0.1', family: 4 }]);
     if (hostname.startsWith('fine') || recovered.has(hostname)) setImmediate(respond);
@@ -29,7 +29,7 @@ function createLookupFixture(t: TestContext, concurrency: number, clock: Clock =
     probed.push(hostname);
     return !hostname.startsWith('dead') || recovered.has(hostname);
   };
-  const resolveName = createSharedLookup({ lookup, probeNameServers, clock, concurrency });
+  const resolveName = createSharedDnsLookup({ lookup, probeNameServers, clock, concurrency });
   const resolved: string[] = [];
   return {
     started,
@@ -102,7 +102,7 @@ test('a queued DNS lookup starts when a hanging lookup ends, unless no caller st
   assert.deepEqual(started, ['dead0', 'dead2', 'dead1']);
 });
 
-test('DNS lookups that hang despite responsive name servers get most reserved slots the first time, and few afterwards', async (t) => {
+test('host names whose DNS lookups hung before get few lookup slots when requested again, so other names still resolve', async (t) => {
   let nowMs = 0;
   const clock: Clock = {
     ...systemClock,

@@ -6,7 +6,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
-import type { Lookup } from '../../../src/delivery/http/dns-lookup.ts';
+import type { DnsLookup } from '../../../src/delivery/http/dns-lookup.ts';
 import { CONNECTION_ATTEMPT_DELAY_MS, raceConnections } from '../../../src/delivery/http/guarded-connector.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { createSelfSigned } from './self-signed.ts';
@@ -21,7 +21,7 @@ import {
 import { listen, startHttpTarget, startRawTarget, writeCertificateFile } from './test-servers.ts';
 
 const resolveTo =
-  (...addresses: string[]): Lookup =>
+  (...addresses: string[]): DnsLookup =>
   (_hostname, _options, found) =>
     setImmediate(
       found,
@@ -66,7 +66,7 @@ test('the connector blocks a host name that resolves to a denied address', async
 test('the connector checks a host name on every connect, which prevents DNS rebinding', async (t) => {
   const target = await startHttpTarget(t, (_request, response) => response.setHeader('connection', 'close').end());
   let guarded = false;
-  const lookup: Lookup = (hostname, options, found) =>
+  const lookup: DnsLookup = (hostname, options, found) =>
     resolveTo(guarded ? '127.0.0.9' : '127.0.0.1')(hostname, options, found);
   const sender = createTestSender(t, { lookup, guard: createLoopbackGuard(true, [], parseCidrList('127.0.0.9')) });
   const url = `http://rebound.example:${target.port}/`;
@@ -122,7 +122,7 @@ test('concurrent requests to one host name share a single DNS lookup', async (t)
   const target = await startHttpTarget(t);
   let lookups = 0;
   let respond: (() => void) | null = null;
-  const lookup: Lookup = (hostname, options, found) => {
+  const lookup: DnsLookup = (hostname, options, found) => {
     lookups += 1;
     respond = () => resolveTo('127.0.0.1')(hostname, options, found);
   };
@@ -138,7 +138,7 @@ test('concurrent requests to one host name share a single DNS lookup', async (t)
 
 test('a hanging DNS lookup ends at the connect timeout, and does not affect other hosts', async (t) => {
   const target = await startHttpTarget(t);
-  const lookup: Lookup = (hostname, options, found) => {
+  const lookup: DnsLookup = (hostname, options, found) => {
     if (hostname === 'fine.example') resolveTo('127.0.0.1')(hostname, options, found);
   };
   const sender = createTestSender(t, { lookup, limits: { connectMsMax: 60, lookupsMax: 16 } });
@@ -193,7 +193,7 @@ test('an HTTPS callback sends SNI, and fails for a mismatched or untrusted certi
   assert.equal(bodies.length, 3);
 });
 
-test('HTTPS to a plain HTTP server fails with tls_failed, and to a silent one with connect_timeout', async (t) => {
+test('an HTTPS callback fails with tls_failed against a plain HTTP server, and with connect_timeout against a silent server', async (t) => {
   const plain = await startHttpTarget(t);
   const sender = createTestSender(t, { lookup: resolveTo('127.0.0.1') });
   const failed = await sendAndWait(sender, createCallbackRequest(`https://hook.example:${plain.port}/`));

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parseCallbackUrl } from '../../../src/delivery/http/callback-url.ts';
 import { interpolateAndSign, needsSecrets } from '../../../src/delivery/http/interpolate-secrets.ts';
 import { redactSecrets } from '../../../src/delivery/http/redact-secrets.ts';
-import type { Secrets } from '../../../src/delivery/http/secrets.ts';
+import type { SecretStore } from '../../../src/delivery/http/secrets.ts';
 import { ok, refused } from '../../../src/result.ts';
 
 const SECRET_VALUES: Readonly<Record<string, string>> = {
@@ -13,7 +13,7 @@ const SECRET_VALUES: Readonly<Record<string, string>> = {
   copied: 'abc-d_e%3D%2f',
   long: 'x'.repeat(2_048),
 };
-const SECRETS: Secrets = {
+const SECRETS: SecretStore = {
   read: (name) =>
     SECRET_VALUES[name] === undefined
       ? refused(`secret "${name}" does not exist`)

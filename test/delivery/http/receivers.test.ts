@@ -3,7 +3,7 @@ import { type Duplex, duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { createCallbackServer } from '../../../src/client/receive.ts';
 import { systemClock } from '../../../src/clock.ts';
-import { Receivers } from '../../../src/delivery/http/receivers.ts';
+import { ReceiverRegistry } from '../../../src/delivery/http/receivers.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
 
@@ -18,7 +18,7 @@ function serveThenLeave(connection: Duplex): void {
   });
 }
 
-const createJoiner = (receivers: Receivers) => (worker: (connection: Duplex) => unknown) => {
+const createJoiner = (receivers: ReceiverRegistry) => (worker: (connection: Duplex) => unknown) => {
   const [nodeEnd, workerEnd] = duplexPair();
   const ended = worker(workerEnd);
   receivers.join('shop', nodeEnd);
@@ -26,7 +26,7 @@ const createJoiner = (receivers: Receivers) => (worker: (connection: Duplex) => 
 };
 
 test('on shutdown, idle workers are disconnected immediately and busy ones after they respond', async (t) => {
-  const receivers = new Receivers(systemClock);
+  const receivers = new ReceiverRegistry(systemClock);
   const sender = createTestSender(t, { receivers });
   const join = createJoiner(receivers);
   const started = Promise.withResolvers<void>();
@@ -48,7 +48,7 @@ test('on shutdown, idle workers are disconnected immediately and busy ones after
 });
 
 test('a callback that races with a worker’s shutdown goes to the next worker, or is returned unsent if there is none', async (t) => {
-  const receivers = new Receivers(systemClock);
+  const receivers = new ReceiverRegistry(systemClock);
   const sender = createTestSender(t, { receivers });
   const started: string[] = [];
   const { serve } = await createCallbackServer(({ path }) => void started.push(path));
@@ -70,9 +70,9 @@ test('a callback that races with a worker’s shutdown goes to the next worker, 
   assert.deepEqual(started, ['/crossing']);
 });
 
-test('a callback to a worker may run until its deadline if the worker sends heartbeats, and otherwise until its timeout', async (t) => {
+test('a callback to a worker may run until the task’s deadline while the worker sends heartbeats, and otherwise times out', async (t) => {
   const clock = createSteppedClock(Date.now());
-  const receivers = new Receivers(clock);
+  const receivers = new ReceiverRegistry(clock);
   const sender = createTestSender(t, { clock, receivers });
   const join = createJoiner(receivers);
   const detailOf = async (sendsHeartbeats: boolean): Promise<string> => {

@@ -5,10 +5,10 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import {
   createExcerptReader,
-  EXCERPT_BYTES_MAX,
   installHeadNormalizer,
-  normalizeHead,
+  normalizeResponseHead,
   parseRetryAfterMs,
+  RESPONSE_EXCERPT_BYTES_MAX,
   RETRY_AFTER_MS_MAX,
 } from '../../../src/delivery/http/response.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
@@ -26,8 +26,8 @@ test('the response excerpt is null for an empty body, and complete for a short o
 });
 
 test('the response excerpt drops a multi-byte character that crosses the size limit', () => {
-  const body = Buffer.from(`${'x'.repeat(EXCERPT_BYTES_MAX - 1)}é and more`);
-  assert.equal(readExcerpt(body), 'x'.repeat(EXCERPT_BYTES_MAX - 1));
+  const body = Buffer.from(`${'x'.repeat(RESPONSE_EXCERPT_BYTES_MAX - 1)}é and more`);
+  assert.equal(readExcerpt(body), 'x'.repeat(RESPONSE_EXCERPT_BYTES_MAX - 1));
   assert.equal(readExcerpt(Buffer.from('abc😀').subarray(0, 5), false), 'abc');
 });
 
@@ -35,14 +35,14 @@ test('the response excerpt replaces invalid UTF-8 bytes and stays within the siz
   assert.equal(readExcerpt(Buffer.from([0x61, 0xff, 0x62])), 'a\ufffdb');
   assert.equal(readExcerpt(Buffer.from('abcé').subarray(0, 4)), 'abc\ufffd');
   const text = readExcerpt(Buffer.alloc(5_000, 0xff)) ?? '';
-  assert.ok(Buffer.byteLength(text) <= EXCERPT_BYTES_MAX);
+  assert.ok(Buffer.byteLength(text) <= RESPONSE_EXCERPT_BYTES_MAX);
 });
 
 test('for any bytes and chunking, the excerpt is a bounded, JSON-safe prefix of the body', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3_000 }), fc.integer({ min: 1, max: 1_500 }), (body, chunkBytes) => {
       const text = readExcerpt(body, true, chunkBytes) ?? '';
-      assert.ok(Buffer.byteLength(text) <= EXCERPT_BYTES_MAX);
+      assert.ok(Buffer.byteLength(text) <= RESPONSE_EXCERPT_BYTES_MAX);
       const whole = new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
       assert.ok(whole.startsWith(text), 'a prefix');
       assert.equal(JSON.parse(JSON.stringify(text)), text);
@@ -250,7 +250,7 @@ test('a connection is not reused after a response with both Content-Length and c
   }
 });
 
-test('normalizeHead leaves response headers with ambiguous framing unchanged, so that undici rejects them', () => {
+test('normalizeResponseHead leaves response headers with ambiguous framing unchanged, so that undici rejects them', () => {
   for (const head of [
     'HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\n\r\n',
     'HTTP/1.1 200 OK\r\ncontent-length: 2\r\ncontent-length: 3\r\n\r\n',
@@ -258,7 +258,7 @@ test('normalizeHead leaves response headers with ambiguous framing unchanged, so
     'HTTP/1.1 200 OK\r\ncontent-length: 2\r\ntransfer-encoding: gzip\r\n\r\n',
     'HTTP/1.1 200 OK\r\ncontent length: 2\r\n\r\n',
   ]) {
-    assert.equal(normalizeHead(head), head);
+    assert.equal(normalizeResponseHead(head), head);
   }
 });
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
-import { createSecrets, type Secrets } from '../../../src/delivery/http/secrets.ts';
+import { createSecretStore, type SecretStore } from '../../../src/delivery/http/secrets.ts';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
 import { startHttpTarget } from './test-servers.ts';
@@ -15,7 +15,7 @@ const KEY = Buffer.alloc(32, 7).toString('base64');
 const NEXT_KEY = `whsec_${Buffer.alloc(24, 9).toString('base64')}`;
 
 interface SecretsFixture {
-  readonly secrets: Secrets;
+  readonly secrets: SecretStore;
   readonly directory: string;
   write(name: string, text: string | Uint8Array): void;
   /** The warnings about secrets that are probably malformed. */
@@ -31,7 +31,7 @@ function createSecretsFixture(t: TestContext, environment: Readonly<Record<strin
   const warnings: string[] = [];
   const onWarning = (_: string, warning: string): unknown => warnings.push(warning);
   return {
-    secrets: createSecrets({ clock: { monotonicMs: () => nowMs }, directory, environment, onWarning }),
+    secrets: createSecretStore({ clock: { monotonicMs: () => nowMs }, directory, environment, onWarning }),
     warnings,
     directory,
     write: (name, text) => writeFileSync(join(directory, name), text),
@@ -178,7 +178,7 @@ describe('signing callbacks', () => {
     }
   });
 
-  test('signing works with one line-wrapped key, and with several keys on separate lines that resemble one wrapped key', async (t) => {
+  test('callback signing distinguishes one key that is wrapped over several lines from several keys on separate lines', async (t) => {
     const { secrets, write, warnings } = createSecretsFixture(t);
     const target = await startHttpTarget(t);
     const sender = createTestSender(t, { secrets });
@@ -324,7 +324,7 @@ describe('secrets in headers', () => {
   });
 });
 
-function errorOf(secrets: Secrets, name: string): string {
+function errorOf(secrets: SecretStore, name: string): string {
   const found = secrets.read(name);
   assert.ok(!found.ok);
   return found.error;

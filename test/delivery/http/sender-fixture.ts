@@ -4,7 +4,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../../src/clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import { createSender, type Sender, type SenderOptions } from '../../../src/delivery/http/sender.ts';
-import { type CidrList, createSsrfGuard, type OwnAddress, parseCidrs } from '../../../src/delivery/http/ssrf-guard.ts';
+import {
+  type CidrList,
+  type ClusterHttpAddress,
+  createSsrfGuard,
+  parseCidrs,
+} from '../../../src/delivery/http/ssrf-guard.ts';
 
 export function parseCidrList(...texts: string[]): CidrList {
   const parsed = parseCidrs(texts);
@@ -18,7 +23,7 @@ export function parseCidrList(...texts: string[]): CidrList {
  */
 export const createLoopbackGuard = (
   allowLoopback = true,
-  own: readonly OwnAddress[] = [],
+  own: readonly ClusterHttpAddress[] = [],
   deny: CidrList = parseCidrList(),
 ) => createSsrfGuard({ clock: systemClock, allowLoopback, allow: parseCidrList(), deny, ownAddresses: () => own });
 

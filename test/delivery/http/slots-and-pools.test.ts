@@ -5,14 +5,14 @@ import fc from 'fast-check';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
 import { createFairQueue } from '../../../src/delivery/http/fair-queue.ts';
 import {
-  lookupConcurrencyOf,
+  computeDnsLookupConcurrency,
   SENDER_LIMITS,
   scaleSenderLimits,
   validateSenderLimits,
 } from '../../../src/delivery/http/limits.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
 import { InvariantBroken } from '../../../src/invariant.ts';
-import { IN_FLIGHT_MAX } from '../../../src/node/limits.ts';
+import { IN_FLIGHT_LIMIT_MAX } from '../../../src/node/limits.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../../src/tasks/named-limits.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
 import { startHttpTarget, startRawTarget } from './test-servers.ts';
@@ -81,7 +81,7 @@ test('a target’s concurrency limit is divided among the nodes, and each node g
   assert.deepEqual(countByKind(await Promise.all(outcomes)), { response: 12 });
 });
 
-test('a target’s own concurrency overrides the default, and is divided among the nodes', async (t) => {
+test('a concurrency limit configured for a target overrides the default limit, and is divided among the nodes', async (t) => {
   const target = await startManualTarget(t);
   const { origin } = new URL(target.url);
   let concurrency = 40;
@@ -347,7 +347,7 @@ test('the fair queue never exceeds its slots, keeps FIFO order per target, and l
 test('a node at the maximum in-flight limit can serve the maximum target concurrency plus another target', () => {
   const { perTargetMax } = SENDER_LIMITS;
   const queue = createFairQueue<string>({
-    inFlightMax: IN_FLIGHT_MAX,
+    inFlightMax: IN_FLIGHT_LIMIT_MAX,
     perTargetMax,
     concurrencyOf: (origin) => (origin === 'gateway' ? TARGET_CONCURRENCY_MAX : undefined),
   });
@@ -361,7 +361,7 @@ test('a node at the maximum in-flight limit can serve the maximum target concurr
   assert.equal(inFlightOf('another'), perTargetMax);
 });
 
-test('tasks under a shared concurrency limit leave slots of their target to other limits and to tasks without one', () => {
+test('tasks under one shared concurrency limit cannot occupy all slots of their target, so other tasks still get slots', () => {
   const perTargetMax = 64;
   const queue = createFairQueue<string>({ inFlightMax: 512, perTargetMax });
   const addAll = (limit: string): void => {
@@ -390,7 +390,7 @@ test('the fair queue serves targets round robin', () => {
 });
 
 test('the DNS lookup concurrency is half of the libuv thread pool', () => {
-  const lookups = [undefined, '32', '64', '1', '0', '5000'].map(lookupConcurrencyOf);
+  const lookups = [undefined, '32', '64', '1', '0', '5000'].map(computeDnsLookupConcurrency);
   assert.deepEqual(lookups, [2, 16, 32, 1, 1, 512]);
 });
 
@@ -418,11 +418,12 @@ test('the fair queue’s cost per request does not grow with the number of origi
   assert.ok(checks < 50 * requests, `${checks} checks`);
 });
 
-test('the sender’s queue and connection limits scale with its slots, and never fall below what an older leader assumes', () => {
+test('the sender’s queue and idle connection limits grow with its in-flight limit, and never drop below the defaults', () => {
   assert.deepEqual(scaleSenderLimits(4), { ...SENDER_LIMITS, inFlightMax: 4 });
   const { acceptedMax, perTargetAcceptedMax, idleConnectionsMax, perTargetMax } = scaleSenderLimits(4_096);
   assert.deepEqual([acceptedMax, perTargetAcceptedMax, idleConnectionsMax, perTargetMax], [32_768, 8_192, 4_096, 64]);
-  for (const slots of [4, 513, IN_FLIGHT_MAX]) validateSenderLimits({ ...scaleSenderLimits(slots), lookupsMax: 1 });
+  for (const slots of [4, 513, IN_FLIGHT_LIMIT_MAX])
+    validateSenderLimits({ ...scaleSenderLimits(slots), lookupsMax: 1 });
 });
 
 test('a target’s concurrency limit does not raise the node’s in-flight limit', async (t) => {

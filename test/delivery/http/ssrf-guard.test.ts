@@ -4,11 +4,11 @@ import fc from 'fast-check';
 import { systemClock } from '../../../src/clock.ts';
 import {
   type AddressRules,
+  CLUSTER_PORT_DENY_REASON,
   checkAddress,
   createSsrfGuard,
-  ipv6Bytes,
-  OWN_PORT_REASON,
   parseCidrs,
+  parseIpv6Bytes,
 } from '../../../src/delivery/http/ssrf-guard.ts';
 import { parseCidrList } from './sender-fixture.ts';
 
@@ -147,10 +147,10 @@ test('the SSRF guard denies the cluster’s own ports regardless of the allow li
     { host: '10.0.0.2', port: 8001 },
   ];
   const open = { own, allowLoopback: true, allow: parseCidrList('0.0.0.0/0', '::/0') };
-  assert.equal(denyReason('127.0.0.1', open, 8000), OWN_PORT_REASON);
-  assert.equal(denyReason('::ffff:127.0.0.1', open, 8000), OWN_PORT_REASON);
-  assert.equal(denyReason('0.0.0.0', open, 8000), OWN_PORT_REASON);
-  assert.equal(denyReason('10.0.0.2', open, 8001), OWN_PORT_REASON);
+  assert.equal(denyReason('127.0.0.1', open, 8000), CLUSTER_PORT_DENY_REASON);
+  assert.equal(denyReason('::ffff:127.0.0.1', open, 8000), CLUSTER_PORT_DENY_REASON);
+  assert.equal(denyReason('0.0.0.0', open, 8000), CLUSTER_PORT_DENY_REASON);
+  assert.equal(denyReason('10.0.0.2', open, 8001), CLUSTER_PORT_DENY_REASON);
   assert.equal(denyReason('127.0.0.1', open, 9000), null);
   assert.equal(denyReason('10.0.0.2', open, 8000), null);
 });
@@ -159,7 +159,7 @@ test('with a wildcard bind, the SSRF guard denies the node’s port on every loc
   for (const host of ['0.0.0.0', '::']) {
     const change = { own: [{ host, port: 8000 }], localAddresses: ['10.0.0.5', 'fd00::5'], allowLoopback: true };
     for (const address of ['127.0.0.1', '127.0.0.2', '::1', '10.0.0.5', 'fd00::5', '0.0.0.0', '::']) {
-      assert.equal(denyReason(address, change, 8000), OWN_PORT_REASON, `${address} while bound to ${host}`);
+      assert.equal(denyReason(address, change, 8000), CLUSTER_PORT_DENY_REASON, `${address} while bound to ${host}`);
     }
     assert.equal(denyReason('10.0.0.6', change, 8000), null);
   }
@@ -203,10 +203,10 @@ test('ipv6Bytes parses full, compressed and dotted IPv6 notation to the same byt
       );
       const full = groups.join(':');
       const compressed = new URL(`http://[${full}]/`).hostname.slice(1, -1);
-      assert.deepEqual(ipv6Bytes(full), [...wanted]);
-      assert.deepEqual(ipv6Bytes(compressed), [...wanted]);
+      assert.deepEqual(parseIpv6Bytes(full), [...wanted]);
+      assert.deepEqual(parseIpv6Bytes(compressed), [...wanted]);
       const dotted = `${groups.slice(0, 6).join(':')}:${[...wanted].slice(12).join('.')}`;
-      assert.deepEqual(ipv6Bytes(dotted), [...wanted]);
+      assert.deepEqual(parseIpv6Bytes(dotted), [...wanted]);
     }),
   );
 });

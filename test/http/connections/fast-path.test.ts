@@ -83,7 +83,7 @@ for (const [name, lines, token] of [
   ['a key', 'Idempotency-Key: k1\r\n', null],
   ['a foreign page', 'Origin: https://evil.example\r\n', null],
 ] as const) {
-  test(`the fast path and node:http send identical responses to requests with ${name}`, () =>
+  test(`the fast-path HTTP parser and node:http send identical responses to requests with ${name}`, () =>
     withListeningServer(
       async (port, { node }) => {
         for (const path of PATHS)

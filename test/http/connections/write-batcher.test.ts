@@ -27,14 +27,14 @@ function createFixture() {
 }
 
 describe('batching writes while connections arrive', () => {
-  test('a write runs immediately when no connection is arriving', () => {
+  test('the HTTP write batcher runs a write immediately if no new connections are being accepted', () => {
     const { enqueue, executed, checkIdle } = createFixture();
     enqueue('a');
     assert.deepEqual(executed, ['a']);
     assert.ok(checkIdle());
   });
 
-  test('writes wait while connections keep arriving, then run together in order', () => {
+  test('the HTTP write batcher delays writes while new connections keep arriving, then runs them together in order', () => {
     const { enqueue, acceptConnection, turn, executed, checkIdle } = createFixture();
     acceptConnection();
     turn();
@@ -50,7 +50,7 @@ describe('batching writes while connections arrive', () => {
     assert.ok(checkIdle());
   });
 
-  test('a write batch runs at its time limit, which is measured from the end of the first event loop iteration', () => {
+  test('the HTTP write batcher stops waiting at its time limit, measured from the end of the first event loop iteration', () => {
     const { enqueue, acceptConnection, turn, executed } = createFixture();
     acceptConnection();
     enqueue('a');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { findExcessiveNesting, findJsonSpan, rawJsonAt } from '../../../src/http/requests/json-body.ts';
+import { extractRawJson, findExcessiveNesting, findJsonSpan } from '../../../src/http/requests/json-body.ts';
 import { anyCharacter } from '../../any-character.ts';
 
 /** Generators of unusual JSON: whitespace anywhere, escapes in keys, duplicate keys and odd numbers. */
@@ -74,7 +74,7 @@ test('the raw JSON at a path has no surrounding whitespace and parses to the val
       const span = findJsonSpan(source, keys);
       if (span === null || keys.length === 0) return assert.equal(expected.found, keys.length === 0);
       const cut = source.slice(span.start, span.end);
-      assert.equal(cut, rawJsonAt(source, keys));
+      assert.equal(cut, extractRawJson(source, keys));
       assert.equal(cut, cut.trim());
       assert.deepEqual(JSON.parse(cut), expected.value);
       cuts += 1;
@@ -89,7 +89,7 @@ test('callback.body is extracted verbatim from any document', () => {
       const members = others.map(([name, value]) => `${name}:${value},`).join('');
       const source = `{${members}${space}"c\\u0061llback"${space}:{"body":1,${members}"body"${space}:${body}${space}}${space}}`;
       const trimmed = body.replace(/^[ \n\r\t]+|[ \n\r\t]+$/g, '');
-      assert.equal(rawJsonAt(source, ['callback', 'body']), trimmed);
+      assert.equal(extractRawJson(source, ['callback', 'body']), trimmed);
     }),
   );
 });
@@ -97,13 +97,13 @@ test('callback.body is extracted verbatim from any document', () => {
 test('the raw JSON scanner handles deep nesting without recursion, and duplicate keys in linear time', () => {
   const depth = 100_000;
   const deep = `{"callback":{"body":${'['.repeat(depth)}${']'.repeat(depth)}}}`;
-  assert.equal(rawJsonAt(deep, ['callback', 'body'])?.length, depth * 2);
+  assert.equal(extractRawJson(deep, ['callback', 'body'])?.length, depth * 2);
   assert.equal(findExcessiveNesting(deep, 256), deep.indexOf('[') + 254);
   const equal = `{"callback":{${'"body":1,'.repeat(30_000)}"body":2}}`;
   const before = process.cpuUsage();
-  assert.equal(rawJsonAt(equal, ['callback', 'body']), '2');
+  assert.equal(extractRawJson(equal, ['callback', 'body']), '2');
   const slashes = `{"callback":{"body":"${'\\\\'.repeat(100_000)}"}}`;
-  assert.equal(rawJsonAt(slashes, ['callback', 'body'])?.length, 200_002);
+  assert.equal(extractRawJson(slashes, ['callback', 'body'])?.length, 200_002);
   assert.ok(process.cpuUsage(before).user < 500_000);
 });
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runSummary } from '../../../src/http/responses/task-json.ts';
+import { summarizeRun } from '../../../src/http/responses/task-json.ts';
 
-test('the API shows a run that was claimed before its due time as attempting, not in the internal state held', () => {
+test('the API reports a run claimed in advance with the state "attempting", not with the internal state "held"', () => {
   const held = { executionId: '1', state: 'held', scheduledAtMs: 1_000, endedAtMs: null, attempts: [] };
-  assert.equal(runSummary(held).state, 'attempting');
-  assert.equal(runSummary({ ...held, state: 'waiting' }).state, 'waiting');
+  assert.equal(summarizeRun(held).state, 'attempting');
+  assert.equal(summarizeRun({ ...held, state: 'waiting' }).state, 'waiting');
 });

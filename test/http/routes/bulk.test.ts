@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
-  ACTION_BATCH_TASKS,
-  BULK_BATCH_TASKS,
+  BULK_ACTION_BATCH_SIZE,
   BULK_BODY_BYTES_MAX,
   BULK_TASKS_MAX,
+  BULK_WRITE_BATCH_SIZE,
   CALLBACK_BODY_BYTES_MAX,
   IDEMPOTENCY_KEY_CHARS_MAX,
   PAGE_CHARS_MAX,
@@ -60,7 +60,7 @@ describe('POST /v1/tasks/bulk', () => {
       await new Promise<void>((resume) => batches.push(resume));
       return submitMany.apply(server.node, args);
     };
-    const others = Array.from({ length: BULK_BATCH_TASKS - 1 }, () => task());
+    const others = Array.from({ length: BULK_WRITE_BATCH_SIZE - 1 }, () => task());
     const pending = write(server, { tasks: [task({ key: 'a', name: 'x' }), ...others, task({ key: 'a', name: 'y' })] });
     while (batches.length === 0) await new Promise((resolve) => setImmediate(resolve));
     for (let turns = 0; turns < 10; turns += 1) await new Promise((resolve) => setImmediate(resolve));
@@ -109,7 +109,7 @@ describe('POST /v1/tasks/bulk', () => {
     assert.equal(server.node.tasks.size, 2);
   });
 
-  test('with idempotency_keys, a bulk write returns full tasks, and a single create with one of the keys replays its result', async () => {
+  test('a bulk write with idempotency_keys returns full tasks, and a later single create with one of those keys returns the same task', async () => {
     const server = createTestServer();
     const texts = [task({ name: 'a' }), task({ schedule: 'never' }), task({ name: 'c' })];
     const bulkBody = { tasks: texts, idempotency_keys: ['1', '2', '3'] };
@@ -239,7 +239,7 @@ describe('bulk actions on tasks that match a filter', () => {
 
   test('a bulk action reports its progress and a cursor when the node becomes unavailable midway', async () => {
     const server = createTestServer();
-    await write(server, { tasks: Array.from({ length: ACTION_BATCH_TASKS + 10 }, () => task()) });
+    await write(server, { tasks: Array.from({ length: BULK_ACTION_BATCH_SIZE + 10 }, () => task()) });
     const { listTasks } = server.node;
     let lists = 0;
     Object.assign(server.node, {
@@ -248,7 +248,7 @@ describe('bulk actions on tasks that match a filter', () => {
     });
     const filter = { all: true };
     const first = await runAction(server, 'pause', { filter });
-    assert.deepEqual([first.matched, first.done], [ACTION_BATCH_TASKS, ACTION_BATCH_TASKS]);
+    assert.deepEqual([first.matched, first.done], [BULK_ACTION_BATCH_SIZE, BULK_ACTION_BATCH_SIZE]);
     const rest = await runAction(server, 'pause', { filter, cursor: first.next_cursor });
     assert.deepEqual(rest, { matched: 10, done: 10, failed: [], next_cursor: null });
   });

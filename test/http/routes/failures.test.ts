@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ACTION_BATCH_TASKS } from '../../../src/http/limits.ts';
+import { BULK_ACTION_BATCH_SIZE } from '../../../src/http/limits.ts';
 import { createTestServer, jsonBodyOf, type TestServer } from '../test-server.ts';
 
 const RESPONSE = { kind: 'response', retryAfterMs: null, excerpt: null, startedAtMs: 1, endedAtMs: 2 } as const;
@@ -43,7 +43,7 @@ test('dead letters can be retried by target or individually, and a repeated bulk
 
 test('a bulk retry reports its progress and a cursor when the node becomes unavailable midway', async () => {
   const server = createTestServer();
-  for (let task = 0; task <= ACTION_BATCH_TASKS; task += 1)
+  for (let task = 0; task <= BULK_ACTION_BATCH_SIZE; task += 1)
     await createFailedTask(server, 'a', 'http://127.0.0.1:9000/x');
   const { listDeadLetters } = server.node;
   let lists = 0;
@@ -53,6 +53,6 @@ test('a bulk retry reports its progress and a cursor when the node becomes unava
   });
   const retry = async (json: object) => jsonBodyOf(await server.inject('POST', '/v1/dead-letters/retry', { json }));
   const first = await retry({ filter: { all: true } });
-  assert.equal(first.done, ACTION_BATCH_TASKS);
+  assert.equal(first.done, BULK_ACTION_BATCH_SIZE);
   assert.notEqual(first.next_cursor, null);
 });

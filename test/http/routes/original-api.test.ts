@@ -61,7 +61,7 @@ test('createTask derives the schedule kind from the format field and ignores the
   assert.deepEqual(kinds, ['once', 'cron', 'once', 'cron']);
 });
 
-test('the original API ignores letter case, unknown fields and trailing text', async () => {
+test('the legacy API ignores the letter case of field names, unknown fields, and text after the JSON body', async () => {
   const { inject, node } = createTestServer();
   for (const text of [
     `{"Type":1,"FORMAT":"*/5 * * * *","callBack":{"URL":"https://example.com/hook","Body":${BODY},"method":"GET"},"name":"a"}`,
@@ -236,7 +236,7 @@ test('deleteTask finds a migrated task by its old ID, and reports a failed looku
   );
 });
 
-test('an unknown route or method of the original API gets an error envelope', async () => {
+test('an unknown route or method under the legacy API gets an error response in the legacy format', async () => {
   const { inject } = createTestServer();
   assertEnvelope(await inject('POST', '/xcron/nothing', { json: {} }), 1034);
   const response = await inject('GET', '/xcron/createTask');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LARGEST_QUEUES_MAX } from '../../../src/observability/queue-metrics.ts';
+import { METRICS_LARGEST_QUEUES_MAX } from '../../../src/observability/queue-metrics.ts';
 import { createQueueStats } from '../../support/queue-stats-fixture.ts';
 import { createTestServer, type TestServer } from '../test-server.ts';
 
@@ -38,6 +38,6 @@ test('a scrape exports the largest queues and the oldest queue for each wait rea
     createQueueStats({ target: 'https://starved', blockedBy: 'node_concurrency', oldestDueAtMs: 10 }),
   );
   const targets = (await scrape(server, 'xcron_queue_depth')).map((line) => line.split('"')[1]);
-  const largest = Array.from({ length: LARGEST_QUEUES_MAX }, (_, at) => `https://t${1_000 - at}`);
+  const largest = Array.from({ length: METRICS_LARGEST_QUEUES_MAX }, (_, at) => `https://t${1_000 - at}`);
   assert.deepEqual(targets, [...largest, 'https://oldest', 'https://starved']);
 });

@@ -128,7 +128,7 @@ test('with 20,000 queues, /v1/targets is truncated, but has correct totals and s
   assert.ok(estimateJsonBytes(await server.node.targets()) < TARGET_LIST_BYTES_MAX * 1.01);
 });
 
-test('a down target that is cut from the truncated /v1/targets list is not listed as up instead', async () => {
+test('a truncated /v1/targets response does not report an omitted down target as up, even if that target has a queue', async () => {
   const server = createTestServer();
   for (let at = 1; at <= TARGET_LIST_MAX + 1; at += 1) openBreaker(server, `https://t${at}.example/in`, at);
   server.node.queues.push(createQueueStats({ target: 'https://t1.example/in', kind: 'circuit_breaker' }));
@@ -171,7 +171,7 @@ test('/v1/targets/retry matches a target by its pattern, URL, origin or host nam
   assert.deepEqual(await retriedTargets('http://app.example/c'), []);
 });
 
-test('retrying a URL immediately probes its unreachable origin, and no other origin', async () => {
+test('/v1/targets/retry with a URL immediately probes that URL’s unreachable origin, and no other origin', async () => {
   const server = createTestServer();
   const { inject, node, clock } = server;
   const { targetHealth } = node;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requiredRole } from '../../../src/http/auth/authorize.ts';
+import { getRequiredRole } from '../../../src/http/auth/authorize.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { UNAVAILABLE_TOKEN_VERIFIER } from '../../../src/service/token-authenticator.ts';
 import { hasRole, ROLES, type Role } from '../../../src/tasks/grant.ts';
@@ -38,7 +38,7 @@ test('each role can use exactly the routes that it is permitted to use', async (
       const response = await server.inject(method, url, { headers, ...json });
       const isForbidden =
         response.status === 403 && response.text.includes(path.startsWith('/xcron') ? '1036' : 'forbidden');
-      assert.equal(isForbidden, !hasRole(role, requiredRole(route)), `${role} ${method} ${path}: ${response.text}`);
+      assert.equal(isForbidden, !hasRole(role, getRequiredRole(route)), `${role} ${method} ${path}: ${response.text}`);
     }
   }
 });
@@ -46,7 +46,7 @@ test('each role can use exactly the routes that it is permitted to use', async (
 test('token routes require the admin role, cluster changes the operator role, and running a task the editor role', () => {
   const needed = (role: Role) =>
     createServerWithToken()
-      .http.routes.filter((route) => route.isPublic !== true && requiredRole(route) === role)
+      .http.routes.filter((route) => route.isPublic !== true && getRequiredRole(route) === role)
       .map(({ id }) => id);
   assert.deepEqual(needed('admin'), ['createToken', 'listTokens', 'revokeToken']);
   assert.ok(needed('operator').every((id) => id.endsWith('Cluster') || id === 'setTarget'));
@@ -54,7 +54,7 @@ test('token routes require the admin role, cluster changes the operator role, an
   assert.ok(needed('viewer').includes('listTargets'));
 });
 
-test('a token’s value is never exposed after creation, its name appears in events, and revocation works', async () => {
+test('an API token’s value is returned only at creation, events show the token’s name, and a revoked token is rejected', async () => {
   const server = createServerWithToken();
   const { inject, log } = server;
   const headers = await createToken(server, { name: 'ci', role: 'editor' });

@@ -8,7 +8,7 @@ import type { SchedulerNode } from '../../../src/node/api.ts';
 import type { EventStartPosition } from '../../../src/observability/events/event-feed.ts';
 import type { FeedEvent } from '../../../src/observability/events/feed-event.ts';
 import type { EventGap, EventSubscription } from '../../../src/observability/events/subscription.ts';
-import { FEED_RECENT_EVENTS_MAX, SUBSCRIBERS_MAX } from '../../../src/observability/limits.ts';
+import { FEED_CACHE_EVENTS_MAX, SUBSCRIBERS_MAX } from '../../../src/observability/limits.ts';
 import type { NodeId } from '../../../src/raft/types.ts';
 import { createScopedNode } from '../../../src/service/scoped-node.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
@@ -88,7 +88,7 @@ function duplicateLastEntry(): void {
   opened.close();
 }
 
-test('the event feed omits conditional writes that were rejected when applied, before and after a restart', async () => {
+test('the event feed emits no events for writes whose preconditions failed when applied, before and after a restart', async () => {
   const now = subscribe('now');
   const taskId = await createIdleTask();
   await waitForEvents(now, 1);
@@ -128,7 +128,7 @@ test('the TaskCreated event includes the namespace if the task has one', async (
 
 test('a paused event subscriber resumes in the middle of a log entry without missing events', async () => {
   const slow = subscribe('now', ({ kind }) => kind === 'TaskCreated', 100);
-  const count = FEED_RECENT_EVENTS_MAX + 1_000;
+  const count = FEED_CACHE_EVENTS_MAX + 1_000;
   const taskIds = await Promise.all(Array.from({ length: count }, () => createIdleTask()));
   await waitForEvents(slow, 100);
   const seen = slow.events.length;
@@ -146,7 +146,7 @@ test('a paused event subscriber resumes in the middle of a log entry without mis
   rest.subscription.close('done');
 });
 
-test('the position of a subscription advances even if it filters out every event', async () => {
+test('an event subscription’s cursor advances even if its filter excludes every event', async () => {
   const none = subscribe('now', () => false);
   const { id } = none.subscription;
   await createIdleTask();

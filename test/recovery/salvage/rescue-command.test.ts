@@ -10,7 +10,7 @@ import { restoreStore } from '../../../src/store/repair/store-restore.ts';
 import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { Task } from '../../../src/tasks/task.ts';
-import { rowOfTaskKey } from '../../../src/tasks/task-key.ts';
+import { encodeTaskKeyRowKey } from '../../../src/tasks/task-key.ts';
 import { logEntry } from '../../contract/log-store.ts';
 import { replayEntries } from '../../contract/projection.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../../store/log-directory.ts';
@@ -82,7 +82,7 @@ describe('xcron store rescue', () => {
     const holders = new Map(saved.flatMap(({ keys }) => keys.map(({ key, taskId }) => [key, taskId] as const)));
     const tasks = saved.flatMap((batch) => batch.tasks);
     for (const { taskId, definition } of tasks)
-      assert.equal(holders.get(rowOfTaskKey(definition.key ?? '')), taskId, definition.key);
+      assert.equal(holders.get(encodeTaskKeyRowKey(definition.key ?? '')), taskId, definition.key);
     return new Map(tasks.map((task) => [task.taskId, task] as const));
   }
 
@@ -167,7 +167,7 @@ describe('xcron store rescue', () => {
     writeFileSync(file, bytes.fill(0, page, page + 4096));
   }
 
-  test('with both state files empty, rescue reports all entries before the log as lost', async () => {
+  test('if state.db and the snapshot are both empty, store rescue reports all entries before the start of the log as lost', async () => {
     await makeStore(true);
     for (const file of [paths.state, paths.snapshot]) writeFileSync(file, '');
     const { tasks, lostEntries, hasSettings } = await rescue();
@@ -203,7 +203,7 @@ describe('xcron store rescue', () => {
     return assert.fail('behind each page, the first entry creates no task');
   }
 
-  test('rescue pauses a task and marks it as doubtful if the entry that created it follows a lost page and cannot be verified', async () => {
+  test('store rescue pauses and flags a task whose creating log entry cannot be verified because an earlier page is lost', async () => {
     const { bytes, at } = await findEntryAfterLostPage();
     bytes.write(':9001', bytes.indexOf(':9000', at));
     writeFileSync(paths.log, bytes);

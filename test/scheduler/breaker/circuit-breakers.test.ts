@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TargetHealth } from '../../../src/scheduler/breaker/target-health.ts';
+import { TargetHealthTracker } from '../../../src/scheduler/breaker/target-health.ts';
 import { BREAKERS_MAX, IDLE_TARGET_TTL_MS, PROBE_INTERVAL_MAX_MS } from '../../../src/scheduler/limits.ts';
 import type { TaskDraft } from '../../../src/tasks/command.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
-import { DEFAULT_RETRY } from '../../../src/tasks/limits.ts';
+import { DEFAULT_RETRY_POLICY } from '../../../src/tasks/limits.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import {
@@ -176,7 +176,7 @@ test('an outage of two paths does not delay a rarely called third path of the or
     if (isHealthy(request)) assert.ok(request.atMs - (request.scheduledAtMs - START_MS) < 100, `at ${request.atMs}`);
 });
 
-test('when one route recovers, the waiting retries of another failed route of the same origin are sent early', () => {
+test('when one of two failed routes of an origin recovers, the other route’s waiting retries are sent before their backoff ends', () => {
   const isHealthy = ({ url }: SimulatedRequest): boolean => /[cde]$/.test(url);
   const world = new SchedulerSimulator({
     respond: (request) => (isHealthy(request) ? 200 : downFor(HOUR_MS)(request)),
@@ -245,11 +245,11 @@ for (const failure of FAILURES)
   for (const [attempts, survives] of [
     [1, false],
     [3, true],
-    [DEFAULT_RETRY.attempts, true],
+    [DEFAULT_RETRY_POLICY.attempts, true],
   ] as const)
     test(`a task with ${attempts} ${attempts === 1 ? 'attempt fails' : 'attempts waits'} while its target is down (${failure})`, () => {
       const world = new SchedulerSimulator({ respond: downFor(5 * MINUTE_MS, failure) });
-      const taskIds = createOneShots(world, 5 * MINUTE_MS, () => ({ retry: { ...DEFAULT_RETRY, attempts } }));
+      const taskIds = createOneShots(world, 5 * MINUTE_MS, () => ({ retry: { ...DEFAULT_RETRY_POLICY, attempts } }));
       // Without a success that wakes it, the last attempt after gateway errors waits for its ten minutes to end.
       world.advance(FROM_MS + (failure === 502 ? 16 : 7) * MINUTE_MS);
       const done = new Set(succeeded(world).map(({ taskId }) => taskId));
@@ -292,7 +292,7 @@ for (const failure of FAILURES)
       assert.ok(world.sent.length < COUNT + extraMax, `${world.sent.length} requests`);
     });
 
-test('a health check that replaces a failing one keeps the runs waiting until it passes', () => {
+test('when a failing health check is replaced, runs keep waiting until the new health check passes', () => {
   const world = new SchedulerSimulator({ respond: downFor(2 * MINUTE_MS) });
   world.setHealthCheck('http://app.test', 'http://app.test/health');
   const dueAt = new Date(START_MS + FROM_MS + 30 * SECOND_MS).toISOString();
@@ -314,7 +314,7 @@ test('a large backlog behind a circuit breaker is counted, and sent after the re
 });
 
 for (const failure of FAILURES)
-  test(`a named limit is enforced during a recovery, and most of its capacity is used (${failure})`, () => {
+  test(`when a target recovers, its backlog drains within a named limit and uses most of that limit’s capacity (${failure})`, () => {
     const changes = () => ({ limit: 'app' });
     const world = new SchedulerSimulator({ respond: downFor(8 * MINUTE_MS, failure) });
     world.setLimit('app', LIMIT);
@@ -348,7 +348,7 @@ test('below the feature level for circuit breakers, runs use ordinary retries an
   for (const { event } of failed) assert.ok(!('isAway' in event) && !('isFree' in event), JSON.stringify(event));
 });
 
-test('runs for a healthy target skip health tracking and the retry queues', () => {
+test('successful runs for a healthy target cause no calls to the circuit breaker or the retry queues', () => {
   const world = new SchedulerSimulator({ respond: () => 200 });
   const { health, scheduler } = world.nodes[0] as (typeof world.nodes)[number];
   let calls = 0;
@@ -396,7 +396,7 @@ test('the circuit breaker of a target without waiting runs is evicted after an i
   assert.equal(world.leaderNode?.health.isIdle, true);
 });
 
-test('runs missed during long downtime do not expire while their target is still starting', () => {
+test('after a long xcron downtime, missed runs do not expire while their target is still starting up', () => {
   const world = new SchedulerSimulator({ respond: ({ atMs }) => (atMs < 20 * SECOND_MS ? 'refused' : 200) });
   const schedules = [new Date(START_MS + SECOND_MS).toISOString(), '0 * * * *', '0 2 * * *'];
   const taskIds = Array.from({ length: COUNT }, (_, at) =>
@@ -429,7 +429,7 @@ test('runs that always time out fail eventually after an outage, without delayin
     assert.equal(world.state.execution(taskId, 1)?.state, 'failed');
     const own = world.sent.filter((request) => request.taskId === taskId);
     assert.ok(own.length < 30);
-    assert.ok(own.filter(({ response }) => response === 504).length <= DEFAULT_RETRY.attempts);
+    assert.ok(own.filter(({ response }) => response === 504).length <= DEFAULT_RETRY_POLICY.attempts);
   }
   const inTime = succeeded(world).filter(
     ({ taskId, atMs, scheduledAtMs }) => taskId === regular && atMs - (scheduledAtMs - START_MS) < 10 * SECOND_MS,
@@ -441,7 +441,7 @@ test('runs that always time out fail eventually after an outage, without delayin
 });
 
 test('a node that starts during an outage restores the outage before it reads the waiting runs', () => {
-  const health = new TargetHealth();
+  const health = new TargetHealthTracker();
   const outages = [
     { target: 'http://app.test/x', sinceMs: 0, reason: '502' },
     { target: 'http://other.test', sinceMs: 0, reason: 'connect_refused' },
@@ -457,7 +457,7 @@ test('a node that starts during an outage restores the outage before it reads th
   assert.equal(health.breakerOf(taskCalling('http://other.test/x'))?.state, 'down');
 });
 
-test('a notification to another path of the origin does not end the outage of its routes', () => {
+test('a successful notification request to another path of an origin does not close the circuit breakers of its failing routes', () => {
   const world = new SchedulerSimulator({
     respond: (request) => (request.url.endsWith('/chat') ? 200 : downFor(8 * MINUTE_MS)(request)),
   });
@@ -550,7 +550,7 @@ test('a manual retry of an at_most_once run waits behind an open circuit breaker
 });
 
 for (const failure of FAILURES)
-  test(`a task gets all of its max_runs although its target was down for the last ones (${failure})`, () => {
+  test(`a task still completes max_runs successful runs if its target was down when the last runs were due (${failure})`, () => {
     for (const maxRuns of [13, 14, 15, 16]) {
       const world = new SchedulerSimulator({ respond: downFor(MINUTE_MS, failure) });
       const taskId = world.create({ schedule: '*/5 * * * * *', maxRuns, ...callbackTo('app.test/x') });
@@ -583,7 +583,7 @@ test('responses and job reports of an app that is shutting down do not close its
 });
 
 for (const failure of FAILURES)
-  test(`a waiting run of a paused recurring task is skipped if later runs became due, even the last ones (${failure})`, () => {
+  test(`a run waiting for a down target is skipped if its task was paused over later due times, up to ends_at (${failure})`, () => {
     const world = new SchedulerSimulator({ respond: downFor(HOUR_MS, failure) });
     const endsAtMs = START_MS + FROM_MS + 5 * MINUTE_MS;
     const taskId = world.create({ schedule: '* * * * *', endsAtMs, ...callbackTo('app.test/x') });
@@ -608,7 +608,7 @@ for (const [oldSchedule, newSchedule, misfire, expected] of [
   // The run of 00:04 waits until the next run of the new schedule is due.
   ['@every 2m', '@every 50s', 'latest', [5, 6, 7, 7, 8]],
 ] as const)
-  test(`a schedule change from ${oldSchedule} to ${newSchedule} during an outage sends the right runs (misfire ${misfire})`, () => {
+  test(`changing the schedule from ${oldSchedule} to ${newSchedule} in an outage sends the due times that misfire ${misfire} selects`, () => {
     // Behind an open circuit breaker, a due time waits without becoming a run.
     for (const delivery of ['at_least_once', 'at_most_once'] as const) {
       const world = new SchedulerSimulator({ respond: downFor(5 * MINUTE_MS, 'refused') });

@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConcurrencyLimiter } from '../../../src/scheduler/limits/concurrency-limiter.ts';
 import {
+  DEFAULT_LOOK_AHEAD_MS,
   DEFAULT_TARGET_CONCURRENCY,
-  LOOK_AHEAD_MS,
   RECENT_FAILURE_WINDOW_MS,
-  TARGET_QUEUE_MAX,
+  TARGET_QUEUED_CLAIMS_MAX,
   TASK_SLOTS_MIN,
 } from '../../../src/scheduler/limits.ts';
-import { SHARED_QUEUE_KEY, type SlotKey } from '../../../src/scheduler/queues/queue-key.ts';
+import { SHARED_QUEUE_KEY, type TargetQueueKey } from '../../../src/scheduler/queues/queue-key.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const id = (task: number) => String(task) as TaskId;
-const key = (target: string, more: Partial<SlotKey> = {}): SlotKey => ({
+const key = (target: string, more: Partial<TargetQueueKey> = {}): TargetQueueKey => ({
   ...SHARED_QUEUE_KEY,
   kind: 'first_attempt',
   target,
@@ -21,7 +21,7 @@ const key = (target: string, more: Partial<SlotKey> = {}): SlotKey => ({
 const [a, b] = [key('http://a'), key('http://b')];
 const n1 = { nodeId: 'n1', incarnation: 1 };
 /** The claim limit of a target: its concurrency plus the senders' local queue. */
-const CLAIMS_MAX = DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUE_MAX;
+const CLAIMS_MAX = DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX;
 
 function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
   const freed: string[] = [];
@@ -33,7 +33,7 @@ function setUp({ limits = {}, needsFreeSlot = false, ...capacity } = {}) {
   });
   limiter.setCapacity({ nodes: 1, members: 1, slots: 512, targets: undefined, ...capacity });
   let tasks = 1_000_000;
-  const acquire = (to: SlotKey, count: number, dueAtMs: number | null = null) => {
+  const acquire = (to: TargetQueueKey, count: number, dueAtMs: number | null = null) => {
     for (let left = count; left > 0; left -= 1) limiter.acquire(to, n1, id(++tasks), 1, dueAtMs ?? 0, dueAtMs !== null);
   };
   return { limiter, freed, acquire };
@@ -46,7 +46,7 @@ test('all namespaces share the concurrency of a target, and other targets are un
   assert.equal(limiter.free(b), CLAIMS_MAX);
 });
 
-test('a namespace gets 3/4 of all slots for backlogs, more for on-time runs, and never all of them', () => {
+test('one namespace may use at most 3/4 of all slots for backlog runs and more for on-time runs, but never all slots', () => {
   const { limiter, acquire } = setUp();
   const held = (['backlog', 'on_time', 'responsive'] as const).map((priority) => {
     while (limiter.admits('shop', priority)) acquire(key(`http://${limiter.openClaims}`, { namespace: 'shop' }), 1);
@@ -56,7 +56,7 @@ test('a namespace gets 3/4 of all slots for backlogs, more for on-time runs, and
   assert.equal(limiter.admits('mail', 'backlog'), true);
 });
 
-test('runs that are queued at the sending nodes hold no slots, and their total is capped at the number of slots', () => {
+test('runs queued at the sending nodes do not count as occupied slots, so they do not block runs for other targets', () => {
   const { limiter, acquire } = setUp();
   for (const host of [1, 2, 3]) acquire(key(`http://${host}`), CLAIMS_MAX);
   assert.equal(limiter.admits(null, 'backlog'), true);
@@ -81,7 +81,7 @@ test('a single task may use at most half of the target’s slots that other task
   assert.equal(limiter.freeForTask({ ...a, limit: 'mail' }, id(1)), Number.POSITIVE_INFINITY);
 });
 
-test('acquiring and releasing a run’s slot are idempotent, and the release wakes its slot pool once', () => {
+test('acquiring and releasing a run’s concurrency slot are idempotent, and a release notifies the waiting slot pool once', () => {
   const { limiter, freed } = setUp();
   for (const _ of [1, 2]) limiter.acquire(a, n1, id(1), 1);
   assert.equal(limiter.openClaims, 1);
@@ -100,7 +100,7 @@ test('two claims that race for the same run number each hold a slot, and the los
   assert.equal(limiter.openClaims, 0);
 });
 
-test('runs claimed in advance limit further advance claims, but take slots from due runs only once they are due', () => {
+test('runs claimed in advance count against the limit on advance claims, but occupy concurrency slots only once they are due', () => {
   const { limiter, acquire } = setUp();
   acquire(a, CLAIMS_MAX, 1_000);
   assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, CLAIMS_MAX]);
@@ -108,7 +108,7 @@ test('runs claimed in advance limit further advance claims, but take slots from 
   assert.deepEqual([limiter.freeForPreclaims(a), limiter.free(a)], [0, 0]);
 });
 
-test('a target may have one more run claimed in advance for each request that it has recently completed', () => {
+test('each request that a target recently completed temporarily raises its limit on advance claims by one', () => {
   const { limiter, acquire } = setUp();
   acquire(a, 1, 60_000);
   for (let task = 1; task <= 100; task += 1) {
@@ -119,10 +119,13 @@ test('a target may have one more run claimed in advance for each request that it
     limiter.advance(ms, ms);
     return limiter.freeForPreclaims(a);
   };
-  assert.deepEqual([freeAt(LOOK_AHEAD_MS), freeAt(2 * LOOK_AHEAD_MS)], [CLAIMS_MAX - 1 + 100, CLAIMS_MAX - 1]);
+  assert.deepEqual(
+    [freeAt(DEFAULT_LOOK_AHEAD_MS), freeAt(2 * DEFAULT_LOOK_AHEAD_MS)],
+    [CLAIMS_MAX - 1 + 100, CLAIMS_MAX - 1],
+  );
 });
 
-test('while a run is waiting for a free slot, no more runs of its pool are queued at the sending nodes', () => {
+test('while a run that requires a free slot is waiting, the limiter admits runs only up to the target’s concurrency', () => {
   assert.equal(setUp().limiter.free({ ...a, needsFreeSlot: true }), DEFAULT_TARGET_CONCURRENCY);
   assert.equal(setUp({ needsFreeSlot: true }).limiter.free(a), DEFAULT_TARGET_CONCURRENCY);
 });
@@ -188,7 +191,7 @@ test('timed retries and runs of failing tasks get every second token of a rate l
   assert.equal(limiter.blockerOf(failing), null);
 });
 
-test('a node gets at most its share of a target’s slots, and is skipped briefly after a request without a response', () => {
+test('a node gets at most its share of a target’s slots, and gets no runs for a short time after a request got no response', () => {
   const { limiter } = setUp({ nodes: 3, members: 30 });
   const direct = { ...a, needsFreeSlot: true };
   for (const [task, nodeId] of ['n1', 'n1', 'n2'].entries()) limiter.acquire(a, { ...n1, nodeId }, id(task + 1), 1);
@@ -200,7 +203,7 @@ test('a node gets at most its share of a target’s slots, and is skipped briefl
   assert.deepEqual([assignable(), assignable(a)], ['n2 n3', 'n1 n2 n3']);
 });
 
-test('a target’s configured concurrency applies, minus the slots reserved for unreachable nodes and for other queues', () => {
+test('a target’s free slots are its configured concurrency minus the shares reserved for unreachable nodes and other queues', () => {
   const targets = { 'http://a': { concurrency: 600 } };
   const free = (capacity: object, more = {}) => setUp(capacity).limiter.free({ ...a, needsFreeSlot: true, ...more });
   assert.equal(free({ targets }), 600);

@@ -37,7 +37,7 @@ test('the rate limiter never exceeds its rate in any second, and uses over 80 % 
   }
 });
 
-test('the rate limiter marks a node whose requests get no response as failing, until one does or another node sends', () => {
+test('the rate limiter marks a node as failing while its requests get no response, until one gets a response or another node sends', () => {
   const limiter = new RateLimiter(() => ({}));
   const isFailing = (nowMs: number): boolean => limiter.isFailing('a', 'n1', nowMs);
   limiter.onRequestEnded('a', 'n1', false, 0);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RateOwners } from '../../../src/scheduler/limits/rate-limiter.ts';
+import { RateLimitOwnerTracker } from '../../../src/scheduler/limits/rate-limiter.ts';
 import { RATE_OWNER_CHANGE_PAUSE_MAX_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
 import type { NamedLimit } from '../../../src/tasks/operation.ts';
 import { Scenario } from '../../tasks/scenario.ts';
@@ -21,7 +21,7 @@ function createOwners(isAlone = false) {
   let monotonicMs = 0;
   const clock = { monotonicMs: () => monotonicMs };
   const [one, two] = [n1, n2].map(
-    (self) => new RateOwners({ projection: { entities: state }, clock, self, isSingleNode: () => isAlone }),
+    (self) => new RateLimitOwnerTracker({ projection: { entities: state }, clock, self, isSingleNode: () => isAlone }),
   );
   assert.ok(one !== undefined && two !== undefined);
   const earliestSendAtMs = (pauseMs = PAUSE_MS) => [one, two].map((owners) => owners.earliestSendAtMs('mail', pauseMs));
@@ -38,7 +38,7 @@ function createOwners(isAlone = false) {
   return { claimAt, earliestSendAtMs, setLimit, one };
 }
 
-test('the node that most recently claimed a run owns its rate limit, and waits for the previous owner’s lease to expire', () => {
+test('the node that last claimed a run under a rate limit becomes its owner, and sends once the previous owner’s lease expires', () => {
   const { claimAt, one } = createOwners();
   assert.equal(one.ownerOf('mail'), undefined);
   assert.deepEqual(
@@ -58,7 +58,7 @@ test('a single node waits only one rate limit interval after startup before it s
   assert.deepEqual(createOwners(true).claimAt(0, n1), [PAUSE_MS, null]);
 });
 
-test('a new rate limit owner measures a long interval from the previous owner’s last claim, if that time is known', () => {
+test('a node that takes over a rate limit with a long interval counts that interval from the previous owner’s last claim', () => {
   const { claimAt, earliestSendAtMs } = createOwners();
   const hourMs = 3_600_000;
   claimAt(10_000, n1);

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseCallbackUrl } from '../../../src/delivery/http/callback-url.ts';
-import { PathSpeeds } from '../../../src/delivery/http/slots.ts';
-import { QueueRouter, targetOf } from '../../../src/scheduler/queues/queue-key.ts';
+import { PathLatencyTracker } from '../../../src/delivery/http/slots.ts';
+import { QueueRouter, resolveTaskTarget } from '../../../src/scheduler/queues/queue-key.ts';
 
-test('targetOf returns the same origin as the sender’s URL parser, for any URL notation', () => {
+test('resolveTaskTarget returns the same origin as the sender’s URL parser, for any URL notation', () => {
   const urls = [
     'http://a/b',
     'HTTP://A:80/b?c=//d',
@@ -24,12 +24,12 @@ test('targetOf returns the same origin as the sender’s URL parser, for any URL
   for (const url of [...urls, ...urls]) {
     const parsed = parseCallbackUrl(url);
     assert.ok(parsed.ok, url);
-    assert.equal(targetOf({ callback: { url } }), parsed.value.origin, url);
+    assert.equal(resolveTaskTarget({ callback: { url } }), parsed.value.origin, url);
   }
 });
 
-test('only a first attempt without overlap, delivery or completion policies is queued without a policy check (Q5)', () => {
-  const router = new QueueRouter(new PathSpeeds(), () => 0);
+test('a run is queued without a policy check only if it is a first attempt with no overlap, delivery or completion policy (Q5)', () => {
+  const router = new QueueRouter(new PathLatencyTracker(), () => 0);
   const simple = { callback: { url: 'http://a/' }, overlap: 'allow', delivery: 'at_least_once' } as const;
   const kindOf = (changes: object, run = 0) => router.initialKey({ ...simple, ...changes }, run).kind;
   assert.deepEqual(

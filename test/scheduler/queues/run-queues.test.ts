@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { type QueueKey, SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
 import { type QueuePolicy, RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
 import { createRandom } from '../../../src/sim/random.ts';
-import { compareDue, type DuePosition } from '../../../src/store/state/projection.ts';
+import { compareDuePositions, type DuePosition } from '../../../src/store/state/projection.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({
@@ -58,7 +58,7 @@ test('after any puts, moves and removals, a queue behaves like a sorted list (Q2
       model.delete(id);
     }
   }
-  const sorted = [...model.values()].sort(compareDue);
+  const sorted = [...model.values()].sort(compareDuePositions);
   assert.equal([...queues.list(49)][0]?.depth, sorted.filter(({ dueAtMs }) => dueAtMs <= 49).length);
   queues.advance(100);
   assert.deepEqual(
@@ -87,7 +87,7 @@ for (const [blocker, keyOf] of [
   ['target_concurrency', (namespace: string) => key('http://a', { namespace })],
   ['rate_limit', (namespace: string, task: number) => key(`http://${task}`, { namespace, limit: 'mail' })],
 ] as const)
-  test(`namespaces take turns getting each freed slot when they are blocked by ${blocker} (Q4)`, () => {
+  test(`freed slots are assigned round robin among namespaces that are blocked by ${blocker} (Q4)`, () => {
     let free = 0;
     const queues = createQueues({ blockerOf: () => (free > 0 ? null : blocker) });
     for (let task = 100; task < 150; task += 1) queues.put(keyOf('large', task), due(task));
@@ -108,7 +108,7 @@ for (const [blocker, keyOf] of [
     );
   });
 
-test('a run stays queued until its rows are loaded, and is loaded alone after a second cache miss (Q3)', () => {
+test('a run stays queued until its task is loaded into memory, and is loaded individually after a second cache miss (Q3)', () => {
   const loads: { positions: readonly DuePosition[]; done: () => void }[] = [];
   let isLoaded = false;
   const queues = createQueues({ isLoaded: () => isLoaded, load: (positions, done) => loads.push({ positions, done }) });

@@ -65,7 +65,7 @@ describe('the linearizability checker on handwritten histories', () => {
     assert.equal(kindOf(...seenLate), 'contradiction');
   });
 
-  test('a call with an unknown outcome cannot explain a read that returned before its invocation', () => {
+  test('the linearizability checker rejects a read that saw a call with an unknown outcome before that call was invoked', () => {
     assert.equal(kindOf(ok('read', 0, 1, 'live'), unknownCall('create', 2)), 'contradiction');
   });
 
@@ -113,7 +113,7 @@ describe('the counterexample of the linearizability checker', () => {
     assert.equal(part[1], wrong);
   });
 
-  test('the counterexample keeps possible writes and marks in-flight calls as unknown', () => {
+  test('a linearizability counterexample keeps writes that may have taken effect, and marks in-flight calls as unknown', () => {
     const part = counterexampleOf(
       unknownCall('create', 0),
       ok('read', 1, 2, 'live'),

@@ -55,7 +55,7 @@ describe('the sequential model of a task’s lifecycle', () => {
     assert.equal(verdict(...maybe, before, after(6), staleRead), 'contradiction');
   });
 
-  test('a rejection that reflects a stale task state is not linearizable', () => {
+  test('the linearizability check fails for a request that was rejected based on a stale task state', () => {
     const resumed = [
       created,
       ok({ kind: 'pause' }, 3, 4, task('paused', 2, '0')),
@@ -71,7 +71,7 @@ describe('the sequential model of a task’s lifecycle', () => {
     assert.equal(verdict(created, first, ok(update('2'), 4, 5, task('active', 2, '2'))), 'contradiction');
   });
 
-  test('the model lets a task complete from the active or paused state, but not from cancelled or at another version', () => {
+  test('the task model allows an active or paused task to complete at its current version, but not a cancelled task', () => {
     const paused = [created, ok({ kind: 'pause' }, 3, 4, task('paused', 2, '0'))];
     assert.equal(verdict(...paused, ok({ kind: 'read' }, 5, 6, task('completed', 2, '0'))), 'linearizable');
     assert.equal(verdict(...paused, ok({ kind: 'read' }, 5, 6, task('completed', 1, '0'))), 'contradiction');
@@ -79,7 +79,7 @@ describe('the sequential model of a task’s lifecycle', () => {
     assert.equal(verdict(...cancelled, ok({ kind: 'read' }, 7, 8, task('completed', 3, '0'))), 'contradiction');
   });
 
-  test('a task that completed while paused can be run again, and a paused one cannot', () => {
+  test('the task model accepts a manual run of a task that completed while paused, but not of a task that is still paused', () => {
     const paused = [created, unknown({ kind: 'pause' }, 3), ok({ kind: 'read' }, 4, 5, task('paused', 2, '0'))];
     const completed = [...paused, ok({ kind: 'complete' }, 6, 7, task('completed', 2, '0'))];
     const run = ok({ kind: 'run' }, 8, 9, task('active', 2, '0'));

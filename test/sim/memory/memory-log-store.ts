@@ -1,12 +1,12 @@
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../../src/raft/types.ts';
 import { formatChecksum, parseChecksum } from '../../../src/store/checksummed-json.ts';
 import type { GuardRecord } from '../../../src/store/log/guard-file.ts';
-import { isLaterHardState, type StateEnd } from '../../../src/store/log/log-recovery.ts';
+import { type AppliedPosition, isLaterHardState } from '../../../src/store/log/log-recovery.ts';
 import {
-  baseAfterSnapshot,
+  computeEntryChecksum,
   EMPTY_LOG_BASE,
-  entryChecksum,
   INITIAL_HARD_STATE,
+  snapshotToLogBase,
 } from '../../../src/store/log/log-rows.ts';
 import {
   assertResettable,
@@ -15,7 +15,7 @@ import {
   type LogBase,
   type LogStore,
   type LogWrite,
-  logContainsStateEnd,
+  logContainsAppliedPosition,
   StorageFailed,
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
@@ -127,13 +127,13 @@ function isBehindGuard(state: DiskState): boolean {
 }
 
 /** Recovers the log by the same rules as `log-recovery.ts`. */
-function recover(disk: DiskState, { appliedIndex, lastIncluded }: StateEnd): void {
+function recover(disk: DiskState, { appliedIndex, lastIncluded }: AppliedPosition): void {
   const corruptAt = disk.entries.findIndex((_, at) => !isIntact(disk, at));
   const intactCount = corruptAt < 0 ? disk.entries.length : corruptAt;
   const lastIntactIndex = disk.base.index + intactCount;
   const termAt = (index: LogIndex): Term | undefined =>
     index === disk.base.index ? disk.base.term : disk.entries[index - disk.base.index - 1]?.entry.term;
-  const isStateAhead = !logContainsStateEnd(
+  const isStateAhead = !logContainsAppliedPosition(
     { baseIndex: disk.base.index, lastIndex: lastIntactIndex, termAt },
     appliedIndex,
     lastIncluded,
@@ -211,7 +211,7 @@ class MemoryLog implements LogStore {
       if (first !== undefined) disk.entries.splice(first.index - disk.base.index - 1);
       let checksum = lastOf(disk).checksum;
       for (const entry of write.entries) {
-        checksum = entryChecksum(checksum, entry);
+        checksum = computeEntryChecksum(checksum, entry);
         disk.entries.push({ entry, checksum });
       }
       if (write.hardState !== undefined) disk.hardState = write.hardState;
@@ -326,7 +326,9 @@ function lastOf({ base, entries }: DiskState): LogEnd {
 function isIntact({ base, entries }: DiskState, at: number): boolean {
   const stored = entries[at];
   const previous = at === 0 ? checksumOf(base) : entries[at - 1]?.checksum;
-  return stored !== undefined && previous !== undefined && entryChecksum(previous, stored.entry) === stored.checksum;
+  return (
+    stored !== undefined && previous !== undefined && computeEntryChecksum(previous, stored.entry) === stored.checksum
+  );
 }
 
 function readVerified(disk: DiskState, index: LogIndex): Entry {
@@ -343,7 +345,7 @@ const guardOf = (state: DiskState): GuardRecord => {
 };
 
 function baseOf(end: LastIncluded): LogBase {
-  const { endBytes: _, ...base } = baseAfterSnapshot(end);
+  const { endBytes: _, ...base } = snapshotToLogBase(end);
   return base;
 }
 

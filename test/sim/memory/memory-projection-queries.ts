@@ -1,9 +1,9 @@
 import {
   compareByCodePoint,
   compareDeadLetters,
-  compareDue,
-  compareFailing,
-  compareMissed,
+  compareDuePositions,
+  compareFailingTasks,
+  compareMissedRuns,
   compareRuns,
   compareTaskIds,
   type DeadLetter,
@@ -13,16 +13,16 @@ import {
 import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
 import {
   createTaskPredicate,
-  failureOf,
+  getTaskComparator,
   selectPrunableRuns,
-  taskComparator,
+  toRunFailure,
 } from '../../../src/store/state/projection-reads.ts';
 import {
   countsAsHistory,
-  executionDueAtOf,
   failingSinceMs,
-  missedDueTimesOf,
-  openAttemptOf,
+  findOpenAttempt,
+  getExecutionDueAtMs,
+  listMissedDueTimes,
 } from '../../../src/store/state/row-columns.ts';
 import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
@@ -61,7 +61,7 @@ interface MemoryState {
  */
 export function createMemoryQueries({ tasks, executions, keys }: MemoryState): MemoryQueries {
   const openClaims = () =>
-    [...executions.values()].filter((execution) => openAttemptOf(execution) !== undefined).sort(compareRuns);
+    [...executions.values()].filter((execution) => findOpenAttempt(execution) !== undefined).sort(compareRuns);
   /** Groups all runs by task in one scan, so that per-task queries do not rescan them. */
   const byTask = () => {
     const found = Map.groupBy(executions.values(), ({ taskId }) => taskId);
@@ -85,8 +85,8 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
     listTasks: (filter, after, limit) =>
       [...tasks.values()]
         .filter(createTaskPredicate(filter))
-        .filter(({ taskId }) => after === null || taskComparator(filter)(taskId, after) > 0)
-        .sort((a, b) => taskComparator(filter)(a.taskId, b.taskId))
+        .filter(({ taskId }) => after === null || getTaskComparator(filter)(taskId, after) > 0)
+        .sort((a, b) => getTaskComparator(filter)(a.taskId, b.taskId))
         .slice(0, limit),
     listExecutions: (taskId, beforeRun, limit) =>
       [...executions.values()]
@@ -107,12 +107,14 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       }));
       for (const execution of executions.values()) {
         const { taskId, run } = execution;
-        const dueAtMs = executionDueAtOf(execution);
+        const dueAtMs = getExecutionDueAtMs(execution);
         if (dueAtMs !== null && tasks.get(taskId)?.state === 'scheduled') due.push({ dueAtMs, taskId, run });
       }
       return due
-        .filter((position) => position.dueAtMs <= untilMs && (after === null || compareDue(position, after) > 0))
-        .sort(compareDue)
+        .filter(
+          (position) => position.dueAtMs <= untilMs && (after === null || compareDuePositions(position, after) > 0),
+        )
+        .sort(compareDuePositions)
         .slice(0, limit);
     },
     openClaims: (after, limit) =>
@@ -141,7 +143,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .slice(0, limit),
     newestFailures: (below, limit) =>
       [...executions.values()]
-        .map(failureOf)
+        .map(toRunFailure)
         .filter((failure) => failure !== undefined)
         .filter((failure) => below === null || compareDeadLetters(failure, below) < 0)
         .sort((a, b) => compareDeadLetters(b, a))
@@ -159,14 +161,15 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
             .filter((ms) => ms !== null);
           return sinceMs.length === 0 ? [] : [{ taskId, sinceMs: Math.min(...sinceMs) }];
         })
-        .filter((task) => below === null || compareFailing(task, below) < 0)
-        .sort((a, b) => compareFailing(b, a))
+        .filter((task) => below === null || compareFailingTasks(task, below) < 0)
+        .sort((a, b) => compareFailingTasks(b, a))
         .slice(0, limit);
     },
     dueSchedules: (after, untilMs) => ({
       rows: dueTasks(untilMs)
         .filter(
-          ({ taskId, nextAtMs }) => after === null || compareDue({ taskId, dueAtMs: nextAtMs, run: 0 }, after) > 0,
+          ({ taskId, nextAtMs }) =>
+            after === null || compareDuePositions({ taskId, dueAtMs: nextAtMs, run: 0 }, after) > 0,
         )
         .map(({ definition, nextAtMs }) => ({ schedule: definition.schedule, dueAtMs: nextAtMs, tasks: 1 })),
       through: null,
@@ -179,9 +182,9 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
     }),
     newestMissed: (below, limit) =>
       [...tasks.values()]
-        .flatMap(missedDueTimesOf)
-        .filter((missed) => below === null || compareMissed(missed, below) < 0)
-        .sort((a, b) => compareMissed(b, a))
+        .flatMap(listMissedDueTimes)
+        .filter((missed) => below === null || compareMissedRuns(missed, below) < 0)
+        .sort((a, b) => compareMissedRuns(b, a))
         .slice(0, limit),
     deadLettersBefore: (endedBeforeMs, limit) =>
       refs(

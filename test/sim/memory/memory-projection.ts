@@ -3,12 +3,12 @@ import type { LogIndex } from '../../../src/raft/types.ts';
 import {
   type LastIncluded,
   type LastIncludedSource,
-  lastIncludedAt,
+  readLastIncludedAt,
   StorageFailed,
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
 import { createRejectedDecisions } from '../../../src/store/log/rejected-decisions.ts';
-import { formatHash, rowHash, sumHashes } from '../../../src/store/state/entity-hash.ts';
+import { formatHash, hashRow, sumHashes } from '../../../src/store/state/entity-hash.ts';
 import {
   EMPTY_COUNTS,
   INITIAL_STATE_META,
@@ -18,13 +18,13 @@ import {
 } from '../../../src/store/state/projection.ts';
 import {
   encodeExecution,
-  encodeKey,
+  encodeIdempotencyRecord,
   encodeMeta,
   encodeTaskDefinition,
   encodeTaskStatus,
-  runKey,
+  formatRunKey,
 } from '../../../src/store/state/rows.ts';
-import type { Entities, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
+import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
 import type { EntityRef } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskState } from '../../../src/tasks/task.ts';
@@ -53,7 +53,7 @@ export interface MemoryStateDisk {
 export const createMemoryStateDisk = (): MemoryStateDisk => ({
   index: 0,
   meta: INITIAL_STATE_META,
-  hash: rowHash('meta', '', encodeMeta(INITIAL_STATE_META)),
+  hash: hashRow('meta', '', encodeMeta(INITIAL_STATE_META)),
   counts: EMPTY_COUNTS,
   lastIncluded: null,
   refused: null,
@@ -92,14 +92,14 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   const executions = createEntityTable(disk.executions, evictsOnFlush, executionHash);
   const keys = createEntityTable(disk.keys, evictsOnFlush, keyHash);
 
-  const entities: Entities = {
+  const entities: EntityStore = {
     task: (taskId) => tasks.get(taskId),
     addTask: (task) => change(() => tasks.put(task.taskId, task)),
     putTask: (task) => change(() => tasks.put(task.taskId, task)),
     removeTask: (taskId) => change(() => tasks.put(taskId, undefined)),
-    execution: (taskId, run) => executions.get(runKey(taskId, run)),
-    putExecution: (execution) => change(() => executions.put(runKey(execution.taskId, execution.run), execution)),
-    removeExecution: (taskId, run) => change(() => executions.put(runKey(taskId, run), undefined)),
+    execution: (taskId, run) => executions.get(formatRunKey(taskId, run)),
+    putExecution: (execution) => change(() => executions.put(formatRunKey(execution.taskId, execution.run), execution)),
+    removeExecution: (taskId, run) => change(() => executions.put(formatRunKey(taskId, run), undefined)),
     key: (key) => keys.get(key),
     putKey: (record) => change(() => keys.put(record.key, record)),
     removeKey: (key) => change(() => keys.put(key, undefined)),
@@ -117,19 +117,20 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   function isMissing(ref: EntityRef): boolean {
     if (ref.kind === 'task') return !tasks.has(ref.taskId);
     if (ref.kind === 'key') return !keys.has(ref.key);
-    if (ref.kind === 'execution') return !executions.has(runKey(ref.taskId, ref.run));
+    if (ref.kind === 'execution') return !executions.has(formatRunKey(ref.taskId, ref.run));
     const openRuns = tasks.has(ref.taskId) ? (tasks.get(ref.taskId)?.openRuns ?? []) : undefined;
-    return openRuns === undefined || openRuns.some((run) => !executions.has(runKey(ref.taskId, run)));
+    return openRuns === undefined || openRuns.some((run) => !executions.has(formatRunKey(ref.taskId, run)));
   }
 
   function loadIntoCache(refs: readonly EntityRef[]): void {
     for (const ref of refs) {
       if (ref.kind === 'key') keys.loadIntoCache(ref.key);
-      else if (ref.kind === 'execution') executions.loadIntoCache(runKey(ref.taskId, ref.run));
+      else if (ref.kind === 'execution') executions.loadIntoCache(formatRunKey(ref.taskId, ref.run));
       else {
         tasks.loadIntoCache(ref.taskId);
         if (ref.kind === 'task') continue;
-        for (const run of tasks.get(ref.taskId)?.openRuns ?? []) executions.loadIntoCache(runKey(ref.taskId, run));
+        for (const run of tasks.get(ref.taskId)?.openRuns ?? [])
+          executions.loadIntoCache(formatRunKey(ref.taskId, run));
       }
     }
   }
@@ -148,7 +149,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     const frozen = {
       index: appliedIndex,
       meta,
-      lastIncluded: log === undefined ? null : lastIncludedAt(log, appliedIndex),
+      lastIncluded: log === undefined ? null : readLastIncludedAt(log, appliedIndex),
       refused: refused.serialize(appliedIndex),
     };
     const writes = [tasks.freeze(), executions.freeze(), keys.freeze()];
@@ -159,7 +160,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     // A later flush may have finished first, and has already written everything that this one would.
     if (closed || frozen.index <= disk.index) return;
     for (const write of writes) disk.hash = sumHashes(disk.hash, write());
-    const replaced = rowHash('meta', '', encodeMeta(frozen.meta)) - rowHash('meta', '', encodeMeta(disk.meta));
+    const replaced = hashRow('meta', '', encodeMeta(frozen.meta)) - hashRow('meta', '', encodeMeta(disk.meta));
     disk.hash = sumHashes(disk.hash, replaced);
     disk.index = frozen.index;
     disk.meta = frozen.meta;
@@ -210,7 +211,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       if (failure !== undefined) throw failure;
     },
     readTask: (taskId) => afterDelay(() => tasks.all.get(taskId)),
-    readExecution: (taskId, run) => afterDelay(() => executions.all.get(runKey(taskId, run))),
+    readExecution: (taskId, run) => afterDelay(() => executions.all.get(formatRunKey(taskId, run))),
     readKey: (key) => afterDelay(() => keys.all.get(key)),
     listTasks: (...args) => afterDelay(() => reads.listTasks(...args)),
     listExecutions: (...args) => afterDelay(() => reads.listExecutions(...args)),
@@ -355,14 +356,15 @@ function createEntityTable<V>(
 }
 
 const taskHash = (taskId: string, task: Task): bigint =>
-  sumHashes(rowHash('task', taskId, encodeTaskStatus(task)), rowHash('definition', taskId, encodeTaskDefinition(task)));
+  sumHashes(hashRow('task', taskId, encodeTaskStatus(task)), hashRow('definition', taskId, encodeTaskDefinition(task)));
 const executionHash = (key: string, execution: Execution): bigint =>
-  rowHash('execution', key, encodeExecution(execution));
-const keyHash = (key: string, record: IdempotencyRecord): bigint => rowHash('key', key, encodeKey(record));
+  hashRow('execution', key, encodeExecution(execution));
+const keyHash = (key: string, record: IdempotencyRecord): bigint =>
+  hashRow('key', key, encodeIdempotencyRecord(record));
 
 /** Computes the hash and counts from the rows, for a disk that a test has filled directly. */
 export function computeHashAndCounts(disk: MemoryStateDisk): Pick<MemoryStateDisk, 'hash' | 'counts'> {
-  let hash = rowHash('meta', '', encodeMeta(disk.meta));
+  let hash = hashRow('meta', '', encodeMeta(disk.meta));
   for (const [taskId, task] of disk.tasks) hash = sumHashes(hash, taskHash(taskId, task));
   for (const [key, execution] of disk.executions) hash = sumHashes(hash, executionHash(key, execution));
   for (const [key, record] of disk.keys) hash = sumHashes(hash, keyHash(key, record));

@@ -2,11 +2,11 @@ import type { LastIncluded } from '../../../src/store/log/log-store.ts';
 import { formatHash } from '../../../src/store/state/entity-hash.ts';
 import {
   decodeExecution,
-  decodeKey,
+  decodeIdempotencyRecord,
   decodeMeta,
   decodeTask,
   encodeExecution,
-  encodeKey,
+  encodeIdempotencyRecord,
   encodeMeta,
   encodeTaskDefinition,
   encodeTaskStatus,
@@ -41,7 +41,7 @@ export function encodeMemorySnapshot({
     lastIncluded,
     tasks: sortByKey(tasks).map(([taskId, task]) => [taskId, encodeTaskStatus(task), encodeTaskDefinition(task)]),
     executions: sortByKey(executions).map(([key, execution]) => [key, encodeExecution(execution)]),
-    keys: sortByKey(keys).map(([key, record]) => [key, encodeKey(record)]),
+    keys: sortByKey(keys).map(([key, record]) => [key, encodeIdempotencyRecord(record)]),
   };
   return Buffer.from(JSON.stringify(state));
 }
@@ -62,7 +62,7 @@ export function decodeMemorySnapshot(bytes: Uint8Array): MemoryStateDisk | undef
       const { taskId, run } = parseRunKey(key);
       disk.executions.set(key, decodeExecution(taskId, run, document));
     }
-    for (const [key, document] of state.keys) disk.keys.set(key, decodeKey(key, document));
+    for (const [key, document] of state.keys) disk.keys.set(key, decodeIdempotencyRecord(key, document));
     Object.assign(disk, computeHashAndCounts(disk));
     return formatHash(disk.hash) === state.hash ? disk : undefined;
   } catch {

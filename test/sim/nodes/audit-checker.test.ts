@@ -20,7 +20,7 @@ const check = (response: OperationOutcome, end: AdminOperationOutcome | null): v
     },
   ]);
 
-test('the audit checker flags a record that contradicts the response, but not an unknown outcome', () => {
+test('the audit checker flags an audit record that contradicts the client’s response, but accepts an unknown outcome', () => {
   const refused: AdminOperationOutcome = { kind: 'refused', reason: 'not now' };
   assert.throws(() => check(DONE, refused), /Audit As Told/);
   assert.throws(() => check(REFUSED, { kind: 'done' }), /Audit As Told/);

@@ -19,7 +19,7 @@ function afterCancel(task: Task): ClientHistories {
   return histories;
 }
 
-test('the history check accepts a run after a pause only if the task completed in between', () => {
+test('the history check accepts a manual run of a paused task only if the task completed after the pause', () => {
   const { task } = new Scenario().create();
   const historyWithRun = (isCompleted: boolean): ClientHistories => {
     const histories = new ClientHistories();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
-import { scheduledExecutionId } from '../../../src/tasks/execution.ts';
+import { formatScheduledExecutionId } from '../../../src/tasks/execution.ts';
 import { Scenario, START_MS } from '../../tasks/scenario.ts';
 import { DueTimeChecker } from './due-time-checker.ts';
 
@@ -25,7 +25,7 @@ function dueAgainAfterSkipBy(by: string): void {
   apply({ type: 'TaskReplanned', taskId, nextAtMs: dueAtMs, setRight }, 'schedule');
 }
 
-test('the due time checker expects a run that a policy skipped under a wrong clock to be due again', () => {
+test('after a clock correction, the due time checker expects a run that a policy skipped under the wrong clock to be due again', () => {
   dueAgainAfterSkipBy('schedule');
 });
 
@@ -40,7 +40,7 @@ function createCheckedTask(schedule: string, first: number) {
   const { taskId, definition } = new Scenario().create({ schedule }).task;
   const checker = new DueTimeChecker();
   const apply = (event: TaskEvent): void => checker.apply(event, 'schedule', START_MS, START_MS + HOUR);
-  const execution = (at: number) => ({ taskId, executionId: scheduledExecutionId(taskId, minute(at)) });
+  const execution = (at: number) => ({ taskId, executionId: formatScheduledExecutionId(taskId, minute(at)) });
   let run = 0;
   apply({ type: 'TaskCreated', taskId, definition, nextAtMs: minute(first) });
   return {
@@ -78,7 +78,7 @@ function changedAfterCorrection() {
   return task;
 }
 
-test('the due time checker lets a new schedule omit or send due times in a range that a wrong clock already sent early', () => {
+test('the due time checker lets a new schedule either omit or send due times in a range already sent early under a fast clock', () => {
   for (const next of [7, 5]) {
     const task = changedAfterCorrection();
     task.claim(2, 3);
@@ -86,7 +86,7 @@ test('the due time checker lets a new schedule omit or send due times in a range
   }
 });
 
-test('the due time checker rejects a new schedule that omits due times outside the range sent early, or repeats one', () => {
+test('the due time checker rejects a new schedule that repeats a due time, or omits one outside the range sent under a fast clock', () => {
   assert.throws(() => changedAfterCorrection().claim(2, 7), /No Due Time Lost/);
   for (const next of [8, 6]) {
     const task = changedAfterCorrection();
@@ -95,7 +95,7 @@ test('the due time checker rejects a new schedule that omits due times outside t
   }
 });
 
-test('an unchanged schedule must not omit unsent due times, even if a clock correction records them as sent', () => {
+test('the due time checker reports a lost due time if an unchanged schedule omits one that a clock correction marked as sent', () => {
   const task = createCheckedTask('* * * * *', 1);
   task.correctClock(1, 2, 3);
   task.update('* * * * *', 1);
@@ -112,13 +112,13 @@ function cancelledBackfill(when: 'before' | 'after') {
   return task;
 }
 
-test('the due time checker allows a backfill’s due time to be omitted only if it is cancelled after the clock correction', () => {
+test('the due time checker lets a backfill’s due time go unsent only if the backfill was cancelled after the clock correction', () => {
   cancelledBackfill('after').claim(1, 3);
   assert.throws(() => cancelledBackfill('after').claim(1, 4), /No Due Time Lost/);
   assert.throws(() => cancelledBackfill('before').claim(1, 3), /No Due Time Lost/);
 });
 
-test('the due time checker applies a schedule change at the log’s timestamp if that is ahead of the clock', () => {
+test('the due time checker dates a schedule change by the log entry’s timestamp if that timestamp is ahead of the clock', () => {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * * *' }).task;
   const hourly = new Scenario().create({ schedule: '@hourly' }).task.definition;
   const checker = new DueTimeChecker();

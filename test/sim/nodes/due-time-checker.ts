@@ -7,7 +7,7 @@ import type {
   TaskReplanned,
   TaskUpdated,
 } from '../../../src/tasks/event.ts';
-import { scheduledExecutionId } from '../../../src/tasks/execution.ts';
+import { formatScheduledExecutionId } from '../../../src/tasks/execution.ts';
 import type { DueSpan, TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 
@@ -122,7 +122,7 @@ export class DueTimeChecker {
         return;
       case 'DueTimesSkipped': {
         const task = this.#task(event.taskId);
-        const firstId = scheduledExecutionId(event.taskId, event.fromMs);
+        const firstId = formatScheduledExecutionId(event.taskId, event.fromMs);
         // A user skips a run that is already preclaimed, or a policy skips one that was released. The run is withdrawn
         // together with this event.
         if ([...this.#open.values()].some(({ executionId }) => executionId === firstId)) {
@@ -285,7 +285,7 @@ export class DueTimeChecker {
     // If the task's next due time was already preclaimed, that claim is withdrawn together with this event. Otherwise
     // the execution would start twice, which another check detects.
     const openIds = [...this.#open.values()].map(({ executionId }) => executionId);
-    const isOpen = nextAtMs !== null && openIds.includes(scheduledExecutionId(taskId, nextAtMs));
+    const isOpen = nextAtMs !== null && openIds.includes(formatScheduledExecutionId(taskId, nextAtMs));
     assertRule(
       nextAtMs === expectedMs || isOpen || task.state !== 'scheduled' || task.nextAtMs === null,
       'No Due Time Lost',
@@ -302,7 +302,7 @@ export class DueTimeChecker {
       for (const { fromMs, throughMs } of left) {
         let dueMs = schedulePlanner.nextFireMs(schedule, fromMs - 1);
         for (; dueMs !== null && dueMs <= throughMs; dueMs = schedulePlanner.nextFireMs(schedule, dueMs))
-          this.#skipped.add(scheduledExecutionId(taskId, dueMs));
+          this.#skipped.add(formatScheduledExecutionId(taskId, dueMs));
       }
     }
   }
@@ -359,7 +359,7 @@ export class DueTimeChecker {
       Math.max(afterMs, changed?.isRecorded === true ? changed.logTimeMs : 0),
     );
     const isConsumed = (dueAtMs: number): boolean => {
-      const id = scheduledExecutionId(taskId, dueAtMs);
+      const id = formatScheduledExecutionId(taskId, dueAtMs);
       return skippedByPolicy.has(dueAtMs) || this.#started.has(id) || this.#skipped.has(id);
     };
     while (nextMs !== null && isConsumed(nextMs)) nextMs = schedulePlanner.nextFireMs(definition.schedule, nextMs);

@@ -1,6 +1,6 @@
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import { replannedAtMs, scanBackfillDueTimes } from '../../../src/tasks/backfill.ts';
+import { findLastReplanMs, scanBackfillDueTimes } from '../../../src/tasks/backfill.ts';
 import type { ChangeCommand } from '../../../src/tasks/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task } from '../../../src/tasks/task.ts';
@@ -67,7 +67,7 @@ export class ManualRunWorkload {
     const context = { nowMs, planner: schedulePlanner, limit: LIMIT };
     const { spans, count } = scanBackfillDueTimes(task, this.#recentExecutions(task), range, context);
     if (count === 0) return null;
-    const resolved = { spans, replannedAtMs: replannedAtMs(task) };
+    const resolved = { spans, replannedAtMs: findLastReplanMs(task) };
     return { type: 'BackfillTask', ...target, sinceMs: fromMs, ...resolved, again: false };
   }
 

@@ -1,10 +1,10 @@
 import type { Clock } from '../../../src/clock.ts';
 import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
-import { BASE_IN_FLIGHT } from '../../../src/delivery/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../../../src/delivery/limits.ts';
 import type { NodeEvents } from '../../../src/node/dependencies.ts';
 import { Node } from '../../../src/node/node.ts';
-import { configurationsOf } from '../../../src/node/startup/open-stores.ts';
+import { readRaftConfigurations } from '../../../src/node/startup/open-stores.ts';
 import type { RaftRole } from '../../../src/raft/role.ts';
 import type { ClusterId, Entry, Incarnation, LogIndex, MemberId } from '../../../src/raft/types.ts';
 import { refused } from '../../../src/result.ts';
@@ -87,11 +87,11 @@ export class NodeProcess implements HostedProcess {
         instance: host.instance,
         incarnation: disk.starts as Incarnation,
       },
-      configurations: configurationsOf(log),
+      configurations: readRaftConfigurations(log),
       wants: world.wants,
       lookAheadMs: world.lookAheadMs,
       queueLimits: world.queueLimits ?? QUEUE_LIMITS,
-      maxInFlight: world.maxInFlight ?? BASE_IN_FLIGHT,
+      maxInFlight: world.maxInFlight ?? FALLBACK_MAX_IN_FLIGHT,
       featureLevel: world.featureLevel,
       log,
       write: (write, durable, failed) => {

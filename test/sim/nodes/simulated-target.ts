@@ -2,7 +2,7 @@ import type { CallbackOutcome, CallbackRequest } from '../../../src/delivery/htt
 import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import { receiverNameOf } from '../../../src/tasks/receiver.ts';
+import { parseReceiverName } from '../../../src/tasks/receiver.ts';
 
 type ArrivalListener = (nodeId: string, incarnation: number, request: CallbackRequest, status: number | null) => void;
 
@@ -66,7 +66,7 @@ export class SimulatedTarget {
             : CONNECT_MS_MAX;
         later(this.#random.next() * waitMs, () => {
           if (!waiting.delete(request.key)) return;
-          const receiver = receiverNameOf(request.url);
+          const receiver = parseReceiverName(request.url);
           if (receiver !== null && workers.slotsOf(receiver) === 0) {
             end({ kind: 'withheld', reason: 'waited_too_long' });
             return;
@@ -87,7 +87,7 @@ export class SimulatedTarget {
         };
         probes.add(finish);
         later(isClosed ? 0 : this.#random.next() * CONNECT_MS_MAX, () => {
-          const receiver = receiverNameOf(url);
+          const receiver = parseReceiverName(url);
           if (isClosed || (receiver !== null && workers.slotsOf(receiver) === 0)) finish(false);
           // The target refuses a probe with the same probability as a request.
           else finish(this.#drawResponse().reached !== null);

@@ -1,4 +1,4 @@
-import { LOOK_AHEAD_MS } from '../../../src/scheduler/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/command.ts';
@@ -48,7 +48,7 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
   const cluster = startMemoryCluster(
     ['n1', 'n2', 'n3'],
     clock,
-    random.chance(0.8) ? LOOK_AHEAD_MS : 0,
+    random.chance(0.8) ? DEFAULT_LOOK_AHEAD_MS : 0,
     ENTRY_VERSION,
     ENTRY_VERSION,
     {

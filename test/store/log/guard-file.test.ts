@@ -82,7 +82,7 @@ describe('the guard file', () => {
     );
   });
 
-  test('the guard file is readable with one intact slot, and corrupt with none', () => {
+  test('the guard file is readable if one of its record slots is intact, and is reported as corrupt if none is', () => {
     openGuardFile(path, record(5)).close();
     const content = readFileSync(path);
     for (const slot of [0, 4096]) {

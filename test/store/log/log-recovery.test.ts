@@ -149,7 +149,7 @@ describe('SQLite log recovery after a lost tail', () => {
     ['a member', cluster],
     ['a single node', (self: string): Configuration => ({ members: [member('n1', self)] })],
   ] as const)
-    test(`${name} that reads a corrupt old log row removes it by compaction at the next start`, () => {
+    test(`${name} that reads a corrupt old log row compacts the log past that row at the next start`, () => {
       const path = createCorruptLog(members, () => undefined);
       openLog(path).close();
       const database = new Database(groupPaths(path).log);
@@ -170,7 +170,7 @@ describe('SQLite log recovery after a lost tail', () => {
       removeDirectory(path);
     });
 
-  test('after a manual truncation, a cluster member starts in recovery and a single node does not', () => {
+  test('after store truncate, a cluster member starts in the recovering role, while a single node starts normally', () => {
     for (const [members, lostTail] of [
       [cluster, true],
       [(self: string): Configuration => ({ members: [member('n1', self)] }), false],

@@ -16,7 +16,7 @@ for (const [what, text] of [
   ['an incomplete record', '{"through":12,"knownAfter":7}'],
   ['a record that an older xcron left stale', createRejectedDecisions(null, 7).serialize(11)],
 ] as const) {
-  test(`the record of rejected conditional writes, loaded from ${what}, treats all earlier entries as unknown`, () => {
+  test(`loaded from ${what}, the record of rejected conditional writes reports the outcome of all earlier entries as unknown`, () => {
     assert.equal(createRejectedDecisions(text, 12).knownAfter, 12);
   });
 }

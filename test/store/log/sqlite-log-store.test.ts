@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
-import { LOG_FORMAT } from '../../../src/store/log/log-rows.ts';
+import { LOG_FORMAT_VERSION } from '../../../src/store/log/log-rows.ts';
 import { type LogStore, StorageRefused } from '../../../src/store/log/log-store.ts';
 import { assertDurable, WAL_PREALLOCATED_BYTES } from '../../../src/store/log/sqlite-log-file.ts';
 import {
-  CHECKPOINT_FORCED_FRAMES,
   COMPACT_BATCH_BYTES,
   READ_ENTRIES_MAX,
+  WAL_CHECKPOINT_THRESHOLD_FRAMES,
 } from '../../../src/store/log/sqlite-log-store.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logEntries, logEntry, logStoreContract } from '../../contract/log-store.ts';
@@ -70,7 +70,7 @@ describe('SQLite log store', () => {
     const startIndex = store.lastIndex;
     while (checkpoints.length === 1) {
       assert.ok(
-        store.lastIndex - startIndex < 2 * CHECKPOINT_FORCED_FRAMES,
+        store.lastIndex - startIndex < 2 * WAL_CHECKPOINT_THRESHOLD_FRAMES,
         'persist forces a checkpoint without maintain',
       );
       persist();
@@ -97,7 +97,7 @@ describe('SQLite log store', () => {
     close();
   });
 
-  test('assertDurable rejects a connection that would not fsync, whatever the pragma returned earlier', () => {
+  test('assertDurable rejects a SQLite connection that would not fsync, even if an earlier pragma call reported success', () => {
     const database = new Database(join(path, 'other.db'));
     database.pragma('journal_mode = WAL');
     assert.equal(database.pragma('synchronous', { simple: true }), 2, 'what it prints before the file is read');
@@ -131,14 +131,14 @@ describe('SQLite log store', () => {
     const log = new Database(groupPaths(path).log);
     log
       .prepare("UPDATE meta SET value = ? WHERE name = 'log'")
-      .run(toChecksummedJson({ format: LOG_FORMAT + 1, instance: 'any' }));
+      .run(toChecksummedJson({ format: LOG_FORMAT_VERSION + 1, instance: 'any' }));
     log.close();
     assert.throws(
       () => openLog(path),
       (error: unknown) =>
         error instanceof StorageRefused &&
         error.code === 'format' &&
-        error.message.includes(`format ${LOG_FORMAT + 1}`),
+        error.message.includes(`format ${LOG_FORMAT_VERSION + 1}`),
     );
   });
 });

@@ -171,7 +171,7 @@ describe('xcron store check and truncate', () => {
     assert.equal(checkStore(directory).kind, 'whole');
   });
 
-  test('truncate restarts the log after a projection that is ahead of it, so that no index is reused', () => {
+  test('if the state is ahead of the log, store truncate restarts the log after the state’s index, so that no index is reused', () => {
     corruptEntry(71);
     createStateAt(90);
     assert.equal(corruptReport().entriesLostAtLeast, 10);
@@ -202,7 +202,7 @@ describe('xcron store check and truncate', () => {
     assert.equal(existsSync(`${paths.state}-shm`), false);
   });
 
-  test('truncate replaces an unreadable log.db using the projection, and fails without one', () => {
+  test('store truncate rebuilds an unreadable log.db from the state file, and fails if there is no state file', () => {
     writeFileSync(paths.log, Buffer.alloc(8192, 7));
     assert.equal(corruptReport().plan.kind, 'impossible');
     assert.equal(truncateErrorCode(), 'impossible');
@@ -215,7 +215,7 @@ describe('xcron store check and truncate', () => {
     close();
   });
 
-  test('truncate moves an unreadable projection away only if the log goes back to entry 1', () => {
+  test('store truncate quarantines an unreadable state file only if the log still starts at entry 1', () => {
     corruptEntry(71);
     writeFileSync(paths.state, 'rubbish that is not a database, in any version of the format');
     const { plan, damagedCopy } = truncate();

@@ -15,7 +15,7 @@ import {
   writeInstallMarker,
 } from '../../../src/store/snapshots/snapshot-install.ts';
 import { toSnapshotChunk } from '../../../src/store/snapshots/snapshot-store.ts';
-import { STORE_FORMAT } from '../../../src/store/store-format.ts';
+import { STORE_FORMAT_VERSION } from '../../../src/store/store-format.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import { logEntries, logEntry } from '../../contract/log-store.ts';
@@ -106,7 +106,7 @@ describe('snapshot installation crash safety (§7)', () => {
           const report = checkStore(directory);
           if (isInstallingSnapshot(paths)) {
             assert.equal(report.kind, 'unfinished-install');
-            assert.equal(readIdentity(directory)?.format, STORE_FORMAT, 'an older xcron must not finish it');
+            assert.equal(readIdentity(directory)?.format, STORE_FORMAT_VERSION, 'an older xcron must not finish it');
             outcomes.finished += 1;
           }
           const node = await openSnapshotNode(directory);
@@ -137,7 +137,7 @@ describe('snapshot installation crash safety (§7)', () => {
       assert.ok(outcomes.old > 0 && outcomes.installed > 0 && outcomes.finished > 0);
     });
 
-  test('snapshot installation replaces a log with a lost tail using the vote in the guard file, and fails without it (I8)', async () => {
+  test('snapshot installation over a log that lost entries restores the vote from the guard file, and fails without that file (I8)', async () => {
     const guardHardState = { term: TERM + 1, votedFor: 'n2/other' as MemberId };
     const configuration = { members: [{ nodeId: 'n2', instance: 'other', kind: 'voter' }] } as unknown as Configuration;
     for (const guard of ['whole', 'damaged']) {

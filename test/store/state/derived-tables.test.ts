@@ -3,9 +3,9 @@ import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import { computeForecast } from '../../../src/service/overview.ts';
-import type { MissedCursor, MissedDueTimes } from '../../../src/store/state/projection.ts';
+import type { MissedDueTimes, MissedRunsCursor } from '../../../src/store/state/projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { TASK_RECORDS_KEPT } from '../../../src/tasks/limits.ts';
+import { TASK_HISTORY_RECORDS_MAX } from '../../../src/tasks/limits.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../contract/projection-queries.ts';
 import { createMemoryQueries } from '../../sim/memory/memory-projection-queries.ts';
@@ -63,13 +63,13 @@ for (const [what, sql] of [
   });
 }
 
-test('the missed table is not rebuilt when it is up to date', async () => {
+test('the table of missed due times is not rebuilt when it is up to date', async () => {
   await write(scenarioWithMisfires());
   execSql('DELETE FROM missed');
   assert.equal(await countMissed(), 0);
 });
 
-test('a corrupt definition does not prevent the missed table from being rebuilt', async () => {
+test('a corrupt task definition does not prevent the table of missed due times from being rebuilt', async () => {
   await write(scenarioWithMisfires());
   execSql("DROP TABLE missed; UPDATE definitions SET definition = 'x' || definition");
   execSql("DELETE FROM meta WHERE name = 'missed_index'");
@@ -93,9 +93,9 @@ test('missed due times are listed newest first, expire with the task’s event h
     fireAt(START_MS + 180_000);
   }
   given.taskId = first;
-  for (let time = 0; time < TASK_RECORDS_KEPT - 1; time += 1) outage();
+  for (let time = 0; time < TASK_HISTORY_RECORDS_MAX - 1; time += 1) outage();
   const expected = await listAllMissed(createReadOracle(given.state));
-  assert.equal(expected.length, TASK_RECORDS_KEPT + 1);
+  assert.equal(expected.length, TASK_HISTORY_RECORDS_MAX + 1);
   assert.deepEqual(await listMissedAfterFlush(given), expected);
   given.when({ type: 'CancelTask', version: null });
   const runs = [...given.state.executions.values()].filter(({ taskId }) => taskId === first).map(({ run }) => run);
@@ -104,7 +104,7 @@ test('missed due times are listed newest first, expire with the task’s event h
 });
 
 const listAllMissed = (reads: Pick<ProjectionReadMethods, 'newestMissed'>) =>
-  readAllPages<MissedDueTimes, MissedCursor>(
+  readAllPages<MissedDueTimes, MissedRunsCursor>(
     (below) => reads.newestMissed(below, 7),
     (missed) => missed,
   );
@@ -205,7 +205,7 @@ test('the table of failing tasks is rebuilt from dead letters for a state file o
   );
 });
 
-test('removing a task and its runs removes it from the failing table', async () => {
+test('deleting a task and its runs also removes the task from the table of failing tasks', async () => {
   const given = scenarioWithFailures();
   const { length } = (await listFailing(given, false)).found;
   given.when({ type: 'CancelTask', version: null });
@@ -213,7 +213,7 @@ test('removing a task and its runs removes it from the failing table', async () 
   assert.equal((await listFailing(given, false)).found.length, length - 1);
 });
 
-test('the forecast expands schedules over a day, and counts next runs when there are too many tasks', async () => {
+test('the forecast counts every fire time over a day, but only each task’s next run when there are too many tasks', async () => {
   const given = new Scenario().at(START_MS + 1);
   given.create({ schedule: '* * * * *' }).create({ schedule: '*/10 * * * * *' }).create({ schedule: '@every 20s' });
   for (let task = 0; task < 5; task += 1) given.create({ schedule: '30 3 * * *' });

@@ -39,7 +39,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     for (const index of [2, 3]) await applyToProjection(projection, index, emptyEntry(atMs));
   };
 
-  test('the object of a new task is dropped from memory after its creation is acknowledged, and rebuilt equal on demand', async () => {
+  test('a new task is evicted from memory once its creation is acknowledged, and is reconstructed identically when read', async () => {
     const { task, entry } = buildCreation('0 0 1 1 *');
     await applyToProjection(projection, 1, entry);
     const before = projection.entities.task(task.taskId);
@@ -51,7 +51,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     assert.equal(projection.entities.task(task.taskId), after);
   });
 
-  test('the object of a new task that is due within ten seconds stays in memory', async () => {
+  test('a new task that is due within ten seconds is not evicted from memory', async () => {
     const { task, entry } = buildCreation('* * * * * *');
     await applyToProjection(projection, 1, entry);
     const before = projection.entities.task(task.taskId);
@@ -96,7 +96,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     assert.equal((await projection.stateHash()).hash, await referenceHash([twice]));
   });
 
-  test('a flush passes the text of a log entry to the writer once, even if half of its new tasks have changed since', () => {
+  test('a flush sends a log entry that creates several tasks to the writer only once, even if half of those tasks have changed', () => {
     const scenario = new Scenario();
     for (let count = 0; count < 4; count += 1) scenario.create({ schedule: '0 0 1 1 *' });
     const [first] = scenario.entries;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRepairingClient, type ProjectionClient } from '../../../src/store/state/projection-client.ts';
 
-test('a copy that is aborted by a state replacement is retried on the new state', async () => {
+test('a state copy that is aborted because a snapshot replaces the state is retried on the new state', async () => {
   const client = createRepairingClient({} as ProjectionClient);
   const copies = [Promise.withResolvers<string>(), Promise.withResolvers<string>()];
   let attempts = 0;

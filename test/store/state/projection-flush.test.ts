@@ -130,7 +130,7 @@ describe('projection flushing', () => {
     for (const [taskId, task] of given.state.tasks) assert.deepEqual(await opened.readTask(taskId), task);
   });
 
-  test('a load that overlaps a change never overwrites newer state in memory', async () => {
+  test('a load from the state file that races with a change never overwrites the newer state in memory', async () => {
     const opened = await open({ maxCachedEntities: 2 });
     const given = new Scenario().create();
     for (let run = 0; run < 40; run += 1)
