@@ -10,7 +10,7 @@ export function describeTraceRecord(line: TraceRecord): string {
     case 'move':
       return `${line.machine}${line.machine === 'attempt' ? ` ${line.of}` : ''}: ${line.event}, ${line.from} → ${line.to}`;
     case 'note':
-      return `${line.kind}${formatNoteFields(line.says)}`;
+      return `${describeNoteKind(line.kind)}${formatNoteFields(line.says)}`;
     case 'gap':
       return line.why === 'unseen'
         ? `the trace before this point is missing${line.lines === 0 ? '' : `, at least ${line.lines} lines`}`
@@ -73,6 +73,26 @@ function describeMessages(arrow: string, messages: readonly TracedMessage[] = []
   for (const { kind, peer } of messages) byKind.set(kind, [...(byKind.get(kind) ?? []), peer]);
   return [...byKind].map(([kind, peers]) => `${arrow} ${kind} ${[...new Set(peers)].join(' ')}`);
 }
+
+/** Note kinds are stored in trace files and cannot be renamed, so some of them have a separate display label. */
+const NOTE_KIND_LABELS: ReadonlyMap<string, string> = new Map([
+  ['does not answer', 'is unreachable'],
+  ['answers again', 'is reachable again'],
+  ['is not seen', 'is not observed'],
+  ['is seen again', 'is observed again'],
+  ['was started again', 'restarted'],
+  ['cut off', 'partitioned'],
+  ['disk is quick', 'disk is fast'],
+  ['asked for a task', 'receives a create request'],
+  ['is off', 'is down'],
+  ['passes on', 'forwards the request'],
+  ['knows no leader', 'has no leader'],
+  ['leaves unanswered', 'sends no response'],
+  ['gets no answer', 'gets no response'],
+  ['task is refused', 'task is rejected'],
+]);
+
+export const describeNoteKind = (kind: string): string => NOTE_KIND_LABELS.get(kind) ?? kind;
 
 function formatNoteFields(fields: Readonly<Record<string, unknown>> | undefined): string {
   const text = fields === undefined ? '' : JSON.stringify(fields);

@@ -109,10 +109,18 @@ test('the trace index handles corrupt entries and huge commit indexes without th
   assert.equal(opened.committed.length, wrote.length);
   const history = new TaskStateReplayer(opened);
   const problems = opened.committed.map((_, at) => history.at(at)?.folded.problem);
-  assert.equal(problems.filter((problem) => problem?.includes('damaged')).length, 5, problems.join('; '));
+  assert.equal(problems.filter((problem) => problem?.includes('corrupt')).length, 5, problems.join('; '));
   for (const type of ['__proto__', 'constructor', 'toString'])
     assert.equal(
       describeTraceRecord({ ...step, also: [{ type }] } as StepRecord),
       describeTraceRecord(step as StepRecord),
     );
+});
+
+test('a note is described by the label of its kind, or by the kind itself if it has no label', () => {
+  const describeNote = (kind: string) => describeTraceLine({ what: 'note', line: 1, atMs: 1, node: 'n1', kind });
+  assert.equal(describeNote('does not answer'), 'is unreachable');
+  assert.equal(describeNote('answers again'), 'is reachable again');
+  assert.equal(describeNote('gets no answer'), 'gets no response');
+  for (const kind of ['started', 'constructor']) assert.equal(describeNote(kind), kind);
 });

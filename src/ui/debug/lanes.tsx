@@ -1,3 +1,4 @@
+import { describeNoteKind } from '../../trace/describe.ts';
 import type { NoteRecord, StepRecord, TraceRecord } from '../../trace/format.ts';
 import { findNodeDowntimes, isDownAt, type NodeDowntime } from '../../trace/node-downtime.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
@@ -122,16 +123,21 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
               key={from}
               class="span span-gone"
               style={{ left: `${left}%`, width: `${right - left}%` }}
-              title={`${node} ${kind}, so there is no data`}
+              title={`${node} ${describeNoteKind(kind)}, so there is no data`}
             >
-              {right - left > 7 ? kind : ''}
+              {right - left > 7 ? describeNoteKind(kind) : ''}
             </span>
           ))}
         {notes.map((lineIndex) => {
           const line = trace.line(lineIndex);
           if (!hasTimelineMarker(line)) return null;
           return (
-            <span key={lineIndex} class="lane-note" style={{ left: `${toPercent(line.atMs)}%` }} title={line.kind} />
+            <span
+              key={lineIndex}
+              class="lane-note"
+              style={{ left: `${toPercent(line.atMs)}%` }}
+              title={describeNoteKind(line.kind)}
+            />
           );
         })}
         {nowMs >= fromMs ? <span class="lane-now" style={{ left: `${Math.min(100, toPercent(nowMs))}%` }} /> : null}
@@ -143,7 +149,7 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
 
 /** Describes the node's current state for screen readers. */
 function describeLaneState(step: StepRecord | null, downtime: NodeDowntime | null, time: string): string {
-  if (downtime !== null) return `${time}, ${downtime.kind}`;
+  if (downtime !== null) return `${time}, ${describeNoteKind(downtime.kind)}`;
   return step === null ? time : `${time}, ${step.role}, term ${step.term}`;
 }
 
@@ -157,7 +163,7 @@ function timeAtPointer(
 }
 
 function RoleBadge({ role, downtime }: { readonly role: string | null; readonly downtime: NodeDowntime | null }) {
-  if (downtime !== null) return <span class="badge badge-bad">{downtime.kind}</span>;
+  if (downtime !== null) return <span class="badge badge-bad">{describeNoteKind(downtime.kind)}</span>;
   if (role === null) return null;
   const kind = role === 'leader' ? 'accent' : role === 'follower' ? '' : 'warn';
   return <span class={`badge badge-${kind}`}>{role}</span>;
