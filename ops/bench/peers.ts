@@ -113,7 +113,7 @@ async function compareWithEtcd({ rounds, seconds }: Sizes, program: string, h2lo
     });
     const work = `createTask, 3 nodes, ${connections} at once`;
     print(work, '/s', selectMetric('perSecond', results));
-    if (isMany) print(`${work}: 99 of 100 answered within`, ' ms', selectMetric('p99Ms', results));
+    if (isMany) print(`${work}: p99 latency`, ' ms', selectMetric('p99Ms', results));
   }
 }
 
@@ -255,8 +255,8 @@ export async function benchPeers(onlyBulk: boolean, sizes = FULL_SIZES): Promise
   await measureThroughFollower(sizes);
   if (!onlyBulk) await compareSteadyLoad(sizes);
   console.log(`\nafter: ${describeLoad()}`);
-  if (etcd === null && !onlyBulk) console.log(`left out ${INSTALL_HINTS.etcd}`);
-  if (h2load === null && !onlyBulk) console.log(`left out ${INSTALL_HINTS.h2load}`);
-  if (redis === null) console.log(`left out ${INSTALL_HINTS.redis}`);
-  if (initdb === null) console.log(`left out ${INSTALL_HINTS.postgres}`);
+  if (etcd === null && !onlyBulk) console.log(`skipped ${INSTALL_HINTS.etcd}`);
+  if (h2load === null && !onlyBulk) console.log(`skipped ${INSTALL_HINTS.h2load}`);
+  if (redis === null) console.log(`skipped ${INSTALL_HINTS.redis}`);
+  if (initdb === null) console.log(`skipped ${INSTALL_HINTS.postgres}`);
 }

@@ -57,7 +57,7 @@ export async function benchWorkers(): Promise<void> {
   const addTo = (queue: QueueProcess) => (count: number, dueAtMs: number) =>
     queue.measure({ kind: 'many', count, dueAtMs, url: `/${dueAtMs}`, body: JSON.stringify(BODY) });
   const [redis, initdb] = [findProgram('redis-server'), findInitdb()];
-  if (redis === null) console.log(`left out ${INSTALL_HINTS.redis}`);
+  if (redis === null) console.log(`skipped ${INSTALL_HINTS.redis}`);
   else {
     const location = await startRedis(cleanup, redis);
     sides.BullMQ = {
@@ -65,7 +65,7 @@ export async function benchWorkers(): Promise<void> {
       create: addTo(await startBullMqQueue(cleanup, location, true)),
     };
   }
-  if (initdb === null) console.log(`left out ${INSTALL_HINTS.postgres}`);
+  if (initdb === null) console.log(`skipped ${INSTALL_HINTS.postgres}`);
   else {
     const boss = await startPgBoss(cleanup, initdb);
     sides['pg-boss'] = { target: await startConsumer('pg-boss', ...boss.location), create: addTo(boss) };

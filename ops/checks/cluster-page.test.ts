@@ -43,7 +43,7 @@ test('the cluster page transfers leadership, drains a node, and updates without 
     const next = ['n1', 'n2', 'n3'].find((nodeId) => nodeId !== leader) ?? '';
     try {
       await page.getByRole('button', { name: `Make leader: ${next}` }).click({ timeout: 5_000 });
-      await dialog.getByText('Changes wait for a few tens of milliseconds').waitFor();
+      await dialog.getByText('Writes are delayed by a few tens of milliseconds').waitFor();
       await assertAccessible(page, 'what will happen');
       await dialog.getByRole('button', { name: `Make ${next} the leader` }).click();
       await dialog.getByText(`${next} is the leader.`).waitFor({ timeout: 5_000 });
@@ -127,7 +127,7 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   await page.getByText('succeeded: 200').first().waitFor();
   await page.getByRole('link', { name: 'Now' }).click();
   await page.getByText('Show as a table').click();
-  await page.getByRole('table', { name: 'Figures by time' }).waitFor();
+  await page.getByRole('table', { name: 'Statistics over time' }).waitFor();
   await assertAccessible(page, 'figures');
   assert.deepEqual(pageErrors, []);
 });
@@ -155,15 +155,15 @@ test('the cluster page shows killed nodes as unresponsive, and finally its own n
   assert.ok(watched !== null, 'no leader lasted long enough to be observed');
   const { leader, viewer, other, page, row } = watched;
   await cluster.kill(leader, 'SIGKILL');
-  await row(leader).getByText('no answer', { exact: true }).waitFor();
+  await row(leader).getByText('unreachable', { exact: true }).waitFor();
   await row(leader)
     .getByText(/^\d+ s ago$/)
     .waitFor();
-  await page.getByText(/^n\d does not answer$/).waitFor();
+  await page.getByText(/^n\d is unreachable$/).waitFor();
   assert.notEqual(await cluster.leader(), leader);
   await page.getByRole('row').getByText('leader').waitFor();
   await cluster.kill(other, 'SIGKILL');
-  const age = new RegExp(`^This is what ${viewer} knew at \\d\\d:\\d\\d$`);
+  const age = new RegExp(`^Showing the state of ${viewer} as of \\d\\d:\\d\\d$`);
   await page.getByText(age).waitFor();
   await page.getByText('no leader', { exact: true }).waitFor();
   const { page: late } = await openPage(t, browser, `${cluster.node(viewer).url}/#/tasks`);
@@ -171,9 +171,9 @@ test('the cluster page shows killed nodes as unresponsive, and finally its own n
   await late.getByText(age).waitFor();
   await assertAccessible(late, 'tasks without a leader');
   await cluster.kill(viewer, 'SIGKILL');
-  await page.getByText('The node does not answer').waitFor();
+  await page.getByText('The node is unreachable').waitFor();
   const same = await page.getByRole('link', { name: leader, exact: true }).getAttribute('href');
   assert.match(same ?? '', /^http:.+\/#\/cluster$/);
   await page.getByText('reconnecting').waitFor();
-  await row(leader).getByText('no answer', { exact: true }).waitFor();
+  await row(leader).getByText('unreachable', { exact: true }).waitFor();
 });

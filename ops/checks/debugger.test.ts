@@ -82,7 +82,7 @@ describe('the debugger on a three-node cluster', () => {
       callback: { url: `${sink.url}/report` },
     });
     await page.locator('.folded-task', { hasText: 'morning report' }).click();
-    await page.getByText('Execution 2').waitFor();
+    await page.getByText('Run 2').waitFor();
     await page.getByText('Attempt 1 on').first().waitFor();
     await page.getByRole('tab', { name: 'execution' }).click();
     await page.locator('.chart [data-highlighted="true"]').waitFor();
@@ -91,7 +91,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByRole('tab', { name: 'raft-role' }).click();
 
     await cluster.kill(leader, 'SIGKILL');
-    await lane(page, leader).getByText('does not answer').first().waitFor();
+    await lane(page, leader).getByText('is unreachable').first().waitFor();
     const next = await cluster.leader();
     await waitForRole(page, next, 'leader');
     await lane(page, next)
@@ -138,9 +138,9 @@ describe('the debugger on a three-node cluster', () => {
     await openTrace(page, 'newer.jsonl', writeTrace({ ...header, version: 7 }, lines.slice(0, 50)));
     await page.getByText('This trace has format version 7; this xcron reads up to 1.').waitFor();
     await openTrace(page, 'cut.jsonl', rows.join('\n').slice(0, 20_000));
-    await page.getByText(/The file is cut: line \d+ does not end\./).waitFor();
+    await page.getByText(/The file is truncated: line \d+ is incomplete\./).waitFor();
     await openTrace(page, 'photo.jpg', 'JFIF');
-    await page.getByText('This is not a trace of xcron').waitFor();
+    await page.getByText('This is not an xcron trace').waitFor();
     assert.deepEqual(pageErrors, []);
   });
 
@@ -159,18 +159,18 @@ describe('the debugger on a three-node cluster', () => {
     const last = page.getByRole('listitem').last();
     await last.getByText(/^At this time/).waitFor();
     const electionStep = page.getByText(
-      `${next} has a majority of the votes with that of ${next === viewer ? third : viewer}.`,
+      `${next} has a majority of the votes with the vote of ${next === viewer ? third : viewer}.`,
     );
     const nextButton = page.getByRole('button', { name: 'Next step' });
     for (let steps = 0; (await electionStep.count()) === 0; steps += 1) {
       assert.ok(steps < 60 && (await nextButton.isEnabled()), 'the replay reaches the election');
       await nextButton.press('Enter');
     }
-    await page.getByRole('region', { name: killed, exact: true }).getByText('is off').waitFor();
+    await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
     await assertAccessible(page, 'a replay');
     await page.setViewportSize({ width: 390, height: 844 });
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
-    await page.getByText('Look inside').click();
+    await page.getByText('Details: state machines').click();
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
     await cluster.start(killed);
 
@@ -180,7 +180,7 @@ describe('the debugger on a three-node cluster', () => {
     assert.equal(await page.getByLabel('Task', { exact: true }).inputValue(), taskId);
 
     await page.goto(`${url}/debug#from=2020-01-01T00:00:00Z&to=2020-01-01T00:01:00Z`);
-    await page.getByText('Nothing is kept of 2020-01-01').waitFor();
+    await page.getByText('No trace is retained for 2020-01-01').waitFor();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await waitForRole(page, next, 'leader');
     assert.equal(new URL(page.url()).hash, '');
@@ -198,7 +198,7 @@ describe('the debugger on a three-node cluster', () => {
     const phone = { viewport: { width: 360, height: 690 }, colorScheme: 'dark', hasTouch: true } as const;
     const base = `${protectedNode.url.replace(/\/scheduler$/, '')}/scheduler`;
     const { page, pageErrors } = await openPage(t, browser, `${base}/debug`, phone);
-    await page.getByText('This node asks for a token').waitFor();
+    await page.getByText('This node requires a token').waitFor();
     await page.getByLabel('API token').fill(environment.XCRON_API_TOKEN);
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
@@ -248,7 +248,7 @@ describe('the debugger on a three-node cluster', () => {
     const frameStats = await page.evaluate<{ frames: number; longestMs: number }>('({ frames, longestMs })');
     t.diagnostic(`${frameStats.frames} frames, the longest ${Math.round(frameStats.longestMs)} ms`);
     recordsPerPoll = 10_000;
-    await page.getByText(/^Only a sample: [\d,]+ lines were left out$/).waitFor();
+    await page.getByText(/^Sampled trace: [\d,]+ lines were omitted$/).waitFor();
     await page.getByText(/oldest [\d,]+ lines were dropped/).waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByRole('button', { name: 'Follow', exact: true }).waitFor();

@@ -72,7 +72,7 @@ test('a NATS payload limit of 64 KiB works; 8 KiB causes a warning and prevents 
 
     await server.kill('SIGTERM');
     server = await startNatsServer({ port: server.port, flags: writeConfig('max_payload: 8KB') });
-    const PAYLOAD_WARNING = /messages of 8192 bytes at most, and xcron needs 16384/;
+    const PAYLOAD_WARNING = /messages of at most 8192 bytes, but xcron needs 16384/;
     await waitForReadiness(
       cluster.nodes.values(),
       ({ ready, warnings }) => ready && PAYLOAD_WARNING.test(warnings?.join() ?? ''),
@@ -85,7 +85,7 @@ test('a NATS payload limit of 64 KiB works; 8 KiB causes a warning and prevents 
     await waitForReadiness(
       empty,
       ({ ready, reason }) =>
-        !ready && /^cluster other is not founded: /.test(reason ?? '') && PAYLOAD_WARNING.test(reason ?? ''),
+        !ready && /^cluster other cannot be bootstrapped: /.test(reason ?? '') && PAYLOAD_WARNING.test(reason ?? ''),
     );
   } finally {
     await cluster.close();
@@ -113,7 +113,7 @@ test('nodes without NATS subscribe permission report it, and bootstrap their clu
     const nodes = await startAll(cluster, server.url);
     await waitForReadiness(
       nodes,
-      ({ ready, reason }) => !ready && /does not let this node listen to xcron\.demo\.raft\./.test(reason ?? ''),
+      ({ ready, reason }) => !ready && /does not let this node subscribe to xcron\.demo\.raft\./.test(reason ?? ''),
     );
     permissions(true);
     process.kill(server.pid, 'SIGHUP');
@@ -138,7 +138,7 @@ test('a node without NATS publish permission is not ready and refuses writes unt
       permissions(nodeId);
       process.kill(server.pid, 'SIGHUP');
       const EXPECTED_REASON =
-        /^no leader has answered this node for \d+ s, though it hears n\d: .* does not let this node publish/;
+        /^no leader has responded to this node for \d+ s, although it receives messages from n\d: .* does not let this node publish/;
       await waitForReadiness([mute], ({ ready, reason }) => !ready && EXPECTED_REASON.test(reason ?? ''));
       assert.equal((await createTask(mute.url, YEARLY_TASK)).status, 503);
       const others = nodes.filter((node) => node !== mute);

@@ -99,16 +99,16 @@ describe('the dashboard, full checks', () => {
     const address = `${node.url}/#/tasks/${hourly}`;
     const { page, pageErrors } = await openPage(t, browser, address, { timezoneId: 'UTC' });
     await page.getByRole('button', { name: 'Skip the next run' }).click();
-    await page.getByText('Skipped by hand').waitFor();
+    await page.getByText('Skipped manually').waitFor();
     const chooseDay = async (): Promise<void> => {
-      await page.getByRole('button', { name: 'More runs' }).click();
-      await page.getByText('Choose when the range begins and ends.').waitFor();
-      await page.getByLabel('Run past times from').fill('2026-01-01T00:30');
-      await page.getByLabel('Run past times until').fill('2026-01-02T00:30');
+      await page.getByRole('button', { name: 'Custom run or backfill' }).click();
+      await page.getByText('Choose the start and end of the range.').waitFor();
+      await page.getByLabel('Backfill from').fill('2026-01-01T00:30');
+      await page.getByLabel('Backfill until').fill('2026-01-02T00:30');
     };
     await chooseDay();
     await page.getByText('24 runs.').waitFor();
-    await page.getByRole('button', { name: 'Run them' }).click();
+    await page.getByRole('button', { name: /^Backfill/ }).click();
     await page.getByText('Call the target 24 times?').waitFor();
     await assertAccessible(page, 'manual runs');
     assert.equal(sink.received.filter(({ path }) => path === '/past').length, 0);
@@ -127,7 +127,7 @@ describe('the dashboard, full checks', () => {
     await page.getByRole('link', { name: 'Cluster' }).click();
     await page.getByRole('heading', { name: 'Members' }).waitFor();
     await page.goBack();
-    await page.getByText('This is what you had typed').waitFor();
+    await page.getByText('Your draft was restored').waitFor();
     assert.equal(await page.getByLabel('Name').inputValue(), 'mine');
     await fetch(`${node.url}/v1/tasks/${id}`, {
       method: 'PATCH',
@@ -136,9 +136,9 @@ describe('the dashboard, full checks', () => {
     });
     const save = page.getByRole('button', { name: 'Save the changes' });
     await save.click();
-    await page.getByText('Somebody else has changed this task').waitFor();
+    await page.getByText('Another user has changed this task').waitFor();
     await assertAccessible(page, 'two editors');
-    await page.getByRole('button', { name: 'Take the other one' }).click();
+    await page.getByRole('button', { name: 'Use their value' }).click();
     await save.click();
     await page.getByRole('heading', { name: 'mine' }).waitFor();
     const { name, schedule, tags } = (await (await fetch(`${node.url}/v1/tasks/${id}`)).json()) as Record<
@@ -158,7 +158,7 @@ describe('the dashboard, full checks', () => {
     await page.getByRole('link', { name: 'Run 1', exact: true }).click();
     await page.getByRole('heading', { name: `Run 1 of ${id}` }).waitFor();
     await page.getByText('"only": "once"').waitFor();
-    await page.getByText(/^Started by hand at .+ later\.$/).waitFor();
+    await page.getByText(/^Started manually at .+ later\.$/).waitFor();
     await page.getByRole('button', { name: 'Retry' }).click();
     await page.getByText('Attempt 2').waitFor();
     assert.deepEqual(pageErrors, []);
@@ -208,7 +208,7 @@ describe('the dashboard, full checks', () => {
     await page.getByRole('link', { name: 'frequent' }).waitFor();
     await first.kill('SIGKILL');
     const killedAtMs = Date.now();
-    await page.getByText('The node does not answer').waitFor({ timeout: 30_000 });
+    await page.getByText('The node is unreachable').waitFor({ timeout: 30_000 });
     await page.getByRole('link', { name: 'before' }).waitFor();
     await until(
       () => Date.now() - killedAtMs > MISFIRE_AFTER_MS + 2_000,
@@ -218,12 +218,12 @@ describe('the dashboard, full checks', () => {
     t.after(() => restarted.kill('SIGTERM'));
     await createTask(restarted.url, { ...YEARLY_TASK, name: 'after' });
     await page.getByRole('link', { name: 'after' }).waitFor({ timeout: 30_000 });
-    assert.equal(await page.getByText('The node does not answer').count(), 0);
+    assert.equal(await page.getByText('The node is unreachable').count(), 0);
     await page.goto(`${restarted.url}/#/missed`);
     const missed = page.getByRole('list', { name: 'Missed due times' });
     await missed.getByRole('link', { name: 'frequent' }).first().waitFor();
     await missed
-      .getByText(/: (no node could send it|its node was off)/)
+      .getByText(/: (no node could send it|its node was down)/)
       .first()
       .waitFor();
     await assertAccessible(page, 'missed due times');
@@ -328,14 +328,14 @@ function listViews(taskId: string): Readonly<Record<string, View>> {
         await page.getByRole('heading', { name: /^Run \d+ of/ }).waitFor();
       },
     },
-    'manual runs': { path: task, heading: longName, open: openDialog('More runs') },
+    'manual runs': { path: task, heading: longName, open: openDialog('Custom run or backfill') },
     'cancel a task': { path: task, heading: longName, open: openDialog('Cancel the task') },
     edit: {
       path: `${task}/edit`,
-      heading: /^Change/,
-      open: (page) => page.getByText('More about the schedule').click(),
+      heading: /^Edit/,
+      open: (page) => page.getByText('Advanced: schedule').click(),
     },
-    'no such task': { path: '/#/tasks/1', heading: 'There is no such task' },
+    'no such task': { path: '/#/tasks/1', heading: 'Task not found' },
     failures: { path: '/#/failed', heading: 'Failures' },
     'retry failures': { path: '/#/failed', heading: 'Failures', open: openDialog('Retry all') },
     'no failure': { path: '/#/failed?name=none', heading: 'No matching failures' },

@@ -15,7 +15,8 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 /** Browser tests of the sandbox from a newcomer's point of view, both served by a node and opened as a file. */
 
 const nodeOf = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
-const waitForLeader = (page: Page, name: string) => nodeOf(page, name).getByText('leads', { exact: true }).waitFor();
+const waitForLeader = (page: Page, name: string) =>
+  nodeOf(page, name).getByText('is the leader', { exact: true }).waitFor();
 
 async function stepUntil(page: Page, pattern: RegExp): Promise<void> {
   const sentences = page.getByRole('listitem').filter({ hasText: pattern });
@@ -53,13 +54,13 @@ describe('the sandbox in a browser', () => {
     await stepUntil(page, /^.*n1 has two of three votes/);
     await waitForLeader(page, 'n1');
     await nodeOf(page, 'n1').getByRole('button', { name: 'Stop this node' }).press('Enter');
-    await nodeOf(page, 'n1').getByText('is off').waitFor();
+    await nodeOf(page, 'n1').getByText('is down').waitFor();
     await stepUntil(page, /n[23] has two of three votes/);
     const sentences = await page.getByRole('listitem').allTextContents();
     await page.getByRole('button', { name: 'Back' }).click();
     assert.equal(await page.getByRole('listitem').count(), sentences.length - 1);
 
-    await page.getByText('Look inside').click();
+    await page.getByText('Details: state machines').click();
     await page
       .getByRole('region', { name: 'Machines' })
       .getByText(/^n[23]: /)
@@ -76,7 +77,7 @@ describe('the sandbox in a browser', () => {
     const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
     const [first] = PRESET_SCENARIOS;
     await page.getByRole('link', { name: first?.title ?? '' }).click();
-    await page.getByText('It asks the others whether').waitFor();
+    await page.getByText('It starts a pre-vote').waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByRole('button', { name: 'Play' }).waitFor();
     assert.deepEqual(pageErrors, []);
@@ -84,10 +85,10 @@ describe('the sandbox in a browser', () => {
 
   test('the sandbox warns about a corrupt or foreign-version link and plays what it can', async (t) => {
     const { page } = await openPage(t, browser, `${sandboxUrl()}#v=0.0.1&seed=7&do=QGLJx2`);
-    await page.getByText('This story comes from another version').waitFor();
-    await stepUntil(page, /n3 is off/);
+    await page.getByText('This scenario comes from another version').waitFor();
+    await stepUntil(page, /n3 is down/);
     await page.goto(`${sandboxUrl()}#v=0.0.1&seed=7&do=QGLJx2.oops`);
-    await page.getByText('Only the first click of 2 could be read').waitFor();
+    await page.getByText('Only the first action of 2 could be read').waitFor();
   });
 
   test('the sandbox is accessible and fits on desktop, tablet and phone screens', async (t) => {
@@ -102,7 +103,7 @@ describe('the sandbox in a browser', () => {
       });
       const where = `${options.viewport.width} px, ${options.colorScheme}`;
       await assertAccessible(page, where);
-      await stepUntil(page, /stops leading/);
+      await stepUntil(page, /steps down/);
       await assertAccessible(page, `${where}, after a cut`);
       await assertFits(page, where);
       const newest = page.getByRole('listitem').last().locator('p').first();
@@ -124,7 +125,7 @@ describe('the sandbox in a browser', () => {
     const { page, pageErrors } = await openPage(t, browser, href);
     await stepUntil(page, /n2 follows n1/);
     await nodeOf(page, 'n2').getByRole('button', { name: 'Create a task' }).click();
-    await stepUntil(page, /n2 answers the program: task\s1 is created/);
+    await stepUntil(page, /n2 responds to the client: task\s1 is created/);
     assert.match(page.url(), /#v=\d+\.\d+\.\d+&seed=1&do=\w+t1$/);
     assert.deepEqual(
       pageErrors.filter((error) => !error.startsWith(`asked ${href}`)),

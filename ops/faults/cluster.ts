@@ -162,7 +162,7 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
         async () => {
           const states = running().map(async (one) => {
             const status = await fetchNodeStatus(one);
-            return `${one.node.nodeId} ${status === null ? 'does not answer' : `${status.role} of term ${status.term}${status.ready ? '' : ', not ready'}`}`;
+            return `${one.node.nodeId} ${status === null ? 'is unreachable' : `${status.role} of term ${status.term}${status.ready ? '' : ', not ready'}`}`;
           });
           return `not all nodes are ready: ${(await Promise.all(states)).join('; ')}`;
         },

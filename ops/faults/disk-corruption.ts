@@ -23,7 +23,7 @@ export function corruptLog(dataDirectory: string, how: LogCorruption, at: number
   const fd = openSync(file, 'r+');
   try {
     const { size } = fstatSync(fd);
-    if (size === 0) return 'found nothing to spoil';
+    if (size === 0) return 'found nothing to corrupt';
     switch (how) {
       case 'flip-a-bit':
         return flipBit(fd, Math.floor(at * size));

@@ -119,7 +119,7 @@ export function createFaultInjector({
   async function restartEach(): Promise<void> {
     for (const machine of cluster.machines) {
       const { status } = await machine.node.stop('SIGTERM');
-      if (status !== 0) onViolation(`${machine.node.nodeId} was told to stop and ended with ${status}`);
+      if (status !== 0) onViolation(`${machine.node.nodeId} exited from a graceful shutdown with status ${status}`);
       machine.node.start();
       await waitForRecovery(machine);
     }
@@ -273,7 +273,7 @@ export function createFaultInjector({
       switch (fault.kind) {
         case 'kill-broker':
         case 'freeze-broker':
-          if (brokerBusy) return onStart('left out: a broker is down already');
+          if (brokerBusy) return onStart('skipped: a broker is down already');
           onStart('');
           return injectOnBroker(fault);
         case 'restart-each':
@@ -288,11 +288,11 @@ export function createFaultInjector({
           return pauseScheduling(fault.forMs);
       }
       // Cluster time is the median of the voters' clocks. With three voters, it tolerates one wrong clock but not two.
-      if (fault.kind === 'shift-clock' && clockBusy) return onStart('left out: another clock is wrong already');
+      if (fault.kind === 'shift-clock' && clockBusy) return onStart('skipped: another clock is wrong already');
       const machine = await choose(fault.target);
-      if (machine === null) return onStart(`left out: no ${fault.target} is free`);
+      if (machine === null) return onStart(`skipped: no ${fault.target} is free`);
       const unready = fault.kind === 'replace' ? await findOtherUnreadyVoter(machine) : null;
-      if (unready !== null) return onStart(`left out: ${unready.node.nodeId} is not ready`);
+      if (unready !== null) return onStart(`skipped: ${unready.node.nodeId} is not ready`);
       onStart(`${machine.node.nodeId} (${fault.target})`);
       busy.add(machine);
       try {

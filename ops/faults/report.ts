@@ -17,7 +17,7 @@ export function formatSoakReport(report: SoakReport): readonly string[] {
     `seed ${report.seed}, ${(report.lastedMs / 1_000).toFixed(0)} s, ${report.brokers === 'one' ? 'one broker' : 'a broker for each node'}`,
     `faults: ${formatCounts(faults)}`,
     `fires expected ${judgement.expected}, missing ${count('missing')}, repeated under the same id ${judgement.repeatedSameId}, under another id ${count('second id', 'id of another')}`,
-    `  skipped by the misfire policy after an outage ${judgement.passedOver}; sent at most once, with an unknown outcome ${judgement.endedUnknown}; not judged, around a cancel or pause ${judgement.excused}`,
+    `  skipped by the misfire policy after an outage ${judgement.passedOver}; sent at most once, with an unknown outcome ${judgement.endedUnknown}; not checked, around a cancel or pause ${judgement.excused}`,
     `  received ${judgement.received} fires; after an acknowledged cancel or pause ${count('sent in silence')}, early ${count('sent early')}, never due ${count('never due', 'unknown task')}`,
     `lateness: ${percentiles(judgement.latenessMs)}`,
     `  latest: ${judgement.latest.slice(0, 3).map(describeLateCallback).join('; ')}`,

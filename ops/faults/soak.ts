@@ -128,7 +128,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
         const injection = injector
           .inject(fault, (subject) => {
             logWithTime(describeFault(fault, subject));
-            if (!subject.startsWith('left out')) faults.set(fault.kind, (faults.get(fault.kind) ?? 0) + 1);
+            if (!subject.startsWith('skipped')) faults.set(fault.kind, (faults.get(fault.kind) ?? 0) + 1);
           })
           .catch((error: unknown) =>
             onViolation(`${fault.kind}: ${error instanceof Error ? error.message : String(error)}`),

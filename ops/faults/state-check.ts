@@ -13,7 +13,7 @@ export async function checkStates({ machines }: ChaosCluster, onViolation: (what
   const logs = createLogAgreement(onViolation);
   for (const { node } of machines) {
     const { status } = await node.stop('SIGTERM');
-    if (status !== 0) onViolation(`${node.nodeId} was told to stop and ended with ${status}`);
+    if (status !== 0) onViolation(`${node.nodeId} exited from a graceful shutdown with status ${status}`);
     if (node.hasCorruptLog) continue;
     const report = await verifyState(node.dataDirectory, () => {});
     logs.add(node.nodeId, entriesThrough(node.dataDirectory, report.index));

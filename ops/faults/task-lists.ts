@@ -14,7 +14,7 @@ export async function fetchTaskList(
     if (response.kind !== 'answered') continue;
     // An error must not be treated as an empty list, because skipped due times would then count as lost.
     if (response.status !== 200)
-      throw new Error(`${path} was answered ${response.status}: ${String(response.value.detail)}`);
+      throw new Error(`${path} returned ${response.status}: ${String(response.value.detail)}`);
     return response.value.items as readonly Readonly<Record<string, unknown>>[];
   }
   return [];

@@ -10,7 +10,7 @@ export async function until(
 ): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
   while (!(await condition())) {
-    if (performance.now() > deadlineMs) throw new Error(`waited ${timeoutMs} ms in vain: ${await describeFailure()}`);
+    if (performance.now() > deadlineMs) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
     await sleep(POLL_INTERVAL_MS);
   }
 }

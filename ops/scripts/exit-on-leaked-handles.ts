@@ -11,7 +11,7 @@ export function endWhenDone(): void {
   after(() => {
     setTimeout(() => {
       const leaked = process.getActiveResourcesInfo().join(', ');
-      process.stderr.write(`the tests of this process have ended, but it goes on because of: ${leaked}\n`);
+      process.stderr.write(`the tests of this process have ended, but it is kept alive by: ${leaked}\n`);
       process.exit();
     }, EXIT_GRACE_MS).unref();
   });

@@ -62,13 +62,13 @@ const node = nodes[0] as NodeProcess;
 
 const create = async (name: string, schedule: string, path = '/ok', more: object = {}): Promise<string> => {
   const { status, taskId } = await createTask(node.url, { name, schedule, callback: { url: origin + path }, ...more });
-  if (status !== 201) throw new Error(`"${name}" was answered ${status}`);
+  if (status !== 201) throw new Error(`"${name}" returned ${status}`);
   return taskId;
 };
 const request = async (method: string, path: string, body?: string): Promise<void> => {
   const json = body === undefined ? {} : { headers: { 'content-type': 'application/json' }, body };
   const { ok, status } = await fetch(`${node.url}${path}`, { method, ...json });
-  if (!ok) throw new Error(`${method} ${path} was answered ${status}`);
+  if (!ok) throw new Error(`${method} ${path} returned ${status}`);
 };
 const fixture = (name: string): string =>
   fileURLToPath(new URL(`../../test/fixtures/data-directories/${name}`, import.meta.url));

@@ -120,7 +120,7 @@ async function verify(checks: readonly Check[]): Promise<boolean> {
     if (code !== 0) failed.push(check.name);
     console.log(`${code === 0 ? 'ok    ' : 'FAILED'}  ${check.name.padEnd(16)} ${formatElapsed(checkStartedAtMs)}`);
     if (code !== 0) process.stdout.write(output);
-    else for (const [, part, why] of output.matchAll(SKIPPED_TEST)) console.log(`        left out: ${part}: ${why}`);
+    else for (const [, part, why] of output.matchAll(SKIPPED_TEST)) console.log(`        skipped: ${part}: ${why}`);
   }
   console.log(
     failed.length === 0

@@ -23,7 +23,7 @@ test('corruption test rounds cover every file, injection time and cluster size, 
 });
 
 test('corruption injection changes exactly one byte, and only near written data', (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'xcron-places-'));
+  const directory = mkdtempSync(join(tmpdir(), 'xcron-sites-'));
   t.after(() => removeOwn(directory));
   const { directory: group, state } = groupPaths(directory);
   mkdirSync(group);
@@ -41,7 +41,7 @@ test('corruption injection changes exactly one byte, and only near written data'
 test('the corruption report counts the outcomes for each file', () => {
   const outcome = {
     allSent: true,
-    mendedItself: true,
+    selfRepaired: true,
     oneLostAndNamed: false,
     adviceWorked: false,
   };
@@ -54,7 +54,7 @@ test('the corruption report counts the outcomes for each file', () => {
   assert.deepEqual(
     lines.map((line) => line.split(/ {2,}/)),
     [
-      ['file', 'moment', 'nodes', 'places', 'all sent', 'mended by itself', 'one task lost and named'].concat([
+      ['file', 'moment', 'nodes', 'sites', 'all sent', 'self-repaired', 'one task lost and named'].concat([
         'refused, advice worked',
       ]),
       ['log', 'before compaction', 'alone', '2', '1', '2', '1', '0'],

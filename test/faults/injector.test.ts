@@ -42,7 +42,7 @@ test('the fault injector does not replace a voter while another is down, which w
   const { inflicting, done } = createThreeVoters((nodeId) => nodeId !== 'n3');
   const started: string[] = [];
   await inflicting.inject(REPLACE, (target) => started.push(target));
-  assert.deepEqual(started, ['left out: n3 is not ready']);
+  assert.deepEqual(started, ['skipped: n3 is not ready']);
   assert.deepEqual(done, []);
 });
 

@@ -53,5 +53,5 @@ test('npm start reports a failed bundle build and runs the node from its sources
   const project = createProjectWithBuilder(t, 'process.exit(1);');
   const { code, stdout, stderr } = await project.run([XCRON, 'serve'], AS_NPM_SCRIPT);
   assert.deepEqual([code, stdout], [0, 'one\n']);
-  assert.match(stderr, /could not be made: see above; the node runs from its sources/);
+  assert.match(stderr, /could not be built: see above; the node runs from its sources/);
 });

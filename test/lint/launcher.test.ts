@@ -378,7 +378,7 @@ describe('the dashboard build', () => {
     const fixture = createProjectWithUi(t);
     const first = await fixture.run([XCRON, 'serve'], AS_NPM_SCRIPT);
     assert.deepEqual([first.code, first.stdout, countBuilds(fixture)], [0, 'ran\n', 1]);
-    assert.match(first.stderr, /^xcron: building the pages for the browser …\n$/);
+    assert.match(first.stderr, /^xcron: building the dashboard …\n$/);
     fixture.write('dist/ui/built-from.json', stampOf(fixture.root, PAGES));
     assert.equal((await fixture.run([XCRON, 'serve'], AS_NPM_SCRIPT)).stderr, '');
     fixture.write('src/ui/index.html', '<title>another page</title>');
@@ -398,6 +398,6 @@ describe('the dashboard build', () => {
     fixture.write('ops/scripts/build-ui.ts', 'process.exit(1);');
     const { code, stdout, stderr } = await fixture.run([XCRON, 'serve'], AS_NPM_SCRIPT);
     assert.deepEqual([code, stdout], [0, 'ran\n']);
-    assert.match(stderr, /could not be built: see above; the API works without them/);
+    assert.match(stderr, /could not be built: see above; the API works without it/);
   });
 });

@@ -6,7 +6,7 @@ import { ensureBuilt, PAGES } from '../../src/cli/launch/build.mjs';
 import { ROOT } from '../lint/project-files.ts';
 
 // The dashboard is built at import time rather than when a browser opens, because a node reads its files at startup.
-if (!(await ensureBuilt(ROOT, console.error, [PAGES]))) throw new Error('the pages could not be built');
+if (!(await ensureBuilt(ROOT, console.error, [PAGES]))) throw new Error('the dashboard could not be built');
 
 /** Launches a real Chromium that cannot reach any other machine. */
 export async function openBrowser(): Promise<Browser> {

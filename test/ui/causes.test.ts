@@ -13,7 +13,7 @@ const CAUSE: FailureCause = {
 };
 
 test('describeFailureCause names the target and the status or error', () => {
-  assert.equal(describeFailureCause(CAUSE), 'api.example answers 500');
+  assert.equal(describeFailureCause(CAUSE), 'api.example returned 500');
   assert.equal(
     describeFailureCause({ ...CAUSE, reason: 'connect_refused' }),
     'api.example: the connection was refused',
@@ -35,8 +35,8 @@ test('the retry confirmation counts runs and excludes at-most-once runs unless t
   const causes = { items: [CAUSE], retriable, next_cursor: null };
   const { title, runs, atMostOnceLabel, skippedLabel } = buildRetryConfirmation(causes, false);
   assert.deepEqual([title, runs], ['Retry 70 runs of 12 tasks?', 70]);
-  assert.match(atMostOnceLabel ?? '', /^Also 2 runs of 1 task that must not be sent twice/);
-  assert.equal(skippedLabel, '10 runs stay as they are, because their tasks are paused or cancelled.');
+  assert.match(atMostOnceLabel ?? '', /^Include 2 runs of 1 task with at-most-once delivery/);
+  assert.equal(skippedLabel, '10 runs will not be retried, because their tasks are paused or cancelled.');
   assert.equal(buildRetryConfirmation(causes, true).title, 'Retry 72 runs of 13 tasks?');
   assert.equal(
     buildRetryConfirmation({ ...causes, next_cursor: 'x' }, true).title,

@@ -58,7 +58,7 @@ describe('the dashboard API client', () => {
     assert.equal(unreachable.ok ? '' : unreachable.problem.kind, 'unreachable');
     const proxy = clientOf(() => new Response('<html>Bad gateway', { status: 502 }));
     const result = await proxy.client.get('v1/tasks');
-    assert.equal(result.ok ? '' : result.problem.title, 'The node answered 502');
+    assert.equal(result.ok ? '' : result.problem.title, 'The node responded with status 502');
     const empty = clientOf(() => new Response('<html>hello', { status: 200 }));
     assert.equal((await empty.client.get('v1/tasks')).ok, false);
   });
@@ -68,22 +68,22 @@ describe('the dashboard API client', () => {
     const proxy = clientOf(() => new Response('<html>Bad gateway', { status: 502 }));
     for (const { client } of [lost, proxy]) {
       const result = await client.send('POST', 'v1/tasks/1/run');
-      assert.equal(result.ok ? '' : result.problem.title, 'This action may or may not have been carried out');
+      assert.equal(result.ok ? '' : result.problem.title, 'This action may or may not have been executed');
       assert.doesNotMatch(result.ok ? '' : result.problem.detail, /automatically/);
     }
-    const refused = clientOf(() => json(503, { code: 'no_leader', title: 'Nobody leads' }));
+    const refused = clientOf(() => json(503, { code: 'no_leader', title: 'No leader' }));
     const result = await refused.client.send('POST', 'v1/tasks/1/run');
-    assert.equal(result.ok ? '' : result.problem.title, 'Nobody leads');
+    assert.equal(result.ok ? '' : result.problem.title, 'No leader');
   });
 
   test('the API client falls back to a stale read when there is no leader', async () => {
-    const leaderless = () => json(503, { code: 'no_leader', title: 'Nobody leads' });
+    const leaderless = () => json(503, { code: 'no_leader', title: 'No leader' });
     const { client, requests } = clientOf(() => (requests.at(-1)?.url.endsWith('stale') ? json(200, 7) : leaderless()));
     assert.deepEqual(await client.get('v1/tasks', { limit: 5 }), { ok: true, value: 7, isStale: true });
     assert.equal(requests[1]?.url, 'http://node.example/scheduler/v1/tasks?limit=5&consistency=stale');
     const only = clientOf(leaderless);
     const result = await only.client.get('v1/targets');
-    assert.equal(result.ok ? '' : result.problem.title, 'Nobody leads');
+    assert.equal(result.ok ? '' : result.problem.title, 'No leader');
     assert.equal(only.requests.length, 1, 'only a leader knows the targets');
   });
 
@@ -91,10 +91,10 @@ describe('the dashboard API client', () => {
     const unauthorized = () => json(401, { code: 'unauthorized', title: 'Unauthorized' });
     const without = clientOf(unauthorized);
     await without.client.get('v1/tasks');
-    assert.match(without.onUnauthorized[0]?.title ?? '', /asks for a token/);
+    assert.match(without.onUnauthorized[0]?.title ?? '', /requires a token/);
     const wrong = clientOf(unauthorized, ['wrong']);
     await wrong.client.get('v1/tasks');
-    assert.match(wrong.onUnauthorized[0]?.title ?? '', /was refused/);
+    assert.match(wrong.onUnauthorized[0]?.title ?? '', /was rejected/);
   });
 
   test('a 401 response to a dashboard request that was sent before sign-in does not sign the user out', async () => {

@@ -15,10 +15,10 @@ test('every event kind that a node emits has a label', () => {
   for (const kind of [...EVENT_KINDS, 'gap']) assert.notEqual(describeEvent({ id: '1', kind }).label, kind);
   assert.equal(describeEvent({ id: '1', kind: 'OfANewerNode' }).label, 'OfANewerNode');
   const failed = { id: '1', kind: 'ExecutionFailed', run: 3, error: null, status: 500 };
-  assert.deepEqual(describeEvent(failed), { label: 'run 3 failed for good: 500', tone: 'bad' });
+  assert.deepEqual(describeEvent(failed), { label: 'run 3 failed permanently: 500', tone: 'bad' });
   assert.equal(
     describeEvent({ ...failed, error: 'connection_closed', status: null }).label,
-    'run 3 failed for good: the target closed the connection',
+    'run 3 failed permanently: the target closed the connection',
   );
   const refused = {
     id: '1',
@@ -27,16 +27,16 @@ test('every event kind that a node emits has a label', () => {
     outcome: 'refused',
     reason: 'not now',
   };
-  assert.deepEqual(describeEvent(refused), { label: 'promote member was refused: not now', tone: 'warn' });
+  assert.deepEqual(describeEvent(refused), { label: 'promote member was rejected: not now', tone: 'warn' });
 });
 
 test('the label of an event with several targets names the first and counts the rest', () => {
   const [billing, mail] = [{ target: 'https://api.example/billing' }, { target: 'https://api.example/mail' }];
   const labelOf = (changes: object) =>
     describeEvent({ id: '1', kind: 'TargetsChanged', down: [], back: [], ...changes });
-  assert.deepEqual(labelOf({ down: [billing] }), { label: 'api.example/billing does not answer', tone: 'bad' });
-  assert.equal(labelOf({ down: [billing, mail] }).label, 'api.example/billing and 1 more do not answer');
-  assert.deepEqual(labelOf({ back: [mail] }), { label: 'api.example/mail answers again', tone: 'good' });
+  assert.deepEqual(labelOf({ down: [billing] }), { label: 'api.example/billing is down', tone: 'bad' });
+  assert.equal(labelOf({ down: [billing, mail] }).label, 'api.example/billing and 1 more are down');
+  assert.deepEqual(labelOf({ back: [mail] }), { label: 'api.example/mail has recovered', tone: 'good' });
 });
 
 test('prependEvents puts the newest events first and caps the list', () => {
@@ -77,11 +77,11 @@ describe('member status labels', () => {
     const worker = { kind: 'worker' as const, alive: false };
     assert.equal(
       describeFaultTolerance([voter(true), voter(true), voter(false), worker]),
-      'Other nodes send its callbacks. 2 of 3 voters answer, and 2 are needed: if one more fails, no task fires.',
+      'Other nodes send its callbacks. 2 of 3 voters are reachable, and the quorum is 2: if one more fails, no task fires.',
     );
     assert.equal(
       describeFaultTolerance([voter(true), voter(true), voter(true), worker]),
-      'Other nodes send its callbacks. 3 of 3 voters answer, and 2 are needed: 1 more may fail.',
+      'Other nodes send its callbacks. 3 of 3 voters are reachable, and the quorum is 2: 1 more may fail.',
     );
   });
 });

@@ -56,21 +56,21 @@ describe('the dashboard in a browser', () => {
     await page.getByRole('link', { name: 'doomed' }).waitFor();
     await page.getByText('1 task, 1 run').waitFor();
     await assertAccessible(page, 'failures');
-    await page.getByRole('button', { name: 'From … until …' }).click();
+    await page.getByRole('button', { name: 'Custom range' }).click();
     const end = page.getByLabel(/^Until/);
     await end.fill('2020-01-01T05:30');
     await page.getByText('No matching failures').waitFor();
     await page.getByRole('button', { name: 'show UTC' }).click();
     assert.equal(await end.inputValue(), '2020-01-01T00:00', 'it is the same instant');
     await page.getByLabel('From (UTC)').fill('2021-01-01T00:00');
-    await page.getByText('must be later than the beginning').waitFor();
+    await page.getByText('must be later than the start time').waitFor();
     await end.fill('');
     await page.getByRole('button', { name: 'Retry …: doomed, 503' }).click();
     await page.getByRole('heading', { name: 'Retry 1 run of 1 task?' }).waitFor();
     assert.equal(sink.received.length, 1, 'nothing is sent before the confirmation');
     await assertAccessible(page, 'the retry dialog');
     await page.getByRole('button', { name: 'Retry 1 run' }).click();
-    await page.getByText('1 run is retried.').waitFor();
+    await page.getByText('1 run was retried.').waitFor();
     await page.getByRole('button', { name: 'Close' }).click();
     await until(
       () => sink.received.length === 2,
@@ -82,31 +82,31 @@ describe('the dashboard in a browser', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('the dashboard shows a down target with its backlog, and Try now probes it', async (t) => {
+  test('the dashboard shows a down target with its backlog, and Retry now probes it', async (t) => {
     let status = 502;
     const sink = await openSink(() => ({ status, delayMs: 0 }));
     t.after(() => sink.close());
     const reminder = { schedule: new Date().toISOString(), callback: { url: `${sink.url}/reminders` } };
     const [first] = await Promise.all(Array.from({ length: 12 }, () => createTask(open.url, reminder)));
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/`);
-    await page.getByRole('heading', { name: '1 target does not answer' }).waitFor();
-    await page.getByText(/has not answered since \d\d:\d\d \(502\)/).waitFor();
-    await page.getByText(/^1[12] runs wait$/).waitFor();
+    await page.getByRole('heading', { name: '1 target down' }).waitFor();
+    await page.getByText(/has been down since \d\d:\d\d \(502\)/).waitFor();
+    await page.getByText(/^1[12] runs waiting$/).waitFor();
     await assertAccessible(page, 'a target that is down');
-    await page.getByText('waits for its target: 502').first().waitFor();
+    await page.getByText('waiting for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks`);
-    await page.getByText('waits for its target: 502').first().waitFor();
+    await page.getByText('waiting for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks/${first?.taskId}`);
-    await page.getByText('Runs that wait for it').waitFor();
+    await page.getByText('Waiting runs will be sent').waitFor();
     await page
       .getByText(/^Next attempt/)
       .first()
       .waitFor();
     await assertAccessible(page, 'a task whose target is down');
     status = 200;
-    await page.getByRole('button', { name: /^Try now/ }).click();
+    await page.getByRole('button', { name: /^Retry now/ }).click();
     await page.getByText('succeeded with 200').waitFor();
-    await page.getByText('Runs that wait for it').waitFor({ state: 'hidden' });
+    await page.getByText('Waiting runs will be sent').waitFor({ state: 'hidden' });
     assert.deepEqual(pageErrors, []);
   });
 
@@ -116,9 +116,9 @@ describe('the dashboard in a browser', () => {
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks`);
     await page.getByRole('link', { name: 'yearly report' }).waitFor();
     await page.getByText('live', { exact: true }).waitFor();
-    await createTask(open.url, { ...YEARLY_TASK, name: 'told live' });
+    await createTask(open.url, { ...YEARLY_TASK, name: 'created live' });
     // The live event must update the list long before the next poll would.
-    await page.getByRole('link', { name: 'told live' }).waitFor({ timeout: 8_000 });
+    await page.getByRole('link', { name: 'created live' }).waitFor({ timeout: 8_000 });
     await assertAccessible(page, 'tasks');
     assert.equal(await page.title(), 'Tasks · xcron');
     const shown = await page.locator('.table-scroll').evaluate((element) => {
@@ -126,9 +126,9 @@ describe('the dashboard in a browser', () => {
       return [scrollWidth, clientWidth];
     });
     assert.equal(shown[0], shown[1], 'no column is pushed out of sight');
-    await page.getByRole('link', { name: 'told live' }).click();
-    await page.getByRole('heading', { name: 'told live', level: 1 }).waitFor();
-    assert.equal(await page.title(), 'told live · xcron');
+    await page.getByRole('link', { name: 'created live' }).click();
+    await page.getByRole('heading', { name: 'created live', level: 1 }).waitFor();
+    assert.equal(await page.title(), 'created live · xcron');
     await page.getByRole('link', { name: 'Debugger' }).click();
     await page.getByRole('heading', { name: 'Debugger', level: 1 }).waitFor();
     await assertAccessible(page, 'debugger');
@@ -150,7 +150,7 @@ describe('the dashboard in a browser', () => {
     await page.getByLabel('Schedule').fill('30 2 * 3 0');
     await page.getByLabel('Time zone').fill('Europe/Berlin');
     await page.locator('.time-note').waitFor();
-    await page.getByRole('list', { name: 'Next times' }).getByRole('listitem').nth(4).waitFor();
+    await page.getByRole('list', { name: 'Upcoming runs' }).getByRole('listitem').nth(4).waitFor();
     await page.getByLabel('URL').fill(`${sink.url}/made`);
     await page.getByLabel('Body').fill('{"n": 1.0}');
     await page.getByLabel('Name').fill('made in the form');
@@ -165,9 +165,9 @@ describe('the dashboard in a browser', () => {
     assert.equal(sink.received[0]?.body, '{"n": 1.0}');
     await page.context().setOffline(true);
     await press('Pause');
-    await page.getByText('This action may or may not have been carried out').waitFor();
+    await page.getByText('This action may or may not have been executed').waitFor();
     await press('Dismiss');
-    await page.getByText('This action may or may not have been carried out').waitFor({ state: 'hidden' });
+    await page.getByText('This action may or may not have been executed').waitFor({ state: 'hidden' });
     await page.context().setOffline(false);
     await press('Pause');
     await page.getByRole('button', { name: 'Resume' }).waitFor();
@@ -284,11 +284,11 @@ describe('the dashboard in a browser', () => {
 
   test('under a base path, sign-in rejects a wrong token and shares the right one across tabs', async (t) => {
     const { page, pageErrors } = await openPage(t, browser, `${locked.url.replace(/\/scheduler$/, '')}/scheduler`);
-    await page.getByText('This node asks for a token').waitFor();
+    await page.getByText('This node requires a token').waitFor();
     await assertAccessible(page, 'sign in');
     await page.getByLabel('API token').fill('wrong');
     await page.getByRole('button', { name: 'Sign in' }).click();
-    await page.getByText('The token was refused').waitFor();
+    await page.getByText('The token was rejected').waitFor();
     assert.equal(await page.getByRole('button', { name: 'Sign out' }).count(), 0);
     await page.getByLabel('API token').fill(TOKEN);
     await page.getByRole('button', { name: 'Sign in' }).click();
@@ -313,7 +313,7 @@ describe('the dashboard in a browser', () => {
       const response = await fetch(`${locked.url}/v1/${path}`, { ...init, body: JSON.stringify(body) });
       return (await response.json()) as { readonly id: string; readonly token: string };
     };
-    const { id } = await post('tasks', { ...YEARLY_TASK, name: 'only to look at' });
+    const { id } = await post('tasks', { ...YEARLY_TASK, name: 'view only' });
     const offered = async (role: string, address: string, shown: string): Promise<readonly string[]> => {
       const { token } = await post('tokens', { name: `${role}-${address.length}`, role });
       const { page } = await openPage(t, browser, `${locked.url}/${address}`);
@@ -331,13 +331,13 @@ describe('the dashboard in a browser', () => {
       return [...buttons, ...others];
     };
     const task = ['Run now', 'Cancel the task', 'Edit', 'Duplicate'];
-    assert.deepEqual(await offered('editor', `#/tasks/${id}`, 'only to look at'), task);
+    assert.deepEqual(await offered('editor', `#/tasks/${id}`, 'view only'), task);
     assert.ok((await offered('operator', '#/cluster', 'Members')).length > 3);
     for (const [address, shown] of [
-      [`#/tasks/${id}`, 'only to look at'],
-      ['#/tasks', 'only to look at'],
+      [`#/tasks/${id}`, 'view only'],
+      ['#/tasks', 'view only'],
       ['#/cluster', 'Members'],
-      ['#/new', 'Your token may not change tasks'],
+      ['#/new', 'Your token is not allowed to change tasks'],
     ] as const)
       assert.deepEqual(await offered('viewer', address, shown), []);
   });

@@ -79,7 +79,7 @@ describe('the debugger in a browser', () => {
     await (await dialog).dismiss();
 
     await node.kill('SIGTERM');
-    await page.getByText('The node does not answer').waitFor();
+    await page.getByText('The node is unreachable').waitFor();
     const buffer = Buffer.from(`${rows.join('\n')}\n`);
     await page.getByLabel('Trace file').setInputFiles({ name: 'seed-16.jsonl', mimeType: 'text/plain', buffer });
     await unsaved.waitFor();
@@ -103,7 +103,7 @@ describe('the debugger in a browser', () => {
 
     const truncated = Buffer.from(`${rows.slice(0, 100).join('\n')}\n`);
     await page.getByLabel('Trace file').setInputFiles({ name: 'cut.jsonl', mimeType: 'text/plain', buffer: truncated });
-    await page.getByText('The file is cut: its last line is missing. 99 lines are shown.').waitFor();
+    await page.getByText('The file is truncated: its last line is missing. 99 lines are shown.').waitFor();
     await assertAccessible(page, 'file');
 
     // The file is complete, but has an entry that no node would write.

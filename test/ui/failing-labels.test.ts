@@ -31,10 +31,10 @@ test('a failing task’s label shows the current run’s last error, even if the
   const second = { ...OPEN, state: 'attempting', attempts: 2 } as const;
   assert.equal(
     labelOf(run(2, { ...second, error: 'headers_timeout' }), SUCCEEDED),
-    'attempt 2 is under way; attempt 1: there was no answer in time',
+    'attempt 2 is in flight; attempt 1: the target did not respond in time',
   );
-  assert.equal(labelOf(run(2, { ...second, status: 503 }), SUCCEEDED), 'attempt 2 is under way; attempt 1: 503');
-  assert.equal(labelOf(run(2, second), SUCCEEDED), 'attempt 2 is under way; attempt 1: no answer was seen');
+  assert.equal(labelOf(run(2, { ...second, status: 503 }), SUCCEEDED), 'attempt 2 is in flight; attempt 1: 503');
+  assert.equal(labelOf(run(2, second), SUCCEEDED), 'attempt 2 is in flight; attempt 1: no response was recorded');
   assert.equal(labelOf(run(2, { ...OPEN, state: 'waiting', status: 500 }), SUCCEEDED), 'retrying: 500');
 });
 

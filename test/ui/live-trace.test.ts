@@ -14,7 +14,7 @@ const header: TraceHeader = {
   source: 'live',
   clusterId: 'home',
   nodes: ['n1', 'n2'],
-  made: 'by hand',
+  made: 'manually',
 };
 const note = (node: string, atMs: number): TraceRecord => ({ what: 'note', line: atMs, atMs, node, kind: 'seen' });
 

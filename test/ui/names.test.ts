@@ -9,7 +9,7 @@ test('pluralize uses the singular only for a count of one', () => {
 });
 
 test('right-to-left names are isolated, and bidi overrides are escaped', () => {
-  assert.equal(isolateBidi('told live'), 'told live');
+  assert.equal(isolateBidi('created live'), 'created live');
   for (const name of ['דוח', 'تقرير']) assert.equal(isolateBidi(name), `\u2068${name}\u2069`);
   assert.equal(escapeBidiOverrides('fdp.\u202Ecba'), 'fdp.\\u{202e}cba');
   assert.equal(isolateBidi('\u202Ecba'), '\u2068\\u{202e}cba\u2069');

@@ -12,7 +12,7 @@ const HEADER: TraceHeader = {
   source: 'live',
   clusterId: 'home',
   nodes: ['n1'],
-  made: 'by hand',
+  made: 'manually',
 };
 const batchOf = (lines: TraceBatch['lines']): TraceBatch => ({ header: HEADER, lines });
 const step = (node: string, atMs: number, more: Partial<StepRecord> = {}): StepRecord => ({
@@ -48,7 +48,7 @@ test('the debugger merges files of one cluster by time, and skips another cluste
   );
   assert.equal(
     debug.problem?.detail,
-    'three: it comes from cluster away, but the first file from home, so it was left out.',
+    'three: it comes from cluster away, but the first file from home, so it was skipped.',
   );
   assert.equal(debug.node, 'n2', 'the leader is shown by default');
 });
@@ -59,7 +59,7 @@ test('opening an invalid trace file in the debugger leaves the current trace unc
   debug.openFiles([{ name: 'photo', text: 'JFIF' }]);
   assert.equal(debug.name, 'one');
   assert.equal(debug.problem?.title, 'Not opened: photo');
-  assert.match(debug.problem?.detail ?? '', /^This is not a trace of xcron.* The page still shows one\.$/);
+  assert.match(debug.problem?.detail ?? '', /^This is not an xcron trace.* The page still shows one\.$/);
 });
 
 test('the debugger follows a live trace until a line is selected, and resumes on request', () => {

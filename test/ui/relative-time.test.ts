@@ -32,7 +32,7 @@ test('a due time that has passed while its run is blocked is shown as "waiting" 
     );
   const paused = 'waiting: all scheduling is paused';
   assert.deepEqual(formatAll(true, true), ['in 1 min', paused, paused, paused]);
-  const targetDown = 'waiting: its target does not answer';
+  const targetDown = 'waiting: its target is down';
   assert.deepEqual(formatAll(false, true), ['in 1 min', targetDown, targetDown, targetDown]);
   assert.deepEqual(formatAll(false, false), ['in 1 min', 'now', 'now', '1 min ago']);
 });

@@ -58,14 +58,14 @@ describe('the narration of an election', () => {
   test('the replay’s narration of a failover names the failed leader, the candidate, the voter and the new leader', () => {
     const sentences = moments.map(({ sentence }) => sentence);
     const patterns = [
-      /^At this time, n1 leads\.$/,
-      /^n3 finds that n1 is off\. It asks/,
+      /^At this time, n1 is the leader\.$/,
+      /^n3 detects that n1 is down\. It starts a pre-vote/,
       /^n2 would vote for n3\./,
-      /^Most would, so n3 votes for itself/,
+      /^A majority would, so n3 votes for itself/,
       /^n2 votes for n3\.$/,
-      /^n3 has a majority of the votes with that of n2\. It leads now\./,
+      /^n3 has a majority of the votes with the vote of n2\. It is now the leader\./,
       /^n2 follows n3\.$/,
-      /^n1 is started\./,
+      /^n1 starts with only the state on its disk\./,
     ];
     assert.equal(sentences.length, patterns.length, sentences.join('\n'));
     for (const [at, pattern] of patterns.entries()) assert.match(sentences[at] ?? '', pattern);
@@ -75,7 +75,7 @@ describe('the narration of an election', () => {
     const first = moments.map(
       ({ nodes }) => `${nodes[0]?.node} ${nodes[0] === undefined ? '' : describeNodeRole(nodes[0])}`,
     );
-    assert.deepEqual(first, ['n1 leads', ...Array(6).fill('n1 is off'), 'n1 has no leader']);
+    assert.deepEqual(first, ['n1 is the leader', ...Array(6).fill('n1 is down'), 'n1 has no leader']);
   });
 
   test('messages to a stopped node are shown as lost, and other messages as delivered', () => {
@@ -110,10 +110,10 @@ describe('the narration of an election', () => {
       step(2, 'n2', candidate, candidate, { sent: [message('vote', 'n1')] }),
     ];
     const [, transfer, campaign] = narrateReplay(['n1', 'n2'], lines).moments;
-    assert.match(transfer?.sentence ?? '', /^n1 hands over to n2/);
+    assert.match(transfer?.sentence ?? '', /^n1 transfers leadership to n2/);
     assert.match(campaign?.sentence ?? '', /^n2 votes for itself/);
     const won = narrateReplay(['n1', 'n3'], [step(1, 'n3', follows('n1', 1), leads)]).moments.at(-1);
-    assert.deepEqual(won?.nodes.map(describeNodeRole), ['is not known', 'leads']);
+    assert.deepEqual(won?.nodes.map(describeNodeRole), ['status unknown', 'is the leader']);
   });
 
   test('an empty trace has no narration', () => assert.deepEqual(narrateReplay(['n1'], []).moments, []));

@@ -33,7 +33,10 @@ test('a run’s description gives its due time, its delay and any known cause of
   assert.equal(describeRunStart(run([attempt('00.001', '00.014', null)]), null), `${due}, sent 14 ms later.`);
   assert.equal(describeRunStart(run(late), null), `${due}, sent 12.0 s late.`);
   const earlier = run([], { run: 3, ended_at: at('11.900') });
-  assert.equal(describeRunStart(run(late), earlier), `${due}, sent 12.0 s late: run 3 was still going until 03:00:11.`);
+  assert.equal(
+    describeRunStart(run(late), earlier),
+    `${due}, sent 12.0 s late: run 3 was still in progress until 03:00:11.`,
+  );
   // This previous run ended before the due time, so it is not the cause.
   assert.equal(
     describeRunStart(run(late), { ...earlier, ended_at: '2027-01-01T02:59:59Z' }),
@@ -41,11 +44,11 @@ test('a run’s description gives its due time, its delay and any known cause of
   );
   assert.equal(
     describeRunStart(run([attempt('00.001', '05.001', null)]), null),
-    `${due}, sent 5.0 s late: n2 had it for 5.0 s before it could send it.`,
+    `${due}, sent 5.0 s late: n2 held it for 5.0 s before it could send it.`,
   );
   assert.match(
     describeRunStart(run(late, { trigger: 'manual', created_at: at('11.990') }), null),
-    /^Started by hand .+ 50 ms later/,
+    /^Started manually .+ 50 ms later/,
   );
 });
 
@@ -54,6 +57,6 @@ test('an attempt’s description gives the time since the previous attempt', () 
   assert.equal(describeSendTime(first, undefined), 'sent at 03:00:00');
   assert.equal(
     describeSendTime(attempt('03.000', '03.500', null, 2), first),
-    'sent at 03:00:03, 2.5 s after the attempt before',
+    'sent at 03:00:03, 2.5 s after the previous attempt',
   );
 });

@@ -39,12 +39,12 @@ describe('attempt result labels', () => {
   const cases: readonly (readonly [Partial<Attempt>, string])[] = [
     [{}, 'succeeded with 200'],
     [{ result: 'open', status: null }, 'is running'],
-    [{ result: 'failed', status: 503 }, 'answered 503'],
+    [{ result: 'failed', status: 503 }, 'returned 503'],
     [{ result: 'failed', status: null, error: 'connect_refused' }, 'failed: the connection was refused'],
     [{ result: 'failed', status: null, error: 'of_a_newer_node' }, 'failed: of_a_newer_node'],
-    [{ result: 'failed', status: null }, 'failed: no answer'],
+    [{ result: 'failed', status: null }, 'failed: no response'],
     [{ result: 'lost' }, 'lost because its node failed; the outcome of the request is unknown'],
-    [{ result: 'withheld' }, 'not sent, because the task was changed before'],
+    [{ result: 'withheld' }, 'not sent, because the task was changed first'],
   ];
   for (const [changes, label] of cases)
     test(label, () => assert.equal(describeAttempt({ ...ATTEMPT, ...changes }), label));
@@ -64,16 +64,16 @@ describe('attempt result labels', () => {
   test('an overdue retry is shown as waiting for its target only after a target failure', () => {
     const nextOf = (changes: Partial<Attempt>, atMs: number): string =>
       createNextAttemptFormatter({ ...ATTEMPT, ...changes })(atMs, 10_000);
-    assert.equal(nextOf({ status: 502 }, 5_000), 'as soon as its target answers');
-    assert.equal(nextOf({ status: null, error: 'connect_refused' }, 5_000), 'as soon as its target answers');
+    assert.equal(nextOf({ status: 502 }, 5_000), 'as soon as its target recovers');
+    assert.equal(nextOf({ status: null, error: 'connect_refused' }, 5_000), 'as soon as its target recovers');
     assert.equal(nextOf({ status: 502 }, 15_000), 'in 5 s');
     assert.equal(nextOf({ status: 500 }, 5_000), '5 s ago');
   });
 
   test('the dashboard’s heading for a response excerpt depends on the HTTP status', () => {
-    assert.equal(formatExcerptTitle({ status: 503 }), 'What the target answered');
+    assert.equal(formatExcerptTitle({ status: 503 }), 'Response body');
     assert.equal(formatExcerptTitle({ status: null }), 'Details');
-    assert.equal(formatExcerptTitle({ status: 200 }), 'What the target said');
+    assert.equal(formatExcerptTitle({ status: 200 }), 'Output');
   });
 
   test('an attempt’s duration and start delay are computed from its timestamps', () => {
@@ -89,19 +89,19 @@ describe('attempt result labels', () => {
 test('task history records have labels, and missed due times are flagged', () => {
   const record = (type: string, by = 'schedule') => ({ at: '2027-01-01T00:00:00.000Z', type, by });
   assert.equal(describeHistoryRecord(record('TaskPaused')), 'Paused');
-  assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Left out: the reason was not recorded');
+  assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Skipped: the reason was not recorded');
   const doubtful = { ...record('DueTimesSkipped'), reason: 'node_lost' };
-  assert.equal(describeHistoryRecord(doubtful), 'Left out: its node was off; it may have been sent');
+  assert.equal(describeHistoryRecord(doubtful), 'Skipped: its node was down; it may have been sent');
   const busy = { ...record('DueTimesSkipped'), reason: 'overlap' };
-  assert.equal(describeHistoryRecord(busy), 'Left out: the run before was still going');
+  assert.equal(describeHistoryRecord(busy), 'Skipped: the previous run was still in progress');
   const changed = { ...record('DueTimesSkipped', 'token'), reason: 'changed' };
-  assert.equal(describeHistoryRecord(changed), 'Left out: the task was changed');
-  assert.equal(describeHistoryRecord(record('DueTimesSkipped', 'token')), 'Skipped by hand');
+  assert.equal(describeHistoryRecord(changed), 'Skipped: the task was changed');
+  assert.equal(describeHistoryRecord(record('DueTimesSkipped', 'token')), 'Skipped manually');
   assert.equal(describeHistoryRecord(record('OfANewerVersion')), 'OfANewerVersion');
   const change = { changed: ['max_runs', 'schedule'], before: { schedule: '0 9 * * *' } };
   assert.equal(
     describeHistoryRecord({ ...record('TaskUpdated'), ...change }),
-    'Changed: max runs, schedule (was 0 9 * * *)',
+    'Updated: max runs, schedule (was 0 9 * * *)',
   );
   assert.deepEqual([record('TaskPaused'), record('DueTimesSkipped')].map(isMissedRunsRecord), [false, true]);
 });
@@ -145,7 +145,7 @@ describe('manual runs and backfills', () => {
     assert.equal(describeBackfill({ matched: 1, ran_already: 2, next_from: null }), '1 run; 2 have run already.');
     assert.match(
       describeBackfill({ matched: 1_000, ran_already: 0, next_from: 'x' }),
-      /^1000 runs\. The range is longer/,
+      /^1000 runs\. The range contains more due times/,
     );
   });
 });
@@ -178,15 +178,15 @@ test('the summary of a run gives its state and failure reason', () => {
   assert.equal(labelOf({ state: 'succeeded', status: 200 }), 'succeeded 3 min ago');
   assert.equal(labelOf({ state: 'waiting', status: 503 }), 'retrying: 503');
   assert.equal(labelOf({ state: 'waiting' }), 'about to run');
-  assert.equal(labelOf({ state: 'waiting' }, { isPaused: true }), 'waits while paused');
+  assert.equal(labelOf({ state: 'waiting' }, { isPaused: true }), 'waiting while paused');
 });
 
 test('a run is shown as waiting for a target that is down, unless its last error came from the application itself', () => {
   const run = { id: '1', scheduled_at: '', ended_at: null, status: null, error: null, attempts: 1 } as const;
   const labelOf = (more: object): string =>
     describeLatestRun({ ...run, state: 'waiting', ...more }, 'now', { isPaused: false, isTargetDown: true });
-  assert.equal(labelOf({ status: 502 }), 'waits for its target: 502');
-  assert.equal(labelOf({ error: 'connect_refused' }), 'waits for its target: the connection was refused');
-  assert.equal(labelOf({}), 'waits for its target');
+  assert.equal(labelOf({ status: 502 }), 'waiting for its target: 502');
+  assert.equal(labelOf({ error: 'connect_refused' }), 'waiting for its target: the connection was refused');
+  assert.equal(labelOf({}), 'waiting for its target');
   assert.equal(labelOf({ status: 500 }), 'retrying: 500');
 });

@@ -64,7 +64,7 @@ describe('sandbox scenarios', () => {
         for (const seen of nodes)
           assert.match(
             describeNodeRole(seen),
-            /^(?:leads|is off|wants to lead|asks for votes|has no leader|follows n[123])$/,
+            /^(?:is the leader|is down|is a pre-candidate|is a candidate|has no leader|follows n[123])$/,
           );
       }
       assert.doesNotMatch(nextSandboxHint(sandbox) ?? '', /undefined|null/);
@@ -102,14 +102,14 @@ describe('sandbox scenarios', () => {
 describe('built-in sandbox scenarios', () => {
   const EXPECTED_NARRATION: Readonly<Record<string, readonly RegExp[]>> = {
     'leader-dies': [
-      /n1 is off/,
-      /n[23] finds that n1 is off/,
-      /It leads now.*It leads now/s,
-      /n1 is on again.*n1 follows/s,
+      /n1 is down/,
+      /n[23] detects that n1 is down/,
+      /It is now the leader.*It is now the leader/s,
+      /n1 restarts.*n1 follows/s,
     ],
-    'network-cut': [/The network of n1 is cut/, /n1 .*stops leading/, /n1 throws task 1 away/, /task 1 is not created/],
+    'network-cut': [/The network of n1 is cut/, /n1 .*steps down/, /n1 discards task 1/, /task 1 is not created/],
     'slow-disk': [/The disk of n\d is slow.*task 1 is created.*The disk of n\d is slow.*task 2 is created/s],
-    'one-was-away': [/n\d is off.*task 2 is created.*n\d is on again.*n\d has task 1 and task 2 on its disk/s],
+    'one-was-away': [/n\d is down.*task 2 is created.*n\d restarts.*n\d has task 1 and task 2 on its disk/s],
   };
   for (const { name } of PRESET_SCENARIOS) {
     test(name, () => {
@@ -140,14 +140,14 @@ describe('scenario links', () => {
   });
 
   for (const [hash, kept, why] of [
-    ['#v=1.2.3&seed=7&do=QGLJx2.0t0.oops.0t1', 2, /first 2 clicks of 4/],
+    ['#v=1.2.3&seed=7&do=QGLJx2.0t0.oops.0t1', 2, /first 2 actions of 4/],
     ['#v=1.2.3&seed=7&do=x2', 0, /None of 1/],
     ['#v=1.2.3&seed=7&do=ZZZZZZZx2', 0, /too long/],
-    ['#v=1.2.3&seed=7&do=0z2', 0, /damaged/],
+    ['#v=1.2.3&seed=7&do=0z2', 0, /corrupt/],
     [`#v=1.2.3&seed=7&do=${'0t0.'.repeat(501)}`, 500, /too long/],
-    ['#v=1.2.3&seed=1e9', 0, /no story/],
-    ['#/tasks', 0, /no story/],
-    ['#%E0%A4%A', 0, /no story/],
+    ['#v=1.2.3&seed=1e9', 0, /no scenario/],
+    ['#/tasks', 0, /no scenario/],
+    ['#%E0%A4%A', 0, /no scenario/],
     ['#seed=7', 0, /unknown version/],
   ] as const) {
     test(`the sandbox plays the valid prefix of the malformed scenario link ${hash.slice(0, 50)}, and shows a warning`, () => {

@@ -5,7 +5,7 @@ import { writeTrace } from '../../src/trace/read-trace.ts';
 import { Debugger } from '../../src/ui/debug/debugger.ts';
 
 const header: TraceHeader = {
-  ...{ format: 'xcron-trace', version: 1, source: 'sim', clusterId: 'c', made: 'by hand' },
+  ...{ format: 'xcron-trace', version: 1, source: 'sim', clusterId: 'c', made: 'manually' },
   nodes: ['n1', 'n2', 'n3'],
 };
 const step = (line: number, node: string, role: 'leader' | 'follower', term: number): TraceRecord => ({

@@ -18,14 +18,14 @@ test('a down target’s label gives the start and the reason of the outage', (t)
   setDisplayZone('utc');
   const nowMs = Date.UTC(2027, 0, 1, 1);
   assert.equal(formatTargetName(DOWN), 'api.example/billing/*');
-  assert.equal(describeOutage(DOWN, nowMs), 'has not answered since 00:48 (502)');
+  assert.equal(describeOutage(DOWN, nowMs), 'has been down since 00:48 (502)');
   const refused = { ...DOWN, reason: 'connect_refused' };
-  assert.equal(describeOutage(refused, nowMs), 'has not answered since 00:48 (the connection was refused)');
-  assert.equal(describeOutage(RECOVERING, nowMs), 'answers again');
+  assert.equal(describeOutage(refused, nowMs), 'has been down since 00:48 (the connection was refused)');
+  assert.equal(describeOutage(RECOVERING, nowMs), 'is recovering');
 });
 
 test('the title of the down targets card counts only the targets that are still down', () => {
-  assert.equal(formatDownTargetsTitle([DOWN, RECOVERING], false), '1 target does not answer');
-  assert.equal(formatDownTargetsTitle([DOWN, DOWN], true), 'More than 2 targets do not answer');
-  assert.equal(formatDownTargetsTitle([RECOVERING], false), '1 target answers again');
+  assert.equal(formatDownTargetsTitle([DOWN, RECOVERING], false), '1 target down');
+  assert.equal(formatDownTargetsTitle([DOWN, DOWN], true), 'More than 2 targets down');
+  assert.equal(formatDownTargetsTitle([RECOVERING], false), '1 target recovering');
 });

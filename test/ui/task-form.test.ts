@@ -191,7 +191,7 @@ describe('the task form’s update request', () => {
   });
 
   test('editing a notification callback sets only the removed fields to null in the update request', () => {
-    const url = 'https://example.com/told';
+    const url = 'https://example.com/notify';
     const notifying = toTaskForm({ ...TASK, on_failure: { url, headers: { 'x-a': '1', 'x-b': '2' }, format: 'chat' } });
     assert.equal(notifying.on_failure, `{"url":"${url}","headers":{"x-a":"1","x-b":"2"},"format":"chat"}`);
     const changed = (on_failure: string) =>

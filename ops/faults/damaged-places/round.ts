@@ -23,7 +23,7 @@ export interface CorruptionRound {
 
 /** The time from the nodes' start until the tasks are due. */
 const DUE_MS = 3_000;
-const LOST_SENDER = 'settled executions that lost or restarted nodes had left open';
+const LOST_SENDER = 'reclaimed runs that lost or restarted nodes had left unfinished';
 
 /** Corrupts one byte, starts the nodes, and checks what happens to the tasks and to the corruption. */
 export async function runCorruptionRound(
@@ -33,7 +33,7 @@ export async function runCorruptionRound(
   cpSync(from[site.nodesWere], directory, { recursive: true });
   const nodeId = site.size === 'alone' ? 'n1' : site.random.pick(['n1', 'n2', 'n3']);
   log(`${site.size}, ${site.moment} a compaction, ${nodeId}: ${corruptSite(join(directory, nodeId), site)}`);
-  const outcome = { allSent: false, mendedItself: false, oneLostAndNamed: false, adviceWorked: false };
+  const outcome = { allSent: false, selfRepaired: false, oneLostAndNamed: false, adviceWorked: false };
   const broken: string[] = [];
   try {
     broken.push(...(await startAndCheck(round, nodeId, outcome)));
@@ -79,7 +79,7 @@ async function startAndCheck(
     await compactLog(node.url);
     await node.stop('SIGTERM');
     const corruption = findRemainingCorruption(node.dataDirectory);
-    outcome.mendedItself = corruption.length === 0 && !isRefused;
+    outcome.selfRepaired = corruption.length === 0 && !isRefused;
     return [
       ...wrong.map((task) => `${task.name} was called ${calls(task)} times`),
       ...(lost.length > (site.size === 'alone' ? 1 : 0) ? [`${lost.length} tasks were lost`] : []),

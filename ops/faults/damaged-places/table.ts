@@ -4,7 +4,7 @@ import type { CorruptionSite } from './corruption-site.ts';
 export interface CorruptionOutcome {
   readonly allSent: boolean;
   /** Whether the directory is intact afterwards without any operator action. */
-  readonly mendedItself: boolean;
+  readonly selfRepaired: boolean;
   readonly oneLostAndNamed: boolean;
   /** Whether the node refused to start, and then started after its suggested commands were run. */
   readonly adviceWorked: boolean;
@@ -12,7 +12,7 @@ export interface CorruptionOutcome {
 
 const OUTCOME_COLUMNS: readonly (readonly [title: string, fate: keyof CorruptionOutcome])[] = [
   ['all sent', 'allSent'],
-  ['mended by itself', 'mendedItself'],
+  ['self-repaired', 'selfRepaired'],
   ['one task lost and named', 'oneLostAndNamed'],
   ['refused, advice worked', 'adviceWorked'],
 ];
@@ -22,7 +22,7 @@ export type SiteOutcome = Pick<CorruptionSite, 'file' | 'moment' | 'size'> & Cor
 export function formatCorruptionTable(outcomes: readonly SiteOutcome[]): readonly string[] {
   const groups = Map.groupBy(outcomes, ({ file, moment, size }) => [file, `${moment} compaction`, size].join('|'));
   const rows = [...groups].map(([group, members]) => rowOf(group.split('|'), members));
-  const head = ['file', 'moment', 'nodes', 'places', ...OUTCOME_COLUMNS.map(([title]) => title)];
+  const head = ['file', 'moment', 'nodes', 'sites', ...OUTCOME_COLUMNS.map(([title]) => title)];
   const table = [head, ...rows, rowOf(['all', '', ''], outcomes)];
   const widths = head.map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));
   return table.map((row) =>

@@ -115,7 +115,7 @@ async function killLeaders(
   await sleep(settleMs);
   for (let kill = 1; kill <= KILLS; kill += 1) {
     const leader = await cluster.leader();
-    if (leader === null) throw new Error('nobody leads before the kill');
+    if (leader === null) throw new Error('there is no leader before the kill');
     failovers.onLeaderLost();
     killsMs.push(Date.now());
     await leader.node.stop('SIGKILL');

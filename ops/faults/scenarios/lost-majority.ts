@@ -8,7 +8,7 @@ const TASK = { schedule: '0 0 1 1 *', callback: { url: 'http://127.0.0.1:9/' } }
 
 export const lostQuorumScenario: Scenario = {
   name: 'lost-majority',
-  goal: `two nodes of three dead: writes answer 503 with Retry-After in < ${REFUSED_MS_MAX} ms, the first of them perhaps 504, stale reads work, all recovers when one returns`,
+  goal: `two nodes of three dead: writes return 503 with Retry-After in < ${REFUSED_MS_MAX} ms, the first of them perhaps 504, stale reads work, all recovers when one returns`,
   run: (context) =>
     withScenarioFixture(context, {}, async ({ cluster }) => {
       const [survivor, second, third] = cluster.voters;
@@ -32,7 +32,7 @@ export const lostQuorumScenario: Scenario = {
       );
       const writes = [await create(), await create(), await create()];
       for (const write of [firstWrite, ...writes]) {
-        if (write.kind === 'answered') broken.push(`a write without a majority was answered ${write.status}`);
+        if (write.kind === 'answered') broken.push(`a write without a majority returned ${write.status}`);
       }
       const stale = await call({ method: 'GET', url: stalePath });
       const readsStale = stale.kind === 'answered' && stale.status === 200;

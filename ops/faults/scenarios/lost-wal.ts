@@ -42,7 +42,7 @@ export const lostWalScenario: Scenario = {
     try {
       return await runRounds(context, async (round) => {
         const victim = await cluster.leader();
-        if (victim === null || victim.proxy === null) throw new Error('nobody leads before the fault');
+        if (victim === null || victim.proxy === null) throw new Error('there is no leader before the fault');
         const { node, proxy } = victim;
         const other = cluster.voters.find((machine) => machine !== victim)?.node.url ?? '';
         const broken: string[] = [];
@@ -53,7 +53,7 @@ export const lostWalScenario: Scenario = {
         const body = { name: phantom, schedule: NEVER, callback: { url: sink.url } };
         const response = await call({ method: 'POST', url: `${node.url}/v1/tasks`, body });
         if (response.kind === 'answered')
-          broken.push(`a node that was cut off answered ${response.status} to a creation`);
+          broken.push(`a node that was partitioned returned ${response.status} for a create request`);
         await node.stop('SIGKILL');
         // Resets the connections, so that no buffered data arrives later.
         proxy.reset();

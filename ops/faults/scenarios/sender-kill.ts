@@ -19,7 +19,7 @@ export const senderKillScenario: Scenario = {
       await sleep(SETTLE_MS);
       for (let kill = 0; kill < 2 * KILLS_EACH; kill += 1) {
         const machine = kill % 2 === 0 ? await followerOf(cluster) : cluster.workers[0];
-        if (machine === undefined) throw new Error('there is nobody to kill');
+        if (machine === undefined) throw new Error('there is no node to kill');
         context.log(`kill ${kill + 1}: ${machine.node.nodeId}`);
         await machine.node.stop('SIGKILL');
         await sleep(DOWN_MS);
