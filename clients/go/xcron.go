@@ -29,7 +29,7 @@ import (
 	"time"
 )
 
-// NewTask is what you say about a task. Schedule and Callback are needed. docs/http-api.md explains each field.
+// NewTask is the definition of a task. Schedule and Callback are required. docs/http-api.md explains each field.
 type NewTask struct {
 	// A cron expression, a macro such as "@daily", an interval such as "@every 90s", or a single instant (see At).
 	Schedule    string     `json:"schedule"`
@@ -247,7 +247,7 @@ func (c *Client) List(ctx context.Context, filter Filter, fn func(Task) error) e
 	return paginate(ctx, c, "/tasks", query, fn)
 }
 
-// Changes are the fields that change, with the names of docs/http-api.md. With nil, a field gets its default.
+// Changes maps field names (see docs/http-api.md) to their new values. A nil value resets a field to its default.
 type Changes map[string]any
 
 // Update changes the given fields.
@@ -335,10 +335,10 @@ func (c *Client) Report(ctx context.Context, runID, token string, report Report)
 	return err
 }
 
-// Call makes any other request of docs/http-api.md, with its path from "/v1" on, and reads the answer into told. Say repeatable
+// Call sends any other request of docs/http-api.md. The path starts with "/v1", and the response is decoded into result. Set repeatable
 // if the request is idempotent, which lets the client retry it when the outcome is unknown.
-func (c *Client) Call(ctx context.Context, method, path string, body, told any, repeatable bool) error {
-	_, err := c.send(ctx, request{method: method, path: path, body: body, repeatable: repeatable}, told)
+func (c *Client) Call(ctx context.Context, method, path string, body, result any, repeatable bool) error {
+	_, err := c.send(ctx, request{method: method, path: path, body: body, repeatable: repeatable}, result)
 	return err
 }
 

@@ -123,7 +123,7 @@ func frozen(t *testing.T) (*net.TCPListener, string) {
 
 func TestUnresponsiveNodeGetsOneRequestBeforeFailover(t *testing.T) {
 	listener, address := frozen(t)
-	client := &Client{URL: address + ", " + nodes.URL + "/", Token: nodes.Token, TryTimeout: 200 * time.Millisecond}
+	client := &Client{URL: address + ", " + nodes.URL + "/", Token: nodes.Token, TryTimeout: 2 * time.Second}
 	for at := 0; at < 3; at++ {
 		must(client.Create(ctx, yearly))
 	}

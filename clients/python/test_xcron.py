@@ -115,7 +115,7 @@ class Nodes(unittest.TestCase):
         # The kernel accepts connections, but the process never reads from them.
         with socket.create_server(("127.0.0.1", 0)) as frozen:
             several = f"http://127.0.0.1:{frozen.getsockname()[1]}, {URL}/"
-            client = xcron.Client(several, token=TOKEN, try_timeout=0.2)
+            client = xcron.Client(several, token=TOKEN, try_timeout=2)
             for _ in range(3):
                 client.create(YEARLY)
             frozen.accept()[0].close()

@@ -36,7 +36,7 @@ _KEEP_ALIVE_INTERVAL_SECONDS = 10
 # immediately sends to another receiver.
 _NOT_STARTED_RESPONSE = b"HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
 
-# What you say about a task, and what you hear about it. docs/http-api.md explains each field.
+# The types of task definitions and responses. docs/http-api.md explains each field.
 
 Instant = Union[datetime, str]  # A datetime needs a time zone.
 ExecutionState = Literal["attempting", "running", "waiting", "succeeded", "failed", "skipped", "cancelled", "unknown"]
@@ -315,8 +315,8 @@ class Client:
 
     def call(self, method: str, path: str, body: object = None, *, repeatable: bool | None = None) -> Any:
         """
-        Any other request of docs/http-api.md, with its path from `/v1` on. Say `repeatable` if it does no harm when it
-        arrives twice. Timestamps in the response are converted to datetimes.
+        Sends any other request of docs/http-api.md. The path starts with `/v1`. Set `repeatable` if the request is
+        idempotent. Timestamps in the response are converted to datetimes.
         """
         may_repeat = method in ("GET", "PUT", "DELETE") if repeatable is None else repeatable
         return self._send(method, path, body, {}, may_repeat)[0]

@@ -5,7 +5,7 @@ import { describeSchedule } from '../../src/schedule/describe.ts';
 import { findScheduleDaysOffEndMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { describeRestrictions, previewFires } from '../../src/schedule/preview.ts';
-import type { Schedule, ScheduleRestrictionsInput, WorkdayMove } from '../../src/schedule/types.ts';
+import type { Calendars, Schedule, ScheduleRestrictionsInput, WorkdayMove } from '../../src/schedule/types.ts';
 import { parseNaiveCron } from './naive-cron.ts';
 import { createScheduleContext } from './schedule-fixtures.ts';
 

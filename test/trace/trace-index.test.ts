@@ -118,7 +118,7 @@ test('the trace index handles corrupt entries and huge commit indexes without th
 });
 
 test('a note is described by the label of its kind, or by the kind itself if it has no label', () => {
-  const describeNote = (kind: string) => describeTraceLine({ what: 'note', line: 1, atMs: 1, node: 'n1', kind });
+  const describeNote = (kind: string) => describeTraceRecord({ what: 'note', line: 1, atMs: 1, node: 'n1', kind });
   assert.equal(describeNote('does not answer'), 'is unreachable');
   assert.equal(describeNote('answers again'), 'is reachable again');
   assert.equal(describeNote('gets no answer'), 'gets no response');
