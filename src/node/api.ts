@@ -308,7 +308,8 @@ export type DryRunResult = Result<PutTaskResult, Refusal>;
 export type SubmitOutcome =
   | {
       readonly outcome: 'committed';
-      readonly task: Task /** False if an earlier request with the same Idempotency-Key created the task. */;
+      readonly task: Task;
+      /** False if an earlier request with the same Idempotency-Key created the task. */
       readonly created: boolean;
       /** Set only for a `PutTask`. */
       readonly put?: PutTaskResult;

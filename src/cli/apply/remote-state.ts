@@ -47,8 +47,8 @@ export async function fetchRemoteState(
 }
 
 /**
- * Finds the tasks that are left behind when a file moves to another namespace: they belong to the same sets, and have
- * keys that are new in this namespace.
+ * Finds tasks that were orphaned by a change of the file's namespace: tasks in other namespaces with the same set tag
+ * and key as a task that is about to be created.
  */
 export async function findTasksInOtherNamespaces(
   client: ApiClient,

@@ -205,8 +205,8 @@ export async function showHistory(
 }
 
 /**
- * Describes why the latest failed attempt got no response, which is too long for the table. Returns null if no attempt
- * has such a reason.
+ * Returns the reason that the latest failed attempt got no response, or null if there is none. The reason is too long
+ * for a table cell.
  */
 function describeLatestFailure(executions: readonly unknown[]): string | null {
   for (const execution of executions) {

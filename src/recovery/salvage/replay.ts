@@ -63,7 +63,7 @@ export interface SalvageResult {
  */
 interface SalvageReplay {
   start(copy: SalvagedState): Promise<void>;
-  /** Merges a later, partly intact copy. This has an effect only if an earlier entry is missing. */
+  /** Merges a newer, partly corrupt copy of the state. Does nothing unless an earlier log entry is missing. */
   overlay(copy: SalvagedState): Promise<void>;
   applyFinding(found: SalvagedEntry): Promise<void>;
   finish(): Promise<SalvageResult>;

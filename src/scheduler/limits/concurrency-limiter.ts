@@ -396,7 +396,7 @@ export class ConcurrencyLimiter {
       if (claim.state === 'job' || !isOwn(claim.holder)) this.release(taskId, run);
   }
 
-  /** Returns the due claims beyond the concurrency of their pools. They wait in the local queues of the senders. */
+  /** Returns the claimed runs that are due but exceed their concurrency limit. Each waits on the node that holds it. */
   listQueuedAtSenders(): readonly QueueView[] {
     if (this.#holders.open === 0) return [];
     const due: NodeClaim[] = [];

@@ -17,7 +17,7 @@ export interface ReplayMoment {
   readonly node: string | null;
   readonly sentence: string;
   readonly nodes: readonly SandboxNodeStatus[];
-  /** The index of the trace line that the moment describes. */
+  /** The index of the trace record that this step of the replay describes. */
   readonly line: number;
 }
 
