@@ -98,7 +98,8 @@ const isOwnAction = (name: string): boolean => !name.startsWith('xstate.');
 
 function nameOf(value: unknown): string {
   if (typeof value === 'string') return value;
-  if (typeof value === 'object' && value !== null && 'type' in value) return String(value.type);
+  // XState's built-in actions are functions with a `type`.
+  if (value instanceof Object && 'type' in value) return String(value.type);
   return 'unnamed';
 }
 

@@ -17,6 +17,7 @@ for (const [name, machine] of Object.entries(machines)) {
       from === to
         ? (states.find(({ id }) => id === from)?.lines ?? []).map(({ text }) => text)
         : (arrows.find((arrow) => arrow.from === from && arrow.to === to)?.lines ?? []).map(({ text }) => text);
+    assert.doesNotMatch(JSON.stringify(states), /unnamed|xstate\./);
     let transitionCount = 0;
     for (const state of Object.values(machine.root.states)) {
       const box = states.find(({ id }) => id === state.key);

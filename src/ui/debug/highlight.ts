@@ -169,7 +169,7 @@ export function explainNoHighlight(
     return 'This trace only covers consensus, without tasks and the lifecycle of nodes. To simulate complete nodes: npm run sim -- --nodes --trace FILE';
   }
   if (machine === 'node') return null;
-  if (isNodeMachine(machine)) return 'This machine has not run on this node since the node started.';
+  if (isNodeMachine(machine)) return 'The trace has no transition of this machine on this node.';
   return machine === 'attempt' ? explainNoAttempt(isSimulated, seen.task) : explainNoTask(machine, isSimulated, seen);
 }
 
