@@ -89,6 +89,7 @@ test('Docker builds the image, and the compose file starts three voters', {
     return membersOutput.match(/voter/g)?.length === 3;
   };
   await until(haveThreeVoters, () => membersOutput, READY_MS_MAX);
+  assertSucceeds(docker('compose exec -T n1 xcron cluster status'));
 });
 
 /** Starts a process for each container, and returns the URLs of the nodes once they are ready. */

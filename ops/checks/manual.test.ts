@@ -108,6 +108,7 @@ describe('the examples in the docs', () => {
 
   async function runBlock(block: CodeBlock, taskId: string): Promise<void> {
     const { source, expected } = block;
+    if (expected.kind === 'skipped') return;
     if (expected.kind === 'elsewhere') {
       assert.ok(existsSync(join(ROOT, expected.file)), expected.file);
       return;

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
+import { extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
 import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../../test/e2e/node-process.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 
@@ -12,10 +13,10 @@ import { removeOwn } from '../scripts/remove-own.mjs';
  * examples.
  */
 const ROOT = join(import.meta.dirname, '..', '..');
-const PROGRAMS = ['typescript-sdk', 'embedding', 'testing', 'callbacks'].flatMap((name) => {
-  const page = readFileSync(join(ROOT, 'docs', `${name}.md`), 'utf8');
-  return [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map(([, program = '']) => program);
-});
+const BLOCKS = globSync('docs/*.md', { cwd: ROOT }).flatMap((page) =>
+  extractCodeBlocks(readFileSync(join(ROOT, page), 'utf8')),
+);
+const PROGRAMS = BLOCKS.filter(({ language }) => language === 'ts').map(({ source }) => source);
 const SECRET = Buffer.alloc(32, 5).toString('base64');
 const STRICT = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess', '--noEmit', '--ignoreConfig'];
 
@@ -86,6 +87,13 @@ describe('the TypeScript examples in the docs', () => {
     assert.deepEqual(await request('DELETE', '/appointments/8'), { status: 200, result: 'cancelled' });
     assert.equal((await request('POST', '/remind', later)).status, 401);
     await until(() => app.output().includes(`Ada, you have an appointment at ${soon}`), app.output);
+    // The block's first line starts the application. Appointment 7 is finished by now, so the requests use another.
+    const [, ...requests] = BLOCKS.find(({ source }) => source.includes('node reminders.ts'))?.source.split('\n') ?? [];
+    const script = requests
+      .join('\n')
+      .replaceAll('http://127.0.0.1:9000/appointments/7', `${url()}/appointments/6`)
+      .replace('2027', '2099');
+    assert.match(spawnSync('bash', ['-ec', script], { encoding: 'utf8' }).stdout, /created.*cancelled/s);
     app.process.kill('SIGTERM');
     assert.equal(await app.ended, 0, 'the process exits cleanly');
     assert.equal(app.output().trim().split('\n').length, 2, 'the node prints nothing');

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { runClientTestSuite } from '../../test/client/client-suite-runner.ts';
+import { extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
 import { captureChildOutput, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
@@ -57,7 +58,9 @@ describe('the reminders example in the docs', () => {
     t.after(() => removeOwn(folder));
     const port = String(await reservePort());
     const localize = (text: string) => text.replaceAll('9000', port);
-    const [makeSecret = ''] = findCodeBlock('## Example: appointment reminders', 'sh').split('\n');
+    const guide = readFileSync(join(ROOT, 'docs', `${language}-sdk.md`), 'utf8');
+    const blocks = extractCodeBlocks(guide).map(({ source }) => source);
+    const [makeSecret = ''] = blocks[0]?.split('\n') ?? [];
     const run = { cwd: folder, env: { ...process.env, CLONE: ROOT } };
     assert.equal(spawnSync('bash', ['-c', makeSecret], run).status, 0);
     const node = await startNodeProcess(join(folder, 'node'), { flags: ['--secrets-dir', join(folder, 'secrets')] });
@@ -98,6 +101,10 @@ describe('the reminders example in the docs', () => {
     assert.equal((await request('POST', '/remind', later)).status, 401);
     assert.equal((await request('DELETE', '/appointments/9')).status, 404);
     await until(() => output().includes(`Ada, you have an appointment at ${soon}`), output);
+    // Appointment 7 is finished by now, so the documented requests use another.
+    const requests = blocks.find((source) => source.startsWith('curl')) ?? '';
+    const script = localize(requests).replaceAll('/appointments/7', '/appointments/6').replace('2027', '2099');
+    assert.match(spawnSync('bash', ['-ec', script], { encoding: 'utf8' }).stdout, /created.*cancelled/s);
   }
 
   test('the Python reminders example creates, moves, cancels and receives reminders', (t) =>

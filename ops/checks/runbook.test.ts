@@ -6,6 +6,7 @@ import Database from 'better-sqlite3';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { type NatsServer, startNatsServer } from '../scripts/nats-server.ts';
+import { reservePort } from '../scripts/ports.ts';
 import { createFakeMachine, type FakeMachine } from './runbook/machine.ts';
 import { parseRunbookSections, type RunbookSection } from './runbook/sections.ts';
 
@@ -23,10 +24,22 @@ let machine: FakeMachine;
 const section = (title: string): RunbookSection =>
   sections.get(title) ?? assert.fail(`the runbook has no section "${title}"`);
 
+const testRestorePort = await reservePort();
+
+/** The test restore runs a node in the foreground. This wrapper stops that node once it responds. */
+function stopForegroundNode(commands: string): string {
+  if (!commands.includes('--http-port 8001')) return commands;
+  return [
+    `${commands.trim().replace('8001', String(testRestorePort))} &`,
+    `trap 'kill $!; wait' EXIT`,
+    `curl --silent --show-error --fail --retry 60 --retry-all-errors --retry-delay 1 http://127.0.0.1:${testRestorePort}/v1/tasks`,
+  ].join('\n');
+}
+
 function runSection(title: string): string {
   return section(title)
     .blocks.map((block) => {
-      const { code, output } = machine.run(block);
+      const { code, output } = machine.run({ ...block, commands: stopForegroundNode(block.commands) });
       assert.equal(code, block.exit, output);
       return output;
     })
