@@ -130,7 +130,7 @@ describe('the recipes in the docs', () => {
     assert.ok(waitMs > DAY_MS - 60_000 && waitMs <= DAY_MS + 60_000, `${waitMs}`);
     assert.match(output(), /order 1 is paid/);
     assert.match(output(), /order 2 is open/);
-    // This is the notification body that docs/callbacks.md describes.
+    // This is the notification body that docs/alerts.md describes.
     assert.equal((await post(`${url}/unpaid`, { task: { key: 'payment-2' } })).status, 204);
   });
 

@@ -115,7 +115,7 @@ spec:
             - { name: data, mountPath: /var/lib/xcron }
             - { name: secrets, mountPath: /etc/xcron/secrets, readOnly: true }
       volumes:
-        # What callbacks are signed with, and what their headers name: see docs/callbacks.md.
+        # Secrets for callback signatures and headers: see docs/security.md.
         - name: secrets
           secret: { secretName: xcron-callbacks, optional: true }
   volumeClaimTemplates:

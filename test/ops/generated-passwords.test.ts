@@ -54,7 +54,7 @@ describe('generated NATS passwords', () => {
   const passwords = { apiToken: '', clusterSecret: '', natsPassword: PASSWORD };
   const files: readonly PasswordUsage[] = [
     passwordUsageOf('ops/compose/env.example', servicesOfCompose(passwords)),
-    // The runbook explains how to generate the secret that ops/kubernetes needs.
+    // The Kubernetes guide explains how to generate the secret that ops/kubernetes needs.
     passwordUsageOf('docs/kubernetes.md', servicesOfKubernetes(passwords)),
     { path: 'ops/nats/nats-server.conf', password: PASSWORD, route: `nats://route:${PASSWORD}@a:6222` },
   ];
