@@ -50,7 +50,7 @@ for (const { file, error } of [
       const ready = await readJson<{ ready: boolean; state: string; reason: string }>(`${node.url}/readyz`);
       assert.equal(ready.status, 503);
       assert.equal(ready.value.state, 'storageFailed');
-      assert.match(node.output(), /"level":"error".*disk failed/);
+      assert.match(node.output(), /"level":"error".*the disk (?:is full|failed)/);
       assert.equal((await createTask(node.url, YEARLY_TASK)).status, 503);
       assert.equal((await fetch(`${node.url}/livez`)).status, 200);
       const last = acknowledged.at(-1);

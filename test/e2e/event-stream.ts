@@ -141,10 +141,10 @@ export function eventStreamTests(getCluster: () => NatsCluster): void {
   test('xcron events reports invalid options and unreachable servers with the matching exit code', async (t) => {
     const server = cluster.node(await cluster.leader()).url;
     for (const [args, code, expectedError] of [
-      [['--kind', 'Nothing', '--server', server], 1, /There are TaskCreated/],
+      [['--kind', 'Nothing', '--server', server], 1, /The kinds are TaskCreated/],
       [['--after', 'nonsense', '--server', server], 1, /was not issued by this API/],
       [['--server', 'http://127.0.0.1:9'], 3, /no node is reachable/],
-      [['--after', 'x', '--oldest'], 2, /give only one of them/],
+      [['--after', 'x', '--oldest'], 2, /pass only one of them/],
     ] as const) {
       const result = await runCliInProcess(['events', ...args]);
       assert.equal(result.code, code, result.err);

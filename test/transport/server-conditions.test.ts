@@ -131,6 +131,9 @@ describe('NATS permissions that change at run time', () => {
 
 describe('a hung NATS server', () => {
   test('a node with a full send buffer fails over from a hung server and closes its sockets', async () => {
+    const countSockets = () => process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length;
+    // Other test files share this process, and may have left idle connections.
+    const socketsBefore = countSockets();
     const [hung, other] = [await startNatsServer(), await startNatsServer()];
     const network = await openNatsNetwork(other);
     const servers = [hung, other].map(({ url }) => url.replace('127.0.0.1', 'localhost'));
@@ -152,11 +155,10 @@ describe('a hung NATS server', () => {
         () => network.events.join('\n'),
       );
       await waitUntilConnected(transport);
-      const open = process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap');
       // Each connected node has two sockets. The sockets to the hung server must be closed.
       await until(
-        () => process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length <= 4,
-        () => `${open.length} sockets are open`,
+        () => countSockets() <= socketsBefore + 4,
+        () => `${countSockets() - socketsBefore} sockets are open`,
       );
     } finally {
       process.kill(hung.pid, 'SIGCONT');

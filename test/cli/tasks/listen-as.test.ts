@@ -51,7 +51,7 @@ describe('xcron listen --as', () => {
 
     listener.kill('SIGINT');
     const { code, err } = await listener.exited;
-    assert.deepEqual([code, /3 callbacks · 0 repeated/.test(err)], [0, true], err);
+    assert.deepEqual([code, /3 callbacks · 0 duplicates/.test(err)], [0, true], err);
     assert.deepEqual(await done(), ['succeeded', 200, `/api/done?x=1 1 ${host} {"a":1}`]);
     assert.deepEqual(await moved(), ['failed', 302, `/api/moved 1 ${host} {"a":1}`]);
   });

@@ -28,10 +28,10 @@ describe('xcron listen', () => {
     }
     await fetch(url, { method: 'POST', body: 'x'.repeat(2_000_000) });
     const [line] = await listener.waitForOutput('out', /.*attempt 2.*/);
-    assert.match(line, / {2}\+\d+ ms {2}task t1 {2}execution e1 {2}attempt 2 {2}PUT \/a\?b {2}\\u\{1b\}\[2J\\n$/);
+    assert.match(line, / {2}\+\d+ ms {2}task t1 {2}run e1 {2}attempt 2 {2}PUT \/a\?b {2}\\u\{1b\}\[2J\\n$/);
     const [foreignLine] = await listener.waitForOutput('out', /.*not from xcron.*/);
     assert.ok(foreignLine.length < 600);
     listener.kill('SIGTERM');
-    assert.match((await listener.exited).err, /3 callbacks · 1 repeated/);
+    assert.match((await listener.exited).err, /3 callbacks · 1 duplicate/);
   });
 });
