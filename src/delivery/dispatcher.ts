@@ -263,7 +263,7 @@ export class Dispatcher {
       case 'TaskUpdated':
         for (const entry of this.#inFlight.ofTask(event.taskId)) this.#supersede(entry);
         return;
-      // A leader that has not applied this event may still make claims. `#track` then finds the pause in the state.
+      // The leader may make more claims before it applies the pause. `#track` checks the paused state for those.
       case 'SchedulingPaused':
         for (const entry of this.#inFlight.all) this.#supersede(entry);
         return;

@@ -22,7 +22,7 @@ export class TraceHistory {
   #next = 1;
   #second = 0;
   #countInSecond = 0;
-  /** The offset of cluster time from the monotonic clock. Null once the node is ready and the time is reliable. */
+  /** Cluster time minus monotonic time, to correct startup timestamps. NaN at first, null once the node is serving. */
   #clockOffsetMs: number | null = Number.NaN;
 
   /** Whether the per-second rate limit allows another ordinary step to be recorded. */

@@ -25,7 +25,7 @@ export function buildOutageNotification(
       waiting: one.waiting,
     })),
   };
-  const name = 'targets down or recovered';
+  const name = 'targets that are down or back';
   return buildNotificationTask(
     { url, ...(isChat ? { format: 'chat' } : {}) },
     { name, tags: [], body, text, atMs: nowMs },
@@ -47,7 +47,7 @@ export function buildBacklogNotification(
   const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
   const oldest = toIsoString(oldestDueAtMs);
   const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
-  return buildNotificationTask(receiver, { name: 'runs waiting for a target', ...labels, body, text, atMs: nowMs });
+  return buildNotificationTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
 }
 
 interface WaitingRuns {

@@ -9,8 +9,8 @@ import type { Execution } from './execution.ts';
 const RETRY_EVENT_TYPES: ReadonlySet<TaskEvent['type']> = new Set(['AttemptFailed', 'AttemptLost', 'AttemptWithheld']);
 
 /**
- * Returns the event that ends an attempt, followed by a withdrawal if the run was replaced and would otherwise be
- * retried.
+ * Returns the event that ends an attempt. If the task was rescheduled during the attempt, an `ExecutionsWithdrawn`
+ * event follows and cancels the retry.
  */
 export function withdrawIfReplaced({ taskId, run, isReplaced }: Execution, event: TaskEvent): readonly TaskEvent[] {
   if (isReplaced !== true || !RETRY_EVENT_TYPES.has(event.type)) return [event];

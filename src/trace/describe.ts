@@ -13,7 +13,7 @@ export function describeTraceRecord(line: TraceRecord): string {
       return `${describeNoteKind(line.kind)}${formatNoteFields(line.says)}`;
     case 'gap':
       return line.why === 'unseen'
-        ? `the trace before this point is missing${line.lines === 0 ? '' : `, at least ${line.lines} lines`}`
+        ? `records are missing here${line.lines === 0 ? '' : `, at least ${line.lines} lines`}`
         : `${line.lines} lines were omitted`;
   }
 }

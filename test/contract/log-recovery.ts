@@ -173,7 +173,7 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       assert.deepEqual([store.base.index, store.lostTail], [18, true]);
     });
 
-    test('log recovery fails if the state has no exact record of its last applied entry', () => {
+    test('log recovery fails if the snapshot metadata is missing or does not match the applied index', () => {
       loseEntries(5);
       for (const lastIncluded of [null, { index: 17, term: 3, configuration: twoVoters }])
         assert.throws(

@@ -114,7 +114,7 @@ test('a new leader starts the scheduler only after adopting in-flight runs, recl
   assert.deepEqual(term.log, ['startScheduler', 'stopScheduler']);
 });
 
-test('a stopping cluster member keeps its term until its callbacks and results are finished', async () => {
+test('a graceful shutdown ends the leader’s term only after callbacks and result reports complete or time out', async () => {
   const inputs = ['timeout', true, true, true];
   assert.deepEqual((await run('shutdown', [], inputs)).log, ['announceDrain']);
   const shutdown = await run('shutdown', [], [...inputs, 'timeout', true, true, true]);

@@ -129,7 +129,7 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
 
 const oneShotAt = (atMs: number): string => new Date(atMs).toISOString();
 
-test('the look-ahead window is no longer than the send lease or the time range that the due time scanner loads', () => {
+test('the maximum look-ahead exceeds neither the send lease duration nor half the scan horizon', () => {
   assert.ok(LOOK_AHEAD_MAX_MS <= SEND_LEASE_MS);
   assert.ok(LOOK_AHEAD_MAX_MS <= SCAN_HORIZON_MS / 2);
 });

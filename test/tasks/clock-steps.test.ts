@@ -163,7 +163,7 @@ describe('a clock that runs ahead and is then corrected', () => {
     assert.ok(after.every((ms) => !early.includes(ms)));
   });
 
-  test('a clock correction does not reschedule due times that a pending backfill will send', () => {
+  test('after a clock correction, the next run is scheduled after the range of a pending backfill', () => {
     const scenario = new Scenario().create({ schedule: '* * * * *' });
     stepClock(scenario, START_MS, START_MS + HOUR);
     const spans = [{ fromMs: START_MS + MINUTE, throughMs: START_MS + 20 * MINUTE }];

@@ -91,7 +91,7 @@ function assertVersionError({
   readonly output: string;
 }): void {
   assert.equal(code, 74, output);
-  assert.match(output, /this xcron knows (up to )?\d+\b/);
+  assert.match(output, /this xcron (?:knows|supports) (up to )?\d+\b/);
   assert.match(output, /newer xcron/);
 }
 

@@ -67,7 +67,7 @@ const wakeIdOf = ({ namespace, route }: NamespaceRouteHealth): string => `${name
 export class RetryQueues {
   readonly #options: RetryQueuesOptions;
   /**
-   * The times at which waiting runs expire or become stale, and so need a decision even though their queue is blocked.
+   * The deadlines at which queued runs expire or become stale. The scheduler handles them even in a blocked queue.
    */
   readonly #deadlineStore = new PositionStore();
   #deadlines = new PositionHeap(this.#deadlineStore);

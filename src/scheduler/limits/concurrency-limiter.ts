@@ -471,8 +471,8 @@ export class ConcurrencyLimiter {
   }
 
   /**
-   * Returns the claim limit of a pool. A worker gets no local queue, because a worker at another node may be free
-   * sooner.
+   * Returns the maximum number of claims of a pool: its slots plus a prefetch allowance. Worker pools do not prefetch,
+   * because a worker on another node may become free first.
    */
   #claimsMax(key: TargetQueueKey): number {
     const queuedAtSenders = this.#holders.open - this.#slotsHeld;
