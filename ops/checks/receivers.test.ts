@@ -202,7 +202,7 @@ describe('the connected worker examples', () => {
     });
     const slow = (text: string) =>
       text
-        .replace('import xcron\n', 'import time, xcron\nxcron._AT_WORK_SECONDS = 0.1\n')
+        .replace('import xcron\n', 'import time, xcron\nxcron._KEEP_ALIVE_INTERVAL_SECONDS = 0.1\n')
         .replace(/( +)print\("received".*/, '$&\n$1time.sleep(7)');
     const { output } = await launchProgram(t, PYTHON_WORKER, { XCRON_URL: node.url }, slow);
     const callback = { url: 'xcron://billing/long', body: {} };
