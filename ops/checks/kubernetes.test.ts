@@ -14,7 +14,8 @@ const VERSIONS = ['1.30', '1.37'];
 const MANIFESTS = join(import.meta.dirname, '..', 'kubernetes');
 /** Builds the manifests as `kubectl apply -k` does before it sends anything. */
 const KUSTOMIZE = 'sigs.k8s.io/kustomize/kustomize/v5@v5.7.1';
-const hasGo = spawnSync('go', ['version']).status === 0;
+/** kustomize needs Go 1.22. Debian 12, whose package other checks may install, has 1.19. */
+const hasGo = Number(/go1\.(\d+)/.exec(spawnSync('go', ['version'], { encoding: 'utf8' }).stdout ?? '')?.[1]) >= 22;
 
 test('the Kubernetes manifests are valid against the Kubernetes schemas', {
   skip: !hasVenv && 'python3-venv is not installed',
@@ -47,7 +48,7 @@ test('the Kubernetes manifests are valid against the Kubernetes schemas', {
 
   await t.test(
     'the HTTPS overlay builds valid Kubernetes manifests',
-    { skip: !hasGo && 'Go is not installed, which builds kustomize' },
+    { skip: !hasGo && 'kustomize needs Go 1.22 or newer' },
     () => {
       const https = assertSucceeds('go', 'run', KUSTOMIZE, 'build', join(MANIFESTS, '..', 'kubernetes-https'));
       writeFileSync(join(folder, 'https.yaml'), https);
