@@ -230,6 +230,10 @@ function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: Cl
         ? [
             { type: 'task-version', taskId, version },
             { type: 'run-is-next', taskId, run: runCount + 1 },
+            // A skip moves the next due time without changing the version or the run count.
+            ...(task.state === 'scheduled' && task.nextAtMs !== null
+              ? [{ type: 'task-due' as const, taskId, dueAtMs: task.nextAtMs }]
+              : []),
           ]
         : [
             { type: 'task-finished', taskId },

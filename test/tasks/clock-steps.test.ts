@@ -92,6 +92,21 @@ describe('a clock that runs ahead and is then corrected', () => {
     assert.ok(after.includes(skippedMs - 30 * MINUTE) && after.includes(skippedMs + 5 * MINUTE));
   });
 
+  test('a clock correction does not undo a skip that is committed while the correction is being decided', () => {
+    const scenario = new Scenario().create({ schedule: '* * * * *' });
+    stepClock(scenario, scenario.nowMs, scenario.nowMs + HOUR);
+    scenario.fireUntil(START_MS + HOUR + 3 * MINUTE);
+    stepClock(scenario, scenario.nowMs, START_MS + 8 * MINUTE);
+    const { setBack } = scenario.state.meta();
+    const newest = [...scenario.state.executions.values()].toSorted((a, b) => b.run - a.run);
+    const stale = replanAfterBackwardStep(scenario.task, newest, setBack, scenario.nowMs, schedulePlanner);
+    const skippedMs = scenario.task.nextAtMs;
+    assert.equal(scenario.when({ type: 'SkipRun', version: null, dueAtMs: skippedMs }), null);
+    assert.equal(scenario.apply(stale)[0].applied, false);
+    assert.ok(correctTask(scenario));
+    assert.ok(!scenario.fireUntil(START_MS + 80 * MINUTE).includes(skippedMs));
+  });
+
   for (const [label, report] of [
     ['accepted', null],
     ['reported as running', jobReport('running')],
