@@ -27,6 +27,7 @@ import { WatchdogPing } from '../leader/watchdog-ping.ts';
 import { Tracer } from '../observability/tracer.ts';
 import { createRaftCore } from '../raft/core.ts';
 import { isSoleVoter } from '../raft/quorum.ts';
+import { roleOf } from '../raft/role.ts';
 import type { Member, MemberId } from '../raft/types.ts';
 import { StateRepair } from '../recovery/online-repair.ts';
 import { createClusterClock } from '../replication/cluster-clock.ts';
@@ -241,7 +242,8 @@ export function createSubsystems(deps: NodeDeps) {
     failed,
     isReady: () => lifecycle.state === 'serving',
     onReady() {
-      if (!duplicateMonitor.isFenced) lifecycle.send('READY');
+      // A probe that was sent before this node was fenced or removed can still succeed.
+      if (!duplicateMonitor.isFenced && roleOf(core.role) !== 'removed') lifecycle.send('READY');
       announceIncarnation();
     },
     onLeaderLost: () => lifecycle.send('LEADER_LOST'),

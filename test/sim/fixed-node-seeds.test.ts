@@ -9,6 +9,7 @@ import { simulateNodes } from './nodes/simulate-nodes.ts';
  */
 const PINNED: Readonly<Record<number, string>> = {
   54: 'graceful shutdown closes the log and exits even if the state’s disk is full',
+  784598380: 'a removed node does not become ready through a probe that it sent earlier',
 };
 /** The number of steps that it took to find the bugs. */
 const STEPS = 15_000;
