@@ -61,16 +61,21 @@ test('a node with a skewed clock uses cluster time for the webhook timestamp', a
     const callback = { url: `http://127.0.0.1:${port}/`, method: 'POST', headers: {}, body: null } as const;
     const [node] = nodes;
     assert.ok(node !== undefined);
-    const schedule = String(Math.floor(Date.now() / 1_000) + 2);
-    const taskIds = await Promise.all(Array.from({ length: TASKS }, () => createTaskOn(node, { schedule, callback })));
-    // The runs must also have ended in the log. A stopping node waits for that, and it requires two nodes.
-    await until(
-      async () => {
-        const tasks = await Promise.all(taskIds.map((taskId) => node.readTask(taskId)));
-        return tasks.every((task) => task.ok && task.value?.state === 'completed');
-      },
-      () => `callbacks came from ${[...timestamps.keys()].join(', ')}`,
-    );
+    // A node that stalls on a busy machine gets no claims, so repeat until every node has sent a callback.
+    for (let round = 0; round < 10 && timestamps.size < names.length; round += 1) {
+      const schedule = String(Math.floor(Date.now() / 1_000) + 2);
+      const taskIds = await Promise.all(
+        Array.from({ length: TASKS }, () => createTaskOn(node, { schedule, callback })),
+      );
+      // The runs must also have ended in the log. A stopping node waits for that, and it requires two nodes.
+      await until(
+        async () => {
+          const tasks = await Promise.all(taskIds.map((taskId) => node.readTask(taskId)));
+          return tasks.every((task) => task.ok && task.value?.state === 'completed');
+        },
+        () => `callbacks came from ${[...timestamps.keys()].join(', ')}`,
+      );
+    }
     assert.deepEqual([...timestamps.keys()].sort(), names);
     for (const [name, timestampMs] of timestamps)
       assert.ok(Math.abs(timestampMs - Date.now()) < TOLERANCE_MS, `${name}: ${timestampMs}`);
