@@ -60,6 +60,7 @@ type NewTask struct {
 	Expect      *Expected  `json:"expect,omitempty"`
 	OnFailure   *Notice    `json:"on_failure,omitempty"`
 	OnSuccess   *Notice    `json:"on_success,omitempty"`
+	History     *History   `json:"history,omitempty"`
 }
 
 // At returns the schedule of a task that runs once, at the given instant.
@@ -78,6 +79,12 @@ type Retry struct {
 	Attempts   int    `json:"attempts,omitempty"`
 	Backoff    string `json:"backoff,omitempty"`
 	BackoffMax string `json:"backoff_max,omitempty"`
+}
+
+// History limits the finished runs that a task retains, by count and by an age such as "30d".
+type History struct {
+	Runs int    `json:"runs,omitempty"`
+	Age  string `json:"age,omitempty"`
 }
 
 // Expected is the deadline by which a run must have succeeded.

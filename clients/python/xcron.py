@@ -63,6 +63,11 @@ class Notice(TypedDict, total=False):
     recovered: bool
 
 
+class History(TypedDict, total=False):
+    runs: int | None
+    age: str | None
+
+
 class Expected(TypedDict, total=False):
     succeeded_by: str
     within: str
@@ -95,6 +100,7 @@ class _Settings(_Except, total=False):
     expect: Expected | None
     on_failure: Notice | None
     on_success: Notice | None
+    history: History | None
 
 
 class NewTask(_Settings, total=False):

@@ -137,6 +137,7 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'setLimitCluster', body: { name: 'mail', concurrency: 5, rate: '10/s' } });
   await record({ route: 'auditCluster', show: 'items.at items.by items.operation items.outcome' });
   await record({ route: 'removeLimitCluster', body: { name: 'mail' } });
+  await record({ route: 'setRetentionCluster', body: { runs: 200, dead_letters: '14d' } });
 
   const url = 'https://api.example';
   const retry = { url: 'xcron://billing' };

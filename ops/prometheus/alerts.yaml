@@ -104,7 +104,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "about {{ $value | printf \"%.0f\" }} new dead letters in 15 minutes"
-          description: "Find the cause in the dashboard or at `/v1/dead-letters/causes`, fix it, and retry the runs. Dead letters are kept for 30 days."
+          description: "Find the cause in the dashboard or at `/v1/dead-letters/causes`, fix it, and retry the runs. Dead letters are kept for 30 days by default."
 
       - alert: XcronLogSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(xcron_fsync_seconds_bucket{job="xcron"}[10m]))) > 0.1

@@ -245,6 +245,8 @@ function describeOperation(operation: ClusterOperation): string {
       return `set the limit ${operation.name}`;
     case 'remove-limit':
       return `remove the limit ${operation.name}`;
+    case 'set-retention':
+      return 'change the retention settings';
     case 'set-target':
       return describeTargetChange(operation);
     case 'set-calendar':

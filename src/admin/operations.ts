@@ -1,6 +1,7 @@
 import { nodeOperations } from './node-operations.ts';
 import type { AdminOperation } from './operation.ts';
 import { readOperations } from './read-operations.ts';
+import { setRetentionOperation } from './retention-operation.ts';
 import { listTargetsOperation, retryTargetOperation } from './target-operations.ts';
 import { restoreOperation, writeOperations } from './write-operations.ts';
 
@@ -8,6 +9,7 @@ import { restoreOperation, writeOperations } from './write-operations.ts';
 export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   ...readOperations,
   ...writeOperations,
+  setRetentionOperation,
   listTargetsOperation,
   retryTargetOperation,
   ...nodeOperations,

@@ -3,6 +3,7 @@ import type { ClusterStatus, SchedulerNode } from '../node/api.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
 import { toLimitJson } from '../tasks/named-limits.ts';
 import type { OperationRecord } from '../tasks/operation.ts';
+import { toRetentionJson } from '../tasks/retention-policy.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
 import { type AdminOperation, adminSuccess, type HostProcessControls } from './operation.ts';
@@ -55,6 +56,15 @@ export const clusterStatusSchema = Type.Object(
       },
       description: 'Limits that tasks can share, by their names.',
     }),
+    retention: Type.Object(
+      {
+        runs: Type.Integer({ description: 'How many finished runs each task retains.' }),
+        age: nullable('string', 'How long a finished run is retained. Null if there is no limit.'),
+        dead_letters: Type.String({ description: 'How long a dead letter is retained.' }),
+        finished_tasks: Type.String({ description: 'How long a completed or cancelled task is retained.' }),
+      },
+      { ...noAdditionalProperties, description: 'The retention settings in effect.' },
+    ),
     members: Type.Array(memberSchema),
     join_command: nullable(
       'string',
@@ -81,6 +91,7 @@ export function toClusterStatusJson(node: SchedulerNode, host: HostProcessContro
     applied_index: status.appliedIndex,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
+    retention: toRetentionJson(status.retention),
     members: status.members.map(toMemberJson),
     join_command: host.joinCommand ?? null,
   };

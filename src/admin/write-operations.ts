@@ -57,7 +57,7 @@ interface WriteOperationSpec {
 /** The errors that any write operation can return. */
 const OPERATION_ERRORS: readonly AdminErrorCode[] = ['operation_refused', 'feature_level_too_low', 'outcome_unknown'];
 
-const defineWriteOperation = ({
+export const defineWriteOperation = ({
   name,
   summary,
   input = strictObject({}),

@@ -102,6 +102,11 @@ export interface Task {
   readonly completion: 'response' | 'report';
   /** How long the target may work without a report, or how long an attempt on a worker (`xcron://`) may take. */
   readonly deadline: string | null;
+  /** How many finished runs are retained, and for how long. Null if the cluster settings apply. */
+  readonly history: {
+    readonly runs?: number;
+    readonly age?: string;
+  } | null;
   readonly state: TaskState;
   /** Increases each time a client changes the task. It is part of the ETag. */
   readonly version: number;

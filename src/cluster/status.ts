@@ -25,7 +25,7 @@ export function buildClusterStatus(
   { core, identity, replica, meta }: StatusSource,
   peerStatuses: PeerStatusTracker,
 ): ClusterStatus {
-  const { schedulingPaused, limits, drained = [] } = meta();
+  const { schedulingPaused, limits, retention, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
   return {
@@ -38,6 +38,7 @@ export function buildClusterStatus(
     appliedIndex: replica.appliedIndex,
     schedulingPaused: schedulingPaused === true,
     ...(limits === undefined ? {} : { limits }),
+    ...(retention === undefined ? {} : { retention }),
     members: core.configuration.members.map((member) => {
       const { nodeId, instance, kind } = member;
       const id = memberIdOf(member);

@@ -54,6 +54,11 @@ export class ClockMonitor {
     return this.#jumpDetector.isReliable && this.#options.projection.entities.meta().setBack?.isOver !== false;
   }
 
+  /** The latest cluster time that was checked for jumps. */
+  get checkedTimeMs(): number {
+    return this.#jumpDetector.checkedTimeMs;
+  }
+
   /** Warnings for the operator. A clock step is reported for one day. */
   get warnings(): readonly string[] {
     const { clock, projection } = this.#options;
@@ -115,6 +120,10 @@ class ClockJumpDetector {
   /** Whether this node is the leader and every jump is recorded in the log. */
   get isReliable(): boolean {
     return this.#isReliable;
+  }
+
+  get checkedTimeMs(): number {
+    return this.#lastClusterMs;
   }
 
   /** Whether a jump has been proposed but not applied. No decision may be based on the new time until then. */

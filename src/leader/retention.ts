@@ -3,18 +3,14 @@ import { HOUSEKEEPING_INTERVAL_MS } from '../replication/limits.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
-import type { Projection } from '../store/state/projection.ts';
+import type { Projection, PruneCriteria } from '../store/state/projection.ts';
+import { RUNS_PER_RESPONSE_MAX } from '../store/state/projection-limits.ts';
 import { ageCutoffMs } from '../tasks/clock-jumps.ts';
 import type { EntryContent, LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import {
-  DEAD_LETTER_RETENTION_MS,
-  EXECUTIONS_PRUNE_MARGIN,
-  FINISHED_TASK_RETENTION_MS,
-  IDEMPOTENCY_KEY_RETENTION_MS,
-  RETAINED_EXECUTIONS_PER_TASK,
-} from '../tasks/limits.ts';
+import { IDEMPOTENCY_KEY_RETENTION_MS } from '../tasks/limits.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
+import { resolveRetention } from '../tasks/retention-policy.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { decodeTaskKeyRowKey, encodeTaskKeyRowKey, getExcessTombstoneRange } from '../tasks/task-key.ts';
 import { DEAD_LETTER_CANDIDATES_MAX, DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE } from './limits.ts';
@@ -28,6 +24,8 @@ interface RetentionOptions {
   readonly stopSignal: AbortSignal;
   /** Retention is suspended while the clock may be wrong. */
   readonly isClockReliable: () => boolean;
+  /** The latest cluster time that was checked for clock steps. Unlike log time, it advances in an idle cluster. */
+  readonly checkedTimeMs: () => number;
 }
 
 /** Leader service that deletes data past its retention period. */
@@ -37,6 +35,7 @@ export class RetentionService implements LeaderService {
   readonly firstDelayMs: number;
   /** Every node passes it each applied entry, so that a new leader knows the candidates. */
   readonly deadLetters = new DeadLetterPruner();
+  readonly #runs = new RunPruner();
   readonly #options: RetentionOptions;
 
   constructor(options: RetentionOptions) {
@@ -45,10 +44,11 @@ export class RetentionService implements LeaderService {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { projection, replica, isClockReliable, stopSignal } = this.#options;
+    const { projection, replica, isClockReliable, checkedTimeMs, stopSignal } = this.#options;
     const mayDelete = (): boolean => !signal.aborted && !stopSignal.aborted && isClockReliable();
+    const pruners = { runs: this.#runs, deadLetters: this.deadLetters };
     try {
-      while (mayDelete() && (await enforceRetention(projection, replica, this.deadLetters))) {
+      while (mayDelete() && (await enforceRetention(projection, replica, pruners, checkedTimeMs()))) {
         // Repeat while a batch was not enough.
       }
     } catch (error) {
@@ -64,29 +64,34 @@ export class RetentionService implements LeaderService {
 export async function enforceRetention(
   projection: Projection,
   replica: Replica,
-  deadLetters: DeadLetterPruner,
+  pruners: { readonly runs: RunPruner; readonly deadLetters: DeadLetterPruner },
+  clusterTimeMs: number,
 ): Promise<boolean> {
   const level = featureLevelOf(replica.core.configuration);
-  const { logTimeMs, leaps } = projection.entities.meta();
-  const olderThan = (ageMs: number): number => ageCutoffMs(logTimeMs, ageMs, leaps);
+  const { logTimeMs, leaps, retention } = projection.entities.meta();
+  const settings = resolveRetention(retention);
+  const nowMs = Math.max(logTimeMs, clusterTimeMs);
+  const olderThan = (ageMs: number): number => ageCutoffMs(nowMs, ageMs, leaps);
   const decisions: LogDecision[] = [];
   const addDecision = (requires: LogDecision['requires'], events: LogDecision['events']) =>
     decisions.push({ requires, events, by: 'retention' });
 
-  for (const { taskId, throughRun, runs } of await projection.listPrunable(
-    RETAINED_EXECUTIONS_PER_TASK,
-    EXECUTIONS_PRUNE_MARGIN,
-    RETENTION_BATCH_SIZE,
-  )) {
+  const prunable = await pruners.runs.nextBatch(projection, {
+    runs: settings.runs,
+    ageMs: settings.ageMs,
+    nowMs,
+    leaps,
+  });
+  for (const { taskId, throughRun, runs } of prunable.tasks) {
     addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun, runs }]);
   }
   for (const { taskId, run } of await projection.deadLettersBefore(
-    olderThan(DEAD_LETTER_RETENTION_MS),
+    olderThan(settings.deadLettersMs),
     RETENTION_BATCH_SIZE,
   )) {
     addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }]);
   }
-  const finishedBeforeMs = olderThan(FINISHED_TASK_RETENTION_MS);
+  const finishedBeforeMs = olderThan(settings.finishedTasksMs);
   for (const { taskId, runs, complete } of await projection.finishedTasksBefore(
     finishedBeforeMs,
     RETENTION_BATCH_SIZE,
@@ -130,15 +135,29 @@ export async function enforceRetention(
         [{ type: 'IdempotencyKeysExpired', keys: [key] }],
       );
   }
-  const expiredMs = olderThan(IDEMPOTENCY_KEY_RETENTION_MS) + IDEMPOTENCY_KEY_RETENTION_MS;
+  const expiredMs = ageCutoffMs(logTimeMs, IDEMPOTENCY_KEY_RETENTION_MS, leaps) + IDEMPOTENCY_KEY_RETENTION_MS;
   const keys = await projection.keysExpiredBefore(expiredMs, RETENTION_BATCH_SIZE);
   if (keys.length > 0) addDecision([], [{ type: 'IdempotencyKeysExpired', keys }]);
 
-  decisions.push(...(await deadLetters.prune(projection)));
+  decisions.push(...(await pruners.deadLetters.prune(projection)));
 
   const outcomes = await Promise.all(decisions.map((decision) => proposeAsync(replica, decision)));
   if (outcomes.some(({ kind }) => kind === 'refused' || kind === 'unknown')) return false;
-  return decisions.length >= RETENTION_BATCH_SIZE || keys.length >= RETENTION_BATCH_SIZE;
+  return prunable.isFull || decisions.length >= RETENTION_BATCH_SIZE || keys.length >= RETENTION_BATCH_SIZE;
+}
+
+/** Cycles through the tasks that may have runs beyond their limits, one page per batch. */
+export class RunPruner {
+  #after: TaskId | null = null;
+
+  /** `isFull` means that the next batch should follow without a delay. */
+  async nextBatch(projection: Projection, criteria: PruneCriteria) {
+    const { rows, through } = await projection.listPrunable(criteria, this.#after, RETENTION_BATCH_SIZE);
+    const runCounts = rows.map(({ runs }) => runs.length);
+    // If a task has more runs than one batch deletes, the same page is read again.
+    if (!runCounts.includes(RUNS_PER_RESPONSE_MAX)) this.#after = through;
+    return { tasks: rows, isFull: runCounts.reduce((sum, count) => sum + count, 0) >= RUNS_PER_RESPONSE_MAX };
+  }
 }
 
 /**

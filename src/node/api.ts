@@ -29,6 +29,7 @@ import type { JobReport } from '../tasks/job.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
 import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationRecord } from '../tasks/operation.ts';
 import type { TaskDraftKey } from '../tasks/put.ts';
+import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
@@ -394,6 +395,8 @@ export interface ClusterStatus {
   readonly schedulingPaused: boolean;
   /** The named limits. Absent if none are defined. */
   readonly limits?: Readonly<Record<string, NamedLimit>>;
+  /** The retention settings that an operator has set. Absent if there are none. */
+  readonly retention?: RetentionSettings;
   readonly members: readonly {
     readonly nodeId: string;
     readonly instance: string;

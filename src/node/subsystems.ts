@@ -271,6 +271,7 @@ export function createSubsystems(deps: NodeDeps) {
     firstDelayMs: deps.firstHousekeepingMs,
     stopSignal,
     isClockReliable: () => clockMonitor.isReliable,
+    checkedTimeMs: () => clockMonitor.checkedTimeMs,
   });
   const services = [
     new HistoryRecorder({ identity, projection, replica, isDraining }),

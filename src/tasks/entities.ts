@@ -4,6 +4,7 @@ import type { Execution } from './execution.ts';
 import type { StoredToken } from './grant.ts';
 import type { NamedLimit, OperationRecord, TargetSettings } from './operation.ts';
 import type { Outage } from './outage.ts';
+import type { RetentionSettings } from './retention-policy.ts';
 import type { Task, TaskId } from './task.ts';
 
 /** The record of a create request with an Idempotency-Key. It is retained for one day of log time. */
@@ -60,6 +61,8 @@ export interface StateMeta {
    * without a trailing slash (health-checks.ts), and covers the URLs below it at segment boundaries.
    */
   readonly healthChecks?: Readonly<Record<string, string>>;
+  /** The retention settings that an operator has set. Absent if there are none. Since entry version 10. */
+  readonly retention?: RetentionSettings;
   /** Targets that have been down long enough to be recorded, sorted by name. Absent if there are none. */
   readonly outages?: readonly RecordedOutage[];
   /** API tokens, sorted by name. Absent if there are none. */

@@ -6,6 +6,7 @@ import type { TokenGrant } from './grant.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
 import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from './operation.ts';
 import type { TargetChanges } from './outage.ts';
+import type { RetentionChanges } from './retention-policy.ts';
 import type { BodyOverride, DueSpan, SkipReason, TaskDefinition, TaskId } from './task.ts';
 
 /**
@@ -375,6 +376,11 @@ export interface LimitRemoved {
   readonly type: 'LimitRemoved';
   readonly name: string;
 }
+/** Changes the cluster's retention settings. Since entry version 10. */
+export interface RetentionSet {
+  readonly type: 'RetentionSet';
+  readonly changes: RetentionChanges;
+}
 /**
  * Sets a target's maximum number of concurrent requests. A null `concurrency` restores the default. Since entry version
  * 9.
@@ -492,6 +498,7 @@ export type TaskEvent =
   | SchedulingPaused
   | LimitSet
   | LimitRemoved
+  | RetentionSet
   | TargetSet
   | CalendarSet
   | CalendarRemoved

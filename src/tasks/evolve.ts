@@ -54,6 +54,7 @@ import { getNamespacedKey } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
 import type { OperationRecord } from './operation.ts';
 import { applyTargetChanges, findOutageSkipRecord, recordBacklogNotified } from './recorded-outages.ts';
+import { mergeRetention } from './retention-policy.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
 import { assignTaskKey, encodeTaskKeyRowKey, savePurgedRunCount } from './task-key.ts';
 import { setToken } from './tokens.ts';
@@ -317,6 +318,12 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'LimitRemoved':
       state.putMeta(setNamedLimit(state.meta(), event.name, null));
       return;
+    case 'RetentionSet': {
+      const { retention: before, ...meta } = state.meta();
+      const retention = mergeRetention(before, event.changes);
+      state.putMeta(retention === undefined ? meta : { ...meta, retention });
+      return;
+    }
     case 'TargetSet': {
       const { target, concurrency, healthCheck } = event;
       const meta = setTargetSettings(state.meta(), target, concurrency === null ? null : { concurrency });

@@ -43,13 +43,13 @@ export const BACKFILL_SPANS_MAX = 50;
 export const BACKFILLED_SPANS_MAX = 100;
 /** The maximum number of future runs per task that can be skipped manually. Each is stored until its due time. */
 export const SKIPPED_RUNS_MAX = 100;
+/** The default. Tasks and operators can change it (retention-policy.ts). */
 export const RETAINED_EXECUTIONS_PER_TASK = 50;
-/**
- * Executions are only deleted when there are this many more than RETAINED_EXECUTIONS_PER_TASK, so that one log entry deletes several
- * of them.
- */
+/** Up to this many surplus executions accumulate before they are deleted, so that one log entry deletes several. */
 export const EXECUTIONS_PRUNE_MARGIN = 10;
+/** The default. */
 export const DEAD_LETTER_RETENTION_MS = 30 * 86_400_000;
+/** The default, and also the minimum, on which purged-tasks.ts relies. */
 export const FINISHED_TASK_RETENTION_MS = 7 * 86_400_000;
 export const IDEMPOTENCY_KEY_RETENTION_MS = 86_400_000;
 /** How long a command result is retained for retried requests. Nodes stop retrying much earlier. */

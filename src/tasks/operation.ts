@@ -1,5 +1,6 @@
 import type { CommandId } from './command.ts';
 import type { TokenGrant } from './grant.ts';
+import type { RetentionChanges } from './retention-policy.ts';
 
 /** A limit that several tasks share. At least one of the two fields is set. */
 export interface NamedLimit {
@@ -59,6 +60,7 @@ export type ClusterOperation =
   | { readonly type: 'resume-scheduling' }
   | { readonly type: 'set-limit'; readonly name: string; readonly limit: NamedLimit }
   | { readonly type: 'remove-limit'; readonly name: string }
+  | { readonly type: 'set-retention'; readonly changes: RetentionChanges }
   /** Changes a target's settings. An absent setting stays unchanged. */
   | {
       readonly type: 'set-target';

@@ -65,6 +65,7 @@ export function reconstructPurgedTask(
   // The last run may have been long before `ends_at`. Without a purged task, a schedule with no further runs is a user
   // error.
   const hadLastRun = matching !== null && planner.nextFireMs(value, nowMs) === null;
+  // This uses the minimum retention. The configured one may have been raised after the task was purged.
   if (!hasReachedMaxRuns && !hadLastRun && lastMs >= nowMs - FINISHED_TASK_RETENTION_MS) return null;
   const endedMs = Math.min(lastMs, nowMs);
   return {

@@ -107,6 +107,17 @@ test('at feature level 9, health checks are rejected, while target concurrency a
     committedTaskIdOf(await node.submit({ type: 'PutTask', draft: namespaced, version: null }, by));
   }));
 
+test('at feature level 9, retention settings and the history field are rejected', () =>
+  withClusterOfLevel(FEATURE_LEVELS.retention - 1, async (cluster) => {
+    for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
+      const set = await node.operate({ type: 'set-retention', changes: { runs: 5 } }, by, null);
+      assert.equal(set.outcome === 'refused' && set.code, 'feature_level_too_low');
+      const limited = draft({ schedule: '0 0 1 1 *', history: { runs: 5 } });
+      const created = await node.submit({ type: 'CreateTask', draft: limited, idempotency: null }, by);
+      assert.equal(created.outcome === 'refused' && created.refusal.code, 'feature_level_too_low');
+    }
+  }));
+
 test('a follower of a new cluster accepts a health check as soon as the feature level is known', async () => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, ENTRY_VERSION, 1);
   try {

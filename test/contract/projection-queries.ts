@@ -150,8 +150,14 @@ export async function queryEverything(
       (below) => reads.newestMissed(below, limit),
       (missed) => missed,
     );
-    for (const retained of [0, 2, 60])
-      results[`prunable ${retained}, ${limit}`] = await reads.listPrunable(retained, 1, limit);
+    for (const [runs, ageMs] of [
+      [1, null],
+      [50, null],
+      [50, 60_000],
+    ] as const) {
+      const criteria = { runs, ageMs, nowMs: START_MS + 300_000, leaps: undefined };
+      results[`prunable ${runs}, ${ageMs}, ${limit}`] = await reads.listPrunable(criteria, null, limit);
+    }
     for (const beforeMs of [START_MS + 120_000, FAR_FUTURE_MS]) {
       results[`letters ${beforeMs}, ${limit}`] = await reads.deadLettersBefore(beforeMs, limit);
       results[`finished ${beforeMs}, ${limit}`] = await reads.finishedTasksBefore(beforeMs, limit);

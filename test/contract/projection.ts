@@ -4,7 +4,13 @@ import fc from 'fast-check';
 import { InvariantBroken } from '../../src/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
-import type { DeadLetter, DuePosition, Projection, ProjectionStart } from '../../src/store/state/projection.ts';
+import type {
+  DeadLetter,
+  DuePosition,
+  Projection,
+  ProjectionStart,
+  PruneCriteria,
+} from '../../src/store/state/projection.ts';
 import {
   applyEntry,
   collectEntityRefs,
@@ -314,6 +320,42 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.entities.execution(given.taskId, 1)?.state, 'waiting');
     });
 
+    async function listPrunable(criteria: Partial<PruneCriteria>) {
+      const defaults = { runs: 50, ageMs: null, nowMs: START_MS, leaps: undefined };
+      return (await projection.listPrunable({ ...defaults, ...criteria }, null, 5)).rows;
+    }
+
+    test('listPrunable prefers each of a task’s own limits to the default, and follows updates', async () => {
+      const given = new Scenario().create({ schedule: '* * * * * *', history: { runs: 1 } });
+      for (let run = 1; run <= 70; run += 1) {
+        given.after(1_000).claim();
+        given.outcome(run, responseOutcome(200));
+      }
+      const countPrunable = async (history: { runs?: number; ageMs?: number } | null, defaults = {}) => {
+        given.when({ type: 'UpdateTask', version: null, changes: { history } });
+        await applyNewEntries(given);
+        return (await listPrunable({ nowMs: given.nowMs, ...defaults }))[0]?.runs.length ?? 0;
+      };
+      assert.equal(await countPrunable({ runs: 1 }, { runs: 1_000 }), 69);
+      assert.equal(await countPrunable({ runs: 1_000 }), 0);
+      assert.equal(await countPrunable({ runs: 1_000 }, { ageMs: 29_500 }), 40);
+      assert.equal(await countPrunable({ ageMs: 9_500 }, { runs: 1_000 }), 60);
+      assert.equal(await countPrunable({ ageMs: 600_000 }, { ageMs: 1_000 }), 20);
+      assert.equal(await countPrunable(null), 20);
+      assert.equal(await countPrunable(null, { runs: 1_000, ageMs: 29_500 }), 40);
+    });
+
+    test('listPrunable measures age from the end of a run, and excludes forward clock steps', async () => {
+      const given = new Scenario().create({ schedule: '* * * * * *', history: { ageMs: 60_000 } });
+      for (let run = 1; run <= 3; run += 1) given.after(1_000).claim();
+      for (const run of [1, 3]) given.outcome(run, responseOutcome(200));
+      given.after(90_000).outcome(2, responseOutcome(200));
+      await applyNewEntries(given);
+      const { nowMs, taskId } = given;
+      assert.deepEqual(await listPrunable({ nowMs }), [{ taskId, runs: [1, 3], throughRun: 1 }]);
+      assert.deepEqual(await listPrunable({ nowMs, leaps: [{ fromMs: nowMs - 50_000, toMs: nowMs }] }), []);
+    });
+
     test('listPrunable returns finished runs beyond the retention limit, except dead letters, and stops its cursor at an unfinished run', async () => {
       const given = new Scenario().create({
         schedule: '* * * * * *',
@@ -326,7 +368,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       await applyNewEntries(given);
       const ended = Array.from({ length: 70 }, (_, at) => at + 1).filter((run) => run % 10 !== 0);
       for (const retained of [50, 5]) {
-        const [found, ...others] = await projection.listPrunable(retained, 10, 5);
+        const [found, ...others] = await listPrunable({ runs: retained });
         assert.deepEqual(others, []);
         assert.deepEqual(found, {
           taskId: given.taskId,
@@ -334,7 +376,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
           throughRun: retained === 50 ? 14 : 19,
         });
       }
-      assert.deepEqual(await projection.listPrunable(60, 10, 5), []);
+      assert.deepEqual(await listPrunable({ runs: 60 }), []);
       assert.deepEqual(
         (await projection.deadLettersBefore(FAR_FUTURE_MS, 3)).map(({ run }) => run),
         [10, 30, 40],

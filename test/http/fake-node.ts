@@ -328,7 +328,11 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       { type: 'leader', atMs: 2, nodeId: 'n1', term: 3, before: 'n2', cause: 'silent', silentMs: 40_000, by: null },
     ],
     health: () => health,
-    status: () => ({ ...STATUS, schedulingPaused: state.meta().schedulingPaused === true }),
+    status: () => ({
+      ...STATUS,
+      schedulingPaused: state.meta().schedulingPaused === true,
+      retention: state.meta().retention ?? {},
+    }),
     metrics: () => METRICS,
     queueMetrics: () => selectQueueMetrics(queues, clock.nowMs()),
     stop: async () => {},

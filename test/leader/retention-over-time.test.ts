@@ -113,6 +113,80 @@ test('retention keeps the last fifty executions of a task', async () => {
   }
 });
 
+const DAY_MS = 24 * HOUR_MS;
+
+async function runManually(node: SchedulerNode, taskId: TaskId, count: number): Promise<void> {
+  for (let run = 0; run < count; run += 1) await node.submit({ type: 'RunTask', taskId, version: null }, by);
+  await until(
+    async () => (await readTask(node, taskId))?.openRuns.length === 0,
+    () => 'not all runs have ended',
+  );
+}
+
+const untilRetained = (node: SchedulerNode, taskId: TaskId, runs: readonly number[]) =>
+  until(
+    async () => (await runsOf(node, taskId)).map(({ run }) => run).join() === runs.join(),
+    () => `the retained runs are not [${runs}]`,
+  );
+
+test('a lowered default applies to existing tasks, and a paused task in an idle cluster loses its runs by age', async (t) => {
+  const clock = withFastHousekeeping(createShiftableClock());
+  const sink = await openSink();
+  t.after(() => sink.close());
+  await withNode(async (node) => {
+    const task = { schedule: '@yearly', callback: { url: sink.url, method: 'POST', headers: {}, body: null } } as const;
+    const own = await createTaskOn(node, { ...task, history: { runs: 3, ageMs: HOUR_MS } });
+    const inheriting = await createTaskOn(node, task);
+    for (const taskId of [own, inheriting]) await runManually(node, taskId, 5);
+    await node.operate({ type: 'set-retention', changes: { runs: 1 } }, by, null);
+    await untilRetained(node, inheriting, [5]);
+    await untilRetained(node, own, [5, 4, 3]);
+
+    await node.submit({ type: 'PauseTask', taskId: own, version: null }, by);
+    clock.pass(2 * HOUR_MS);
+    await untilRetained(node, own, []);
+    await untilRetained(node, inheriting, [5]);
+  }, clock);
+});
+
+test('raised defaults retain existing dead letters and finished tasks, until the defaults are restored', async (t) => {
+  const clock = withFastHousekeeping(createShiftableClock());
+  const sink = await openSink();
+  t.after(() => sink.close());
+  await withNode(async (node) => {
+    const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
+    const task = { schedule: '@every 8760h', callback };
+    const cancelled = await createTaskOn(node, task);
+    await node.submit({ type: 'CancelTask', taskId: cancelled, version: null }, by);
+    // The run fails without a request, because its secret does not exist.
+    const failing = await createTaskOn(node, {
+      ...task,
+      signature: 'missing',
+      retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 },
+      history: { ageMs: HOUR_MS },
+    });
+    await runManually(node, failing, 1);
+    const witness = await createTaskOn(node, { ...task, history: { ageMs: 40 * DAY_MS } });
+    await runManually(node, witness, 1);
+    const changes = { deadLettersMs: 60 * DAY_MS, finishedTasksMs: 60 * DAY_MS };
+    await node.operate({ type: 'set-retention', changes }, by, null);
+
+    clock.pass(45 * DAY_MS);
+    // The deletion of this run shows that retention has seen the new time.
+    await untilRetained(node, witness, []);
+    assert.equal((await runsOf(node, failing))[0]?.state, 'failed');
+    assert.ok(await readTask(node, cancelled));
+
+    await node.operate({ type: 'set-retention', changes: { deadLettersMs: null, finishedTasksMs: null } }, by, null);
+    await untilRetained(node, failing, []);
+    await until(
+      async () => (await readTask(node, cancelled)) === undefined,
+      () => 'the cancelled task is still there',
+    );
+    assert.equal(node.status().retention, undefined);
+  }, clock);
+});
+
 test('no due time is sent twice when the clock steps back an hour and forward again', async () => {
   const clock = createShiftableClock();
   const sink = await openSink();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DeadLetterPruner, enforceRetention } from '../../src/leader/retention.ts';
+import { DeadLetterPruner, enforceRetention, RunPruner } from '../../src/leader/retention.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
@@ -31,7 +31,12 @@ test('retention frees a task key when it purges the last task with that key, and
       last = last.then(() => propose(pair)).then(() => settle({ kind: 'applied', index: given.entries.length }));
     },
   };
-  await enforceRetention(projection, replica as unknown as Replica, new DeadLetterPruner());
+  await enforceRetention(
+    projection,
+    replica as unknown as Replica,
+    { runs: new RunPruner(), deadLetters: new DeadLetterPruner() },
+    0,
+  );
   assert.equal(given.state.tasks.size, 1);
   assert.equal(await projection.readKey(encodeTaskKeyRowKey('gone')), undefined);
   assert.equal((await projection.readKey(encodeTaskKeyRowKey('kept')))?.taskId, kept);

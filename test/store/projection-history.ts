@@ -25,6 +25,7 @@ export const historySteps = (maxLength: number): fc.Arbitrary<HistoryStep[]> =>
 const NAMES = ['Nightly backup', 'nightly report', 'ÄRGER 100%', 'a_b', null, 'x%y'];
 const TAGS: readonly (readonly string[])[] = [['ops', 'db'], ['ops'], [], ['100%'], ['db'], ['ops', 'ops']];
 const KEYS = [null, 'nightly', 'Ärger 100%', null, 'nightly', null];
+const HISTORIES = [{ runs: 1 }, null, { ageMs: 60_000 }, { runs: 2, ageMs: 600_000 }, { runs: 1 }];
 const SCHEDULES = ['* * * * * *', '* * * * *', '@every 7s', 'once', '*/5 * * * *', '@hourly'];
 
 /**
@@ -110,6 +111,7 @@ class History extends Scenario {
             name: NAMES[nth] ?? null,
             tags: TAGS[(nth + 1) % TAGS.length] ?? [],
             key: KEYS[(nth + 1) % 3] ?? null,
+            history: HISTORIES[nth] ?? null,
           },
         });
         break;
@@ -175,6 +177,7 @@ class History extends Scenario {
         name: NAMES[nth] ?? null,
         tags: TAGS[nth] ?? [],
         key: KEYS[nth] ?? null,
+        history: HISTORIES[nth] ?? null,
         ...(nth % 2 === 0 ? {} : { namespace: 'mail' }),
         delivery: nth === 1 ? 'at_most_once' : 'at_least_once',
         retry: { attempts: 2, backoffMs: 100, backoffMaxMs: 500 },

@@ -98,6 +98,14 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
   addSubcommand('remove-limit', 'remove a limit; its tasks then run without it')
     .argument('<NAME>', 'name of the limit')
     .action(actionWithInput('remove-limit', (name) => ({ name })));
+  addSubcommand('set-retention', 'set how long runs, dead letters and finished tasks are retained')
+    .option('--runs <N>', 'number of finished runs that each task retains, or "default" (50)')
+    .option('--age <TIME>', 'how long finished runs are retained, such as 90d, or "default" (no limit)')
+    .option('--dead-letters <TIME>', 'how long dead letters are retained, or "default" (30d)')
+    .option('--finished-tasks <TIME>', 'how long finished tasks are retained, at least 7d, or "default" (7d)')
+    .action((options: ClusterOptions) =>
+      run((context) => runAdminOperation('set-retention', toRetentionInput(options), options, context)),
+    );
   addSubcommand('run-task', 'run a task once now, in addition to its schedule')
     .argument('<ID>', 'task id, or key:NAME')
     .action(actionWithInput('run-task', (task_id) => ({ task_id })));
@@ -136,6 +144,25 @@ export interface ClusterOptions extends ServerOptions {
   readonly acceptNoSender?: true;
   readonly concurrency?: string;
   readonly rate?: string;
+  readonly runs?: string;
+  readonly age?: string;
+  readonly deadLetters?: string;
+  readonly finishedTasks?: string;
+}
+
+/** Converts the options of `set-retention`. The node validates the values. */
+function toRetentionInput({
+  runs,
+  age,
+  deadLetters,
+  finishedTasks,
+}: ClusterOptions): Readonly<Record<string, unknown>> {
+  const count = /^\d+$/.test(runs ?? '') ? Number(runs) : runs;
+  return Object.fromEntries(
+    Object.entries({ runs: count, age, dead_letters: deadLetters, finished_tasks: finishedTasks })
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => [name, value === 'default' ? null : value]),
+  );
 }
 
 /**
@@ -235,6 +262,7 @@ function formatView(view: keyof typeof PATHS, json: unknown): readonly string[] 
     case 'status':
       return [
         ...formatStatusSummary(json),
+        ...formatRetention(getJsonField(json, 'retention')),
         '',
         ...formatMemberTable(getJsonField(json, 'members')),
         ...formatLimitTable(getJsonField(json, 'limits')),
@@ -257,6 +285,15 @@ function formatStatusSummary(json: unknown): readonly string[] {
     getJsonField(json, 'ready') === true
       ? 'ready'
       : `not ready: ${reason === '' ? formatField('state') : escapeControlCharacters(reason)}`,
+  ];
+}
+
+/** Older nodes do not report their retention settings. */
+function formatRetention(json: unknown): readonly string[] {
+  if (json == null) return [];
+  const age = getJsonField(json, 'age') === null ? '' : ` for up to ${formatCell(json, 'age')}`;
+  return [
+    `retention: ${formatCell(json, 'runs')} runs per task${age}, dead letters ${formatCell(json, 'dead_letters')}, finished tasks ${formatCell(json, 'finished_tasks')}`,
   ];
 }
 

@@ -322,6 +322,7 @@ const requiredFeatureLevel = (operation: ClusterOperation): number => {
   const { type } = operation;
   if (type === 'set-target')
     return operation.healthCheck === undefined ? FEATURE_LEVELS.targetConcurrency : FEATURE_LEVELS.healthChecks;
+  if (type === 'set-retention') return FEATURE_LEVELS.retention;
   if (type === 'set-calendar' || type === 'remove-calendar') return FEATURE_LEVELS.calendars;
   if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined)
     return FEATURE_LEVELS.namespaces;
@@ -338,6 +339,7 @@ const takesEffectOnApply = ({ type }: ClusterOperation): boolean =>
     'resume-scheduling',
     'set-limit',
     'remove-limit',
+    'set-retention',
     'set-target',
     'set-calendar',
     'remove-calendar',

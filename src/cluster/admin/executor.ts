@@ -65,6 +65,7 @@ export class AdminExecutor {
       case 'resume-scheduling':
       case 'set-limit':
       case 'remove-limit':
+      case 'set-retention':
       case 'set-target':
       case 'set-calendar':
       case 'remove-calendar':

@@ -7,6 +7,7 @@ import { isExpired } from '../../tasks/grant.ts';
 import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
 import { CALENDARS_CHARS_MAX, CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
+import { mergeRetention, type RetentionChanges, validateRetentionAges } from '../../tasks/retention-policy.ts';
 import { findStoredToken, TOKENS_MAX } from '../../tasks/tokens.ts';
 
 /** The input for validating an admin operation on the leader. Validation is a pure function of it. */
@@ -125,6 +126,8 @@ export function validateOperation(
       return Object.hasOwn(meta.limits ?? {}, operation.name)
         ? approve({ type: 'LimitRemoved', name: operation.name })
         : NO_CHANGE;
+    case 'set-retention':
+      return validateSetRetention(operation.changes, meta);
     case 'set-target':
       return validateSetTarget(operation, meta);
     case 'set-calendar':
@@ -147,6 +150,17 @@ export function validateOperation(
     default:
       return unreachable(operation);
   }
+}
+
+function validateSetRetention(changes: RetentionChanges, { retention }: StateMeta): OperationValidationResult {
+  const problem =
+    Object.keys(changes).length === 0
+      ? 'set at least one of runs, age, dead_letters and finished_tasks'
+      : validateRetentionAges(changes);
+  if (problem !== null) return refuse('operation_refused', problem);
+  return JSON.stringify(mergeRetention(retention, changes)) === JSON.stringify(retention)
+    ? NO_CHANGE
+    : approve({ type: 'RetentionSet', changes });
 }
 
 function validateSetTarget(

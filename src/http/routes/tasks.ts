@@ -564,7 +564,7 @@ const deleteTask: ApiRoute = {
   id: 'deleteTask',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}',
-  summary: 'Cancel a task: no more callbacks are sent; the task can still be read for seven days',
+  summary: 'Cancel a task: no more callbacks are sent; the task can still be read for at least seven days',
   body: emptyBodySchema,
   bodyOptional: true,
   headers: [IF_MATCH_HEADER],

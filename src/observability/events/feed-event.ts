@@ -247,6 +247,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'RunsRemembered':
     case 'ExecutionFellDue':
     case 'CalendarFollowed':
+    case 'RetentionSet':
     case 'SuccessExpected':
       return null;
     default:
@@ -300,6 +301,7 @@ const INTERNAL_EVENT_TYPES = [
   'RunsRemembered',
   'ExecutionFellDue',
   'CalendarFollowed',
+  'RetentionSet',
   'SuccessExpected',
 ] as const;
 type InternalEventType = (typeof INTERNAL_EVENT_TYPES)[number];

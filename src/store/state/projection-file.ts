@@ -56,8 +56,8 @@ const SCHEMA = `
 `;
 
 /**
- * The index `tasks_with_history` contains the tasks with at least this many ended executions. Retention keeps more than
- * that, so its query can use the index.
+ * The index `tasks_with_history` contains the tasks with at least this many ended executions. By default, retention
+ * keeps more than that, so its query can use the index.
  */
 export const HISTORY_INDEX_EXECUTIONS_MIN = 40;
 

@@ -59,6 +59,8 @@ export const UNFLUSHED_TASKS_SCAN_MAX = 1_000;
 export const READ_RESPONSE_CHARS_MAX = 256 * 2 ** 10;
 /** The maximum number of entities in one fetch request. */
 export const FETCH_ENTITIES_MAX = 1_000;
+/** The number of tasks that one retention query examines. */
+export const PRUNE_SCAN_TASKS_MAX = 2_500;
 /** The maximum number of runs per task in one response to a retention query. */
 export const RUNS_PER_RESPONSE_MAX = 1_000;
 

@@ -21,6 +21,7 @@ import {
   hasLabels,
   listMissedDueTimes,
   toStateColumn,
+  toTaskLabels,
 } from './row-columns.ts';
 import { decodeExecution, decodeIdempotencyRecord, decodeTask, formatRunKey } from './rows.ts';
 
@@ -208,14 +209,14 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
         if (taskId === null) return false;
         // Most definitions have no name, tags or skipped due times. Not parsing those halves the total verification
         // time.
-        if (text.startsWith(UNLABELLED_PREFIX) && !text.includes('"DueTimesSkipped"')) return labelled === 0n;
+        if (text.startsWith(UNLABELLED_PREFIX) && !INDEXED_CONTENT.test(text)) return labelled === 0n;
         const task = decodeTask(String(id) as TaskId, '{}', text);
-        const { definition } = task;
-        const name = getSearchableName(definition);
+        const labels = toTaskLabels(task.definition);
+        const name = getSearchableName(labels);
         return (
-          equalsColumn(labelled, hasLabels(definition) ? 1 : 0) &&
+          equalsColumn(labelled, hasLabels(labels) ? 1 : 0) &&
           nameOf.get(id) === (name === null ? undefined : caseFoldName(name)) &&
-          buildIndexTags(definition).every((tag) => isTagged.get(tag, id) === 1) &&
+          buildIndexTags(labels).every((tag) => isTagged.get(tag, id) === 1) &&
           missedOf(id, task)
         );
       });
@@ -267,6 +268,8 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
 
 /** The prefix of a definition without namespace, key, name and tags, as `rows.ts` serializes it. */
 const UNLABELLED_PREFIX = '{"definition":{"name":null,"tags":[],';
+/** Matches the other parts of a definition from which index rows are derived. */
+const INDEXED_CONTENT = /"(?:DueTimesSkipped|calendars|history)"/;
 
 const equalsColumn = (stored: bigint | null, value: number | null): boolean =>
   stored === null ? value === null : value !== null && stored === BigInt(value);

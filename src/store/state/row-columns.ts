@@ -88,7 +88,7 @@ export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDu
 export const countsAsHistory = (execution: Pick<Execution, 'state' | 'endedAtMs'>): boolean =>
   execution.endedAtMs !== null && execution.state !== 'failed';
 
-export function toTaskLabels({ name, tags, namespace, key, schedule }: TaskDefinition): TaskLabels {
+export function toTaskLabels({ name, tags, namespace, key, schedule, history }: TaskDefinition): TaskLabels {
   const calendars = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
   return {
     name,
@@ -96,11 +96,12 @@ export function toTaskLabels({ name, tags, namespace, key, schedule }: TaskDefin
     ...(namespace === undefined ? {} : { namespace }),
     ...(key === undefined ? {} : { key }),
     ...(calendars === undefined ? {} : { calendars }),
+    ...(history === undefined ? {} : { history }),
   };
 }
 
-export const hasLabels = ({ name, tags, namespace, key, calendars }: TaskLabels): boolean =>
-  name !== null || tags.length > 0 || (namespace ?? key ?? calendars) !== undefined;
+export const hasLabels = ({ name, tags, namespace, key, calendars, history }: TaskLabels): boolean =>
+  name !== null || tags.length > 0 || (namespace ?? key ?? calendars ?? history) !== undefined;
 
 /** The text that a search by name matches. The dashboard and the CLI show an unnamed task by its key. */
 export const getSearchableName = ({ name, key }: TaskLabels): string | null => name ?? key ?? null;
@@ -115,13 +116,17 @@ export const encodeNamespaceAsTag = (namespace: string): string => `namespace\n$
 
 export const encodeCalendarAsTag = (name: string): string => `calendar\n${name}`;
 
-export function buildIndexTags({ tags, namespace, key, calendars = [] }: TaskLabels): readonly string[] {
-  if ((key ?? namespace) === undefined && calendars.length === 0) return tags;
+/** Marks the tasks that have their own retention limits. */
+export const OWN_RETENTION_TAG = 'history\n';
+
+export function buildIndexTags({ tags, namespace, key, calendars = [], history }: TaskLabels): readonly string[] {
+  if ((key ?? namespace ?? history) === undefined && calendars.length === 0) return tags;
   // A task falls back to the global calendar of that name if its namespace has none.
   const candidates = calendars.flatMap((name) => [...new Set([name, name.slice(name.indexOf('/') + 1)])]);
   return [
     ...tags,
     ...candidates.map(encodeCalendarAsTag),
+    ...(history === undefined ? [] : [OWN_RETENTION_TAG]),
     ...(namespace === undefined ? [] : [encodeNamespaceAsTag(namespace)]),
     ...(key === undefined ? [] : [encodeTaskKeyAsTag({ ...(namespace === undefined ? {} : { namespace }), key })]),
   ];

@@ -319,6 +319,8 @@ export function formatFieldValue(value: unknown): string {
   if (value === null || value === undefined) return '';
   if (Array.isArray(value)) return value.join(', ');
   if (typeof value !== 'object') return String(value);
+  // The limits of `history`, such as `500,30d`.
+  if ('runs' in value) return Object.values(value).join(',');
   const [url, ...more] = Object.values(value);
   return more.length === 0 ? (url ?? 'none') : JSON.stringify(value);
 }

@@ -126,6 +126,17 @@ export interface ClusterResponse {
       }
     >
   >;
+  /** The retention settings in effect. */
+  readonly retention: {
+    /** How many finished runs each task retains. */
+    readonly runs: number;
+    /** How long a finished run is retained. Null if there is no limit. */
+    readonly age: string | null;
+    /** How long a dead letter is retained. */
+    readonly dead_letters: string;
+    /** How long a completed or cancelled task is retained. */
+    readonly finished_tasks: string;
+  };
   readonly members: readonly MemberResponse[];
   /**
    * The command that starts another node of this cluster; credentials are omitted. Null if this node runs without NATS.

@@ -122,7 +122,7 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
             <strong>
               <TaskName task={task} />
             </strong>{' '}
-            are sent. This cannot be undone. The task can still be viewed for seven days.
+            are sent. This cannot be undone. The task can still be viewed for at least seven days.
           </p>
           <div class="buttons">
             <Button onClick={() => setDialog(null)}>Keep it</Button>

@@ -55,7 +55,8 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
       <>
         <h1>Task not found</h1>
         <p>
-          It may have been deleted: finished tasks are only kept for seven days. <a href="#/tasks">Show all tasks</a>
+          It may have been deleted: finished tasks are kept for seven days by default.{' '}
+          <a href="#/tasks">Show all tasks</a>
         </p>
       </>
     ) : (

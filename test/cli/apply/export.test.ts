@@ -51,6 +51,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   on_success: [null, { url: URL }, CALL],
   completion: ['report'],
   deadline: [null, '1h', '2h'],
+  history: [null, { runs: 1 }, { age: '36h' }, { runs: 1_000, age: '30d' }],
 };
 
 const INSTANTS = ['2099-12-24T09:00:00+01:00', '4102444800'];

@@ -36,6 +36,11 @@ test('xcron cluster commands send the matching API request and print the result'
       '/v1/cluster/add',
       { node_id: 'n4', instance: 'i4', kind: 'worker' },
     ],
+    [
+      ['set-retention', '--runs', '5', '--age', 'default', '--dead-letters', '14d'],
+      '/v1/cluster/set-retention',
+      { runs: 5, age: null, dead_letters: '14d' },
+    ],
     [['trace', 'off'], '/v1/cluster/trace', { on: false }],
   ] as const) {
     const { code, out } = await runCliInProcess(['cluster', ...args, ...server]);

@@ -18,6 +18,7 @@ test('admin routes return responses that match their output schemas', async () =
     trace: { on: true },
     'set-limit': { name: 'mail', rate: '10/s' },
     'remove-limit': { name: 'mail' },
+    'set-retention': { runs: 5 },
     'set-target': { url: 'https://api.example', concurrency: 400 },
     'retry-target': { url: 'https://api.example' },
   };

@@ -11,12 +11,8 @@ import {
   type Projection,
 } from '../../../src/store/state/projection.ts';
 import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
-import {
-  createTaskPredicate,
-  getTaskComparator,
-  selectPrunableRuns,
-  toRunFailure,
-} from '../../../src/store/state/projection-reads.ts';
+import { createTaskPredicate, getTaskComparator, toRunFailure } from '../../../src/store/state/projection-reads.ts';
+import { resolveRunLimits, selectPrunableRuns } from '../../../src/store/state/prunable-runs.ts';
 import {
   countsAsHistory,
   failingSinceMs,
@@ -122,17 +118,22 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         openClaims().filter((claim) => after === null || compareRuns(claim, after) > 0),
         limit,
       ),
-    listPrunable(kept, excess, limit) {
+    listPrunable(criteria, after, limit) {
       const executionsOf = byTask();
-      return [...tasks.values()]
-        .filter(({ taskId }) => executionsOf(taskId).length >= kept + excess)
-        .sort((a, b) => compareTaskIds(a.taskId, b.taskId))
-        .map((task) => {
-          const oldestRuns = runsOf(executionsOf(task.taskId), countsAsHistory);
-          return selectPrunableRuns({ ...task, count: oldestRuns.length, oldestRuns }, kept, excess);
+      const rows = [...tasks.values()]
+        .filter(({ taskId }) => after === null || compareTaskIds(taskId, after) > 0)
+        .flatMap((task) => {
+          const ended = executionsOf(task.taskId).filter(countsAsHistory);
+          const oldestRuns = ended
+            .map(({ run, endedAtMs }) => [run, endedAtMs ?? 0] as const)
+            .sort(([a], [b]) => a - b)
+            .slice(0, RUNS_PER_RESPONSE_MAX);
+          const limits = resolveRunLimits(criteria, task.definition.history, ended.length);
+          return selectPrunableRuns(task, oldestRuns, limits) ?? [];
         })
-        .filter((found) => found !== undefined)
+        .sort((a, b) => compareTaskIds(a.taskId, b.taskId))
         .slice(0, limit);
+      return { rows, through: rows[limit - 1]?.taskId ?? null };
     },
     newestDeadLetters: (below, limit) =>
       [...executions.values()]

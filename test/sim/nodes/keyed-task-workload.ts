@@ -107,6 +107,8 @@ export class KeyedTaskWorkload {
       misfire: 'latest',
       overlap: 'allow',
       delivery: 'at_least_once',
+      // A node of the released version does not support this field.
+      history: this.#world.hosts.some(({ isReleased }) => isReleased) ? null : { runs: 1 },
     };
   }
 

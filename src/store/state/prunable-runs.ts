@@ -1,0 +1,118 @@
+import type Database from 'better-sqlite3';
+import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
+import { computePruneMargin, type RunRetention } from '../../tasks/retention-policy.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import { compareTaskIds, type PrunableTask, type PruneCriteria } from './projection.ts';
+import { HISTORY_INDEX_EXECUTIONS_MIN } from './projection-file.ts';
+import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX, SEARCH_ROWS_MAX } from './projection-limits.ts';
+import type { WorkerRequest, WorkerResponse } from './projection-protocol.ts';
+import { OWN_RETENTION_TAG } from './row-columns.ts';
+
+/** Finds the runs that retention may remove. */
+
+/** A run that has ended and is not a dead letter. */
+type EndedRun = readonly [run: number, endedAtMs: number];
+
+interface RunLimits {
+  /** The number of oldest runs that exceed the count. It is zero until there are enough for one deletion. */
+  readonly surplus: number;
+  /** Runs that ended before this time exceed the age. Null if there is no age limit. */
+  readonly endedBeforeMs: number | null;
+}
+
+/** Combines a task's own limits with the defaults. `count` is the task's number of ended runs. */
+export function resolveRunLimits(criteria: PruneCriteria, own: RunRetention | undefined, count: number): RunLimits {
+  const { runs, ageMs } = { runs: criteria.runs, ageMs: criteria.ageMs, ...own };
+  return {
+    surplus: count - runs >= computePruneMargin(runs) ? count - runs : 0,
+    endedBeforeMs: ageMs === null ? null : ageCutoffMs(criteria.nowMs, ageMs, criteria.leaps),
+  };
+}
+
+/**
+ * Returns the runs that exceed a limit, oldest first. `throughRun` stays below the oldest run that is open or retained,
+ * so that this run is considered again later.
+ */
+export function selectPrunableRuns(
+  { taskId, openRuns, prunedThroughRun }: Pick<Task, 'taskId' | 'openRuns' | 'prunedThroughRun'>,
+  oldestRuns: readonly EndedRun[],
+  { surplus, endedBeforeMs }: RunLimits,
+): PrunableTask | undefined {
+  const isPrunable = ([, endedAtMs]: EndedRun, at: number): boolean =>
+    at < surplus || (endedBeforeMs !== null && endedAtMs < endedBeforeMs);
+  const runs = oldestRuns.filter(isPrunable).map(([run]) => run);
+  const newest = runs.at(-1);
+  if (newest === undefined) return undefined;
+  const [oldestRetained = Number.POSITIVE_INFINITY] = oldestRuns.find((run, at) => !isPrunable(run, at)) ?? [];
+  const throughRun = Math.min(newest, Math.min(oldestRetained, ...openRuns) - 1);
+  return { taskId, throughRun: Math.max(prunedThroughRun, throughRun), runs };
+}
+
+/**
+ * Prepares the query for one page of prunable runs. Its candidates are the tasks with their own limits, and the tasks
+ * that the index `tasks_with_history` finds over the default count. Only a default age, or a default count below the
+ * range of that index, makes every task a candidate.
+ */
+export function preparePrunableQuery(
+  database: Database.Database,
+): (request: WorkerRequest<'prunable'>) => WorkerResponse<'prunable'> {
+  const ids = <P extends unknown[]>(sql: string) => database.prepare<P, TaskId>(sql).pluck();
+  const allTasks = ids<[bigint, number]>('SELECT CAST(id AS TEXT) FROM tasks WHERE id > ? ORDER BY id LIMIT ?');
+  const overCount = ids<[number, bigint, number]>(
+    `SELECT CAST(id AS TEXT) FROM tasks
+     WHERE history >= ${HISTORY_INDEX_EXECUTIONS_MIN} AND history >= ? AND id > ? ORDER BY id LIMIT ?`,
+  );
+  const tagged = ids<[string, bigint, number]>(
+    'SELECT CAST(task_id AS TEXT) FROM tags WHERE tag = ? AND task_id > ? ORDER BY task_id LIMIT ?',
+  );
+  const countOf = database.prepare<[bigint], number>('SELECT history FROM tasks WHERE id = ?').pluck();
+  const statusOf = database.prepare<[bigint], string>('SELECT status FROM tasks WHERE id = ?').pluck();
+  const ownLimitsOf = database
+    .prepare<[bigint], string | null>(
+      `SELECT iif(json_valid(definition), definition ->> '$.definition.history', NULL) FROM definitions WHERE id = ?`,
+    )
+    .pluck();
+  const endedRuns = database
+    .prepare<[bigint, number, number], EndedRun>(
+      `SELECT run, ended_at FROM executions WHERE task_id = ? AND run > ? AND ended_at IS NOT NULL AND state <> 'failed'
+       ORDER BY run LIMIT ?`,
+    )
+    .raw();
+
+  function readOldestRuns(id: bigint, count: number, prunedThroughRun: number): readonly EndedRun[] {
+    // Most runs up to `prunedThroughRun` are already deleted, so the query starts after it. It restarts from the
+    // beginning only if the count shows that some remain.
+    const newer = endedRuns.all(id, prunedThroughRun, RUNS_PER_RESPONSE_MAX);
+    const isComplete = newer.length === count || newer.length === RUNS_PER_RESPONSE_MAX;
+    return isComplete ? newer : endedRuns.all(id, 0, RUNS_PER_RESPONSE_MAX);
+  }
+
+  return ({ criteria, after, limit }) => {
+    const afterId = BigInt(after ?? 0);
+    const runsMin = criteria.runs + computePruneMargin(criteria.runs);
+    const withOwnLimits = new Set(tagged.all(OWN_RETENTION_TAG, afterId, PRUNE_SCAN_TASKS_MAX));
+    const byDefaults =
+      criteria.ageMs === null && runsMin >= HISTORY_INDEX_EXECUTIONS_MIN
+        ? overCount.all(runsMin, afterId, PRUNE_SCAN_TASKS_MAX)
+        : allTasks.all(afterId, PRUNE_SCAN_TASKS_MAX);
+    const candidates = [...new Set([...byDefaults, ...withOwnLimits])].sort(compareTaskIds);
+    const rows: PrunableTask[] = [];
+    let scannedRuns = 0;
+    for (const [at, taskId] of candidates.entries()) {
+      const id = BigInt(taskId);
+      const count = countOf.get(id) ?? 0;
+      const own = count > 0 && withOwnLimits.has(taskId) ? ownLimitsOf.get(id) : null;
+      const limits = resolveRunLimits(criteria, JSON.parse(own ?? '{}') as RunRetention, count);
+      if (count > 0 && (limits.surplus > 0 || limits.endedBeforeMs !== null)) {
+        const status = JSON.parse(statusOf.get(id) ?? '') as Task;
+        const oldestRuns = readOldestRuns(id, count, status.prunedThroughRun);
+        scannedRuns += oldestRuns.length;
+        const prunable = selectPrunableRuns({ ...status, taskId }, oldestRuns, limits);
+        if (prunable !== undefined) rows.push(prunable);
+      }
+      if (rows.length >= limit || scannedRuns >= SEARCH_ROWS_MAX || at + 1 >= PRUNE_SCAN_TASKS_MAX)
+        return { rows, through: taskId };
+    }
+    return { rows, through: null };
+  };
+}

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { RunPruner } from '../../../src/leader/retention.ts';
+import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
+import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../src/store/store-layout.ts';
+import { applyToProjection } from '../../contract/projection.ts';
+import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+
+const DEFAULTS = { runs: 50, ageMs: null, nowMs: START_MS, leaps: undefined };
+
+async function openProjectionOf(t: TestContext, given: Scenario) {
+  const directory = temporaryDirectory();
+  const projection = await openManualFlushProjection(directory);
+  t.after(async () => {
+    await projection.close();
+    removeDirectory(directory);
+  });
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
+  return { projection, directory };
+}
+
+function succeed(given: Scenario, count: number): void {
+  for (let run = 1; run <= count; run += 1) {
+    given.after(60_000).claim();
+    given.outcome(run, responseOutcome(200));
+  }
+}
+
+test('only a low or age-based default scans all tasks, one page per batch', async (t) => {
+  const given = new Scenario();
+  for (let count = 0; count <= PRUNE_SCAN_TASKS_MAX; count += 1) given.create();
+  succeed(given, 2);
+  const { projection } = await openProjectionOf(t, given);
+  assert.deepEqual(await projection.listPrunable(DEFAULTS, null, 100), { rows: [], through: null });
+  const pruner = new RunPruner();
+  const found = [];
+  for (let batch = 0; batch < 4; batch += 1)
+    found.push((await pruner.nextBatch(projection, { ...DEFAULTS, runs: 1 })).tasks.map(({ taskId }) => taskId));
+  assert.deepEqual(found, [[], [given.taskId], [], [given.taskId]]);
+});
+
+test('a limit of 1,000 runs retains 1,000, and a lowered limit continues without a delay', async (t) => {
+  const given = new Scenario().create();
+  succeed(given, 1_010);
+  const { projection } = await openProjectionOf(t, given);
+  const summarize = async (runs: number) => {
+    const { tasks, isFull } = await new RunPruner().nextBatch(projection, { ...DEFAULTS, runs });
+    return [tasks[0]?.runs.length, isFull];
+  };
+  assert.deepEqual(await summarize(1_000), [10, false]);
+  assert.deepEqual(await summarize(1), [RUNS_PER_RESPONSE_MAX, true]);
+});
+
+test('verification accepts an unnamed task whose only index row comes from its history or its calendar', async (t) => {
+  const given = new Scenario().create({ name: null, history: { runs: 1 } });
+  const { definition } = given.task;
+  assert.ok(definition.schedule.kind === 'cron');
+  const { history: _, ...plain } = definition;
+  const schedule = { ...definition.schedule, within: { except: { timezone: 'UTC', days: [], calendars: ['bank'] } } };
+  const { taskId, task } = given.create({ name: null });
+  const update = { type: 'TaskUpdated', taskId, definition: { ...plain, schedule }, nextAtMs: task.nextAtMs } as const;
+  given.apply({ requires: [], events: [update], by: 'test' });
+  const { projection, directory } = await openProjectionOf(t, given);
+  await projection.flush();
+  await projection.close();
+  assert.deepEqual(verifyStateFile(groupPaths(directory).state).examples, []);
+});
