@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../clock.ts';
 import { createHistogram, type HistogramRecorder } from '../histogram.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
-import { nominalFireMs } from '../schedule/next-fire.ts';
+import { plannedFireMs } from '../schedule/next-fire.ts';
 import type { Projection, RunRef } from '../store/state/projection.ts';
 import { overrideCallbackBody, toWirePayload } from '../tasks/callback-text.ts';
 import { isFromEarlierIncarnation } from '../tasks/claim.ts';
@@ -363,7 +363,7 @@ export class Dispatcher {
     const plannedAtMs =
       trigger === 'manual'
         ? scheduledAtMs
-        : nominalFireMs(planner.resolveCalendars(task.definition.schedule), scheduledAtMs);
+        : plannedFireMs(planner.resolveCalendars(task.definition.schedule), scheduledAtMs);
     if (attempt === 1) this.fires += 1;
     sender.send(
       {
@@ -372,6 +372,7 @@ export class Dispatcher {
         taskId,
         scheduledAtMs,
         ...(plannedAtMs === scheduledAtMs ? {} : { plannedAtMs }),
+        ...(execution.shiftMs === undefined ? {} : { nominalAtMs: scheduledAtMs - execution.shiftMs }),
         ...(task.lastSuccessMs === undefined ? {} : { lastSuccessMs: task.lastSuccessMs }),
         trace: traceOf(task, execution, this.#options.identity.clusterId),
         attempt,

@@ -5,18 +5,14 @@ import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
 import type { Projection } from '../store/state/projection.ts';
+import { replanAfterCalendarChange } from '../tasks/calendar-change.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { BackwardClockStep } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../tasks/monitored-tasks.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
-import {
-  isAffectedByClockStep,
-  replanAfterBackwardStep,
-  replanAfterCalendarChange,
-  replanAfterTzdataChange,
-} from '../tasks/replan.ts';
+import { isAffectedByClockStep, replanAfterBackwardStep, replanAfterTzdataChange } from '../tasks/replan.ts';
 import { decideDeadlineReplan } from '../tasks/success-deadline.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';

@@ -104,11 +104,11 @@ export class SuccessMonitor implements LeaderService {
     const decide = (): LogDecision => {
       if (task === undefined) return decideClearDeadline(taskId);
       const nowMs = clock.nowMs();
-      const { sinceMs } = decodeDeadlineWatch(record);
+      const watch = decodeDeadlineWatch(record);
       // The clock was stepped back, so the deadline restarts from now.
-      if (sinceMs > nowMs)
+      if (watch.sinceMs > nowMs)
         return decideSuccessDeadline(task, { missing: null, watch: nextDeadlineWatch(task, nowMs, planner) });
-      const verdict = checkSuccessDeadline(task, sinceMs, { nowMs, planner, newest });
+      const verdict = checkSuccessDeadline(task, watch, { nowMs, planner, newest });
       const pair = decideSuccessDeadline(task, verdict);
       return verdict.missing === null ? pair : appendNotifications(pair, task, verdict.missing);
     };

@@ -53,7 +53,7 @@ export function toLocalEpochDay(zone: Zone, atMs: number): number {
   return Math.floor((atSec + zone.offsetSecAt(atSec)) / DAY_SEC);
 }
 
-const startOfDayMs = (zone: Zone, day: number): number => localToInstantSec(zone, day * DAY_SEC) * 1_000;
+export const startOfDayMs = (zone: Zone, day: number): number => localToInstantSec(zone, day * DAY_SEC) * 1_000;
 
 /**
  * Returns when the days off around this instant end. Null if the day is not off, or if the tz data of this process does
@@ -130,6 +130,13 @@ export function applyWorkdayMoves(cron: CompiledCron, within: ScheduleRestrictio
     },
   };
 }
+
+/** Returns the expression with its times on every day. */
+export const onEveryDay = (cron: CompiledCron): CompiledCron => ({
+  ...cron,
+  months: ALL_MONTHS,
+  daysOf: (_, dayCount) => (2 ** (dayCount + 1) - 2) | 0,
+});
 
 /** Bit m is set for month m. */
 const ALL_MONTHS = 0b1_1111_1111_1110;

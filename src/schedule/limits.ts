@@ -63,3 +63,6 @@ export const JITTER_MAX_MS = 24 * 3_600_000;
 export const WALL_CLOCK_SEARCH_WINDOWS_MAX = 32;
 
 export const PREVIEW_COUNT_MAX = 1_000;
+/** A list of occurrences only counts an irregular day if it has more fires than this, or follows this many spans. */
+export const EXACT_FIRES_PER_DAY_MAX = 32;
+export const EXACT_OCCURRENCE_SPANS_MAX = 64;

@@ -1,7 +1,7 @@
 import { type CompiledCron, compileCron } from './compiled-cron.ts';
 import { nextFireSec } from './cron-fires.ts';
 import { compileDayInterval, type DayInterval, isDayInterval } from './day-interval.ts';
-import { applyWorkdayMoves, findDaysOffEndMs, findOriginalRunDay, toLocalEpochDay } from './days-off.ts';
+import { applyWorkdayMoves, findDaysOffEndMs } from './days-off.ts';
 import { searchLastFireMs } from './last-fire.ts';
 import { CACHED_CRONS_MAX, CACHED_FIRES_PER_CRON_MAX, FIRE_TIME_MAX_MS, FIRE_TIME_MIN_MS } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
@@ -33,8 +33,8 @@ export function remapJitteredFireMs(before: Schedule, after: Schedule, fireMs: n
   return atMs === null ? null : addJitterMs(after.within ?? {}, atMs, nextMs);
 }
 
-/** Returns the nominal time of a fire, before jitter delays it. */
-export function nominalFireMs(schedule: Schedule, fireMs: number): number {
+/** Returns the planned time of a fire: after a workday move, and before jitter delays it. */
+export function plannedFireMs(schedule: Schedule, fireMs: number): number {
   if (schedule.kind === 'once' || schedule.within?.jitter === undefined) return fireMs;
   const { within } = schedule;
   const nextMs = (fromMs: number): number | null => nextWorkdayAdjustedFireMs(schedule, fromMs);
@@ -168,27 +168,6 @@ export function computeNextFireMs(
   const fromMs = Math.max(afterMs, FIRE_TIME_MIN_MS - 1);
   const fireSec = nextFireSec(line, zone, Math.floor(fromMs / 1_000), dst);
   return fireSec === null || fireSec * 1_000 > FIRE_TIME_MAX_MS ? null : fireSec * 1_000;
-}
-
-/**
- * Whether both times are the same run of the schedule. That is the case if a calendar change has moved the run to
- * another day, or if different jitter delays it by a different amount.
- */
-export function isSameRun(schedule: Schedule, sentMs: number, nextMs: number): boolean {
-  if (schedule.kind === 'once') return false;
-  if (schedule.within?.otherwise === undefined) {
-    const atMs = nominalFireMs(schedule, nextMs);
-    return atMs <= sentMs && sentMs < (nextWorkdayAdjustedFireMs(schedule, atMs) ?? Number.POSITIVE_INFINITY);
-  }
-  const base = schedule.kind === 'cron' || isDayInterval(schedule) ? getZonedCron(schedule) : null;
-  if (base === null) return false;
-  const { line, zone } = base;
-  const [sent, next] = [
-    toLocalEpochDay(zone, nominalFireMs(schedule, sentMs)),
-    toLocalEpochDay(zone, nominalFireMs(schedule, nextMs)),
-  ];
-  const source = findOriginalRunDay(line, schedule.within, sent);
-  return sent !== next && source !== null && source === findOriginalRunDay(line, schedule.within, next);
 }
 
 /** Returns when the days off that include `atMs` end, or null if that day is not a day off for this schedule. */

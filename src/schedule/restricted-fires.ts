@@ -41,18 +41,19 @@ export function latestRestrictedFireMs(
     : Math.max(knownFireMs, addJitterMs(within, searchLastFireMs(knownMs, lastMs - 1, nextAllowed), nextMs));
 }
 
-/** Returns the latest nominal time that could have produced a fire at `fireMs`, or null if there is none. */
+/** Returns the latest planned time that could have produced a fire at `fireMs`, or null if there is none. */
 export function removeJitterMs(within: ScheduleRestrictions, fireMs: number, nextMs: NextMs): number | null {
   const nextAllowed = (fromMs: number, untilMs: number) => nextAllowedMs(within, fromMs, nextMs, untilMs);
   const firstMs = nextAllowed(fireMs - (within.jitter?.ms ?? 0) - 1, fireMs);
-  return firstMs === null ? null : searchLastFireMs(firstMs, fireMs, nextAllowed);
+  if (firstMs === null || nextAllowed(firstMs, fireMs) === null) return firstMs;
+  return searchLastFireMs(firstMs, fireMs, nextAllowed);
 }
 
 /** The jitter fraction is derived from a 32-bit hash. */
 const JITTER_RESOLUTION = 2 ** 32;
 
 /**
- * Adds the jitter: whole seconds, and always short enough to fire before the next nominal time, the schedule's end and
+ * Adds the jitter: whole seconds, and always short enough to fire before the next planned time, the schedule's end and
  * the next day off. A task uses the same fraction of the maximum delay at every fire, so its runs are as far apart as
  * they would be without jitter.
  */

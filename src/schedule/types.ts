@@ -89,6 +89,15 @@ export interface OnceSchedule {
 
 export type Schedule = CronSchedule | IntervalSchedule | OnceSchedule;
 
+/** `count` nominal times from `fromMs` through `throughMs`, equally spaced unless the span is approximate. */
+export interface OccurrenceSpan {
+  readonly fromMs: number;
+  readonly throughMs: number;
+  readonly count: number;
+  /** Only the count and both ends are known. */
+  readonly isApproximate?: true;
+}
+
 export type ScheduleRefusalCode =
   | 'schedule_empty'
   | 'schedule_too_long'

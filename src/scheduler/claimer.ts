@@ -4,6 +4,7 @@ import { generateReportKey } from '../delivery/report-tokens.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { DuePosition, Projection } from '../store/state/projection.ts';
 import { decideBacklogWait, decideSupersededRetry } from '../tasks/backlog-policy.ts';
+import { replanStaleDueTime } from '../tasks/calendar-change.ts';
 import {
   type ClaimContext,
   decideAttempt,
@@ -172,7 +173,11 @@ export class Claimer {
       return;
     const execution = run === 0 ? undefined : projection.entities.execution(taskId, run);
     if (run !== 0 && execution === undefined) return;
-    const replanned = run === 0 ? replanAfterForwardStep(stored, projection.entities.meta(), context.planner) : null;
+    const meta = projection.entities.meta();
+    const replanned =
+      run === 0
+        ? (replanAfterForwardStep(stored, meta, context.planner) ?? replanStaleDueTime(stored, meta, context))
+        : null;
     if (replanned !== null) {
       this.#propose(position, replanned);
       return;

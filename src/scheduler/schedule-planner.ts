@@ -1,12 +1,13 @@
 import { inlineCalendars } from '../schedule/calendars.ts';
-import {
-  findScheduleDaysOffEndMs,
-  isSameRun,
-  latestFireMs,
-  nextFireMs,
-  remapJitteredFireMs,
-} from '../schedule/next-fire.ts';
+import { findScheduleDaysOffEndMs, latestFireMs, nextFireMs, remapJitteredFireMs } from '../schedule/next-fire.ts';
 import { normalizeScheduleText } from '../schedule/normalize-text.ts';
+import {
+  deferToWorkdayMs,
+  endOfDayMs,
+  firstFireFromNominalMs,
+  listOccurrences,
+  nominalTimeMs,
+} from '../schedule/occurrences.ts';
 import { parseSchedule } from '../schedule/parse.ts';
 import { applyRestrictions } from '../schedule/restrict.ts';
 import { getZoneData } from '../schedule/time-zone.ts';
@@ -57,7 +58,11 @@ export const schedulePlanner: SchedulePlanner = {
   latestFireMs,
   movedFireMs: remapJitteredFireMs,
   offUntilMs: findScheduleDaysOffEndMs,
-  isSameRun,
+  nominalMs: nominalTimeMs,
+  firstFireFromNominalMs,
+  listOccurrences,
+  endOfDayMs,
+  deferToWorkdayMs,
   resolveCalendars: (schedule) => schedule,
 };
 
@@ -81,7 +86,12 @@ export function createCalendarPlanner(
     movedFireMs: (before, after, fireMs) =>
       planner.movedFireMs(resolveCalendars(before), resolveCalendars(after), fireMs),
     offUntilMs: (schedule, atMs) => planner.offUntilMs(resolveCalendars(schedule), atMs),
-    isSameRun: (schedule, ...rest) => planner.isSameRun(resolveCalendars(schedule), ...rest),
+    nominalMs: (schedule, fireMs) => planner.nominalMs(resolveCalendars(schedule), fireMs),
+    firstFireFromNominalMs: (schedule, nominalMs) =>
+      planner.firstFireFromNominalMs(resolveCalendars(schedule), nominalMs),
+    listOccurrences: (schedule, ...rest) => planner.listOccurrences(resolveCalendars(schedule), ...rest),
+    endOfDayMs: planner.endOfDayMs,
+    deferToWorkdayMs: (schedule, atMs) => planner.deferToWorkdayMs(resolveCalendars(schedule), atMs),
     resolveCalendars,
   };
 }

@@ -1,5 +1,6 @@
 import type { SchedulePlanner } from './due-times.ts';
-import type { BackfillPlan, Execution } from './execution.ts';
+import { type BackfillPlan, type Execution, nominalMsOf } from './execution.ts';
+import { createSentCheck, type OccurrenceHistory } from './ledger-history.ts';
 import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX } from './limits.ts';
 import { wasWithdrawnUnsent } from './preclaim.ts';
 import type { DueSpan, Task } from './task.ts';
@@ -106,26 +107,50 @@ export interface BackfillScan {
   readonly nextFromMs: number | null;
   /** The last due time scanned, or null if that due time was skipped. */
   readonly lastMs: number | null;
+  /** Set if the scan found due times from before this change of the expression. They may have run at other times. */
+  readonly crossesChangeAtMs?: number;
+}
+
+interface ScanContext {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+  readonly limit: number;
+  readonly history?: OccurrenceHistory;
 }
 
 export const EMPTY_BACKFILL_SCAN: BackfillScan = { spans: [], count: 0, ranAlready: 0, nextFromMs: null, lastMs: null };
 
 /**
  * Scans a range for due times that have not run, continuing from `before` and stopping after `limit` due times.
- * `newest` holds the latest executions, newest first. Older due times count as run unless the task's history shows
- * otherwise, so that no run is sent twice by accident.
+ * `newest` holds the latest executions, newest first. Due times that neither they nor the ledger cover count as run
+ * unless the task's history shows otherwise, so that no run is sent twice by accident.
  */
 export function scanBackfillDueTimes(
   task: Task,
   newest: readonly Execution[],
-  { fromMs, toMs, again }: BackfillRequest,
-  { nowMs, planner, limit }: { readonly nowMs: number; readonly planner: SchedulePlanner; readonly limit: number },
+  request: BackfillRequest,
+  context: ScanContext,
   before: BackfillScan = EMPTY_BACKFILL_SCAN,
 ): BackfillScan {
+  const scan = scanRange(task, newest, request, context, before);
+  const { changedAtMs } = task.ledger ?? {};
+  if (request.again || changedAtMs === undefined) return scan;
+  const crosses = scan.spans.some(({ fromMs, throughMs }) => fromMs <= changedAtMs && throughMs >= task.createdAtMs);
+  return crosses ? { ...scan, crossesChangeAtMs: changedAtMs } : scan;
+}
+
+function scanRange(
+  task: Task,
+  newest: readonly Execution[],
+  { fromMs, toMs, again }: BackfillRequest,
+  context: ScanContext,
+  before: BackfillScan,
+): BackfillScan {
+  const { nowMs, planner, limit } = context;
   // Due times that are still pending are sent by the schedule, not by the backfill.
   const endMs = Math.min(toMs, nowMs + 1, task.state === 'scheduled' ? (task.nextAtMs ?? toMs) : toMs);
   const taken: readonly DueSpan[] = [...(task.backfills ?? []), ...(again ? [] : (task.backfilled ?? []))];
-  const hasRun = again ? () => false : createHasRunCheck(task, newest);
+  const hasRun = again ? () => false : createHasRunCheck(task, newest, context);
   const spans = [...before.spans];
   let { count, ranAlready, lastMs } = before;
   let atMs = planner.nextFireMs(task.definition.schedule, (before.nextFromMs ?? fromMs) - 1);
@@ -153,20 +178,29 @@ const isBetween =
   ({ fromMs, throughMs }: DueSpan): boolean =>
     throughMs > afterMs && fromMs < beforeMs;
 
-function createHasRunCheck(task: Task, newest: readonly Execution[]): (dueAtMs: number) => boolean {
+function createHasRunCheck(
+  task: Task,
+  newest: readonly Execution[],
+  { planner, history }: ScanContext,
+): (dueAtMs: number) => boolean {
   const contiguous = takeContiguousRuns(newest);
   const scheduled = contiguous.filter(({ trigger }) => trigger === 'schedule');
   // A run that was replaced by another had already started, so its target may have done the work.
   const started = scheduled.filter((execution) => !wasWithdrawnUnsent(execution) && !endedUndelivered(execution));
-  const ran = new Set(started.map(({ scheduledAtMs }) => scheduledAtMs));
+  const ran = new Set(started.flatMap((execution) => [execution.scheduledAtMs, nominalMsOf(execution)]));
   // While the first run is retained, the executions are a complete record.
   const isHistoryComplete = task.runCount === 0 || contiguous.at(-1)?.run === 1;
   const knownSinceMs = isHistoryComplete
     ? Number.NEGATIVE_INFINITY
     : (scheduled.at(-1)?.scheduledAtMs ?? Number.POSITIVE_INFINITY);
   const idle = findIdleSpans(task);
+  const wasSent = history === undefined ? () => null : createSentCheck(history);
+  // The schedule still sends these, possibly after the time that the current definition gives them.
+  const pending = new Set(task.carried?.map(({ nominalMs }) => nominalMs));
   return (dueAtMs) => {
-    return ran.has(dueAtMs) || (dueAtMs < knownSinceMs && !idle.some(includes(dueAtMs)));
+    const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
+    if (ran.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
+    return wasSent(nominalMs) ?? (dueAtMs < knownSinceMs && !idle.some(includes(dueAtMs)));
   };
 }
 

@@ -1,6 +1,14 @@
 import type { ClaimContext } from './claim.ts';
-import { hasReachedMaxRuns, nextDueExpiresAtMs, nextDueMs, runExpiresAtMs, type SchedulePlanner } from './due-times.ts';
+import {
+  describeSkipped,
+  hasReachedMaxRuns,
+  nextDueExpiresAtMs,
+  nextDueMs,
+  runExpiresAtMs,
+  type SchedulePlanner,
+} from './due-times.ts';
 import type { DueTimesSkipped } from './event.ts';
+import { describeSkippedRun } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
 import { decideExpiry } from './expiry.ts';
 import { MISFIRE_AFTER_MS, OUTAGE_FAILS_RUN_AFTER_MS, OUTAGE_WAIT_MAX_MS } from './limits.ts';
@@ -140,7 +148,10 @@ function decideDueTime(task: Task, dueAtMs: number, context: BacklogContext): Ba
   if (ended === null) return PASSES;
   if (failsAtMs === null) return { kind: 'ends', ...ended };
   const others = ended.pair.events.filter(({ type }) => type !== 'DueTimesSkipped');
-  const missed = createSkipEvent(task, dueAtMs, ended.run.scheduledAtMs, context);
+  const { scheduledAtMs } = ended.run;
+  // The failed run records its own outcome.
+  const earlier = describeSkipped(task, dueAtMs, scheduledAtMs - 1, context.planner);
+  const missed = { ...createSkipEvent(task, dueAtMs, scheduledAtMs, context), ...earlier };
   return { kind: 'ends', ...ended, pair: { ...ended.pair, events: [missed, ...others] } };
 }
 
@@ -185,7 +196,7 @@ function endSupersededRun(task: Task, execution: Execution, given: BacklogContex
           : [{ type: 'run-is-next', taskId, run: task.runCount + 1 } as const]),
       ],
       events: [
-        extraDueMs === null ? missed : { ...missed, nextAtMs: extraDueMs },
+        { ...missed, ...describeSkippedRun(task, execution), ...(extraDueMs === null ? {} : { nextAtMs: extraDueMs }) },
         { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null, isSkipped: true },
       ],
       by: 'schedule',

@@ -1,10 +1,19 @@
 import { ok, type Result, refused } from '../result.ts';
 import { listStartedOpenRuns, mustBackfillRunWait, nextBackfillRun } from './backfill.ts';
-import { firstUnexpiredDueMs, latestDueMs, nextDueMs, nextPollAtMs, type SchedulePlanner } from './due-times.ts';
+import {
+  describeSkipped,
+  firstUnexpiredDueMs,
+  latestDueMs,
+  nextDueMs,
+  nextPollAtMs,
+  occurrenceAt,
+  type SchedulePlanner,
+} from './due-times.ts';
 import type { StateMeta } from './entities.ts';
 import type { LogDecision, Precondition } from './entry.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type { ClaimHolder, ExecutionClaimed, TaskEvent } from './event.ts';
+import { consumeOccurrences, describeSkippedRun, toSingleSpan } from './evolve-occurrences.ts';
 import { type Attempt, type Execution, formatScheduledExecutionId } from './execution.ts';
 import { MISFIRE_AFTER_MS, MISFIRE_RUNS_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MISFIRE_AFTER_MS } from './limits.ts';
 import { createBackfillRunEvent } from './manual-runs.ts';
@@ -66,6 +75,7 @@ export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDeci
   const throughMs = isBusy ? nowMs : misfireSkipThroughMs(task, dueAtMs, context);
   if (throughMs === null) return null;
   const cause = buildSkipCause(isBusy ? 'overlap' : awaySinceMs === undefined ? 'no_sender' : 'target_down', context);
+  const skipped = describeSkipped(task, dueAtMs, throughMs, planner);
   return {
     requires: [
       { type: 'task-due', taskId, dueAtMs },
@@ -77,8 +87,9 @@ export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDeci
         taskId,
         fromMs: dueAtMs,
         throughMs,
-        nextAtMs: nextDueMs(task, throughMs, planner),
+        nextAtMs: nextDueMs(consumeOccurrences(task, skipped.occurrences ?? [], nowMs), throughMs, planner),
         ...cause,
+        ...skipped,
       },
     ],
     by: 'schedule',
@@ -217,7 +228,13 @@ export function decideSkipMissedRun(task: Task, execution: Execution, context: M
   )
     return null;
   const supportsSkipReasons = (context.level ?? 0) >= FEATURE_LEVELS.preclaimState;
-  const skipped = { type: 'DueTimesSkipped', taskId, fromMs: scheduledAtMs, throughMs: scheduledAtMs } as const;
+  const skipped = {
+    type: 'DueTimesSkipped',
+    taskId,
+    fromMs: scheduledAtMs,
+    throughMs: scheduledAtMs,
+    ...describeSkippedRun(task, execution),
+  } as const;
   const withdrawn = { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } as const;
   return {
     requires: [{ type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 }],
@@ -244,15 +261,19 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
   const scheduledAtMs = context.isContinuation === true ? dueAtMs : firstDueTimeToSend(task, dueAtMs, context);
   const run = task.runCount + 1;
   const isLast = maxRuns !== undefined && (task.scheduledRuns ?? 0) + 1 >= maxRuns;
+  const { nominalMs } = occurrenceAt(task, scheduledAtMs, planner);
+  const consumed = consumeOccurrences(task, [toSingleSpan(nominalMs)], nowMs);
+  const after = consumed === task ? task : { ...consumed, lastScheduledAtMs: scheduledAtMs };
   const claimed: ExecutionClaimed = {
     type: 'ExecutionClaimed',
     taskId,
     run,
     executionId: formatScheduledExecutionId(taskId, scheduledAtMs),
     scheduledAtMs,
-    nextAtMs: isLast ? null : nextDueMs(task, scheduledAtMs, planner),
+    nextAtMs: isLast ? null : nextDueMs(after, scheduledAtMs, planner),
     attempt: 1,
     ...sender,
+    ...(nominalMs === scheduledAtMs ? {} : { shiftMs: scheduledAtMs - nominalMs }),
   };
   const requires: Precondition[] = [
     { type: 'task-due', taskId, dueAtMs },
@@ -269,6 +290,7 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
       fromMs: dueAtMs,
       throughMs: scheduledAtMs - 1,
       ...buildSkipCause(skipReasonOf(task, dueAtMs, context), context),
+      ...describeSkipped(task, dueAtMs, scheduledAtMs - 1, planner),
     });
   if (overlap === 'replace' && started.length > 0) {
     requires.push({ type: 'executions-open', taskId, runs: started });
@@ -345,7 +367,7 @@ export function decideAttempt(
   if (next !== null) {
     const plan = { ...backfill, ...next, sinceMs: execution.scheduledAtMs + 1 };
     requires.push({ type: 'run-is-next', taskId, run: task.runCount + 1 });
-    events.push(createBackfillRunEvent(task, task.runCount + 1, plan));
+    events.push(createBackfillRunEvent(task, task.runCount + 1, plan, context.planner));
   }
   return ok({ requires, events, by: 'schedule' });
 }

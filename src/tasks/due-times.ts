@@ -1,13 +1,17 @@
 import type { Result } from '../result.ts';
-import type { Schedule, ScheduleParseContext, ScheduleRefusal } from '../schedule/types.ts';
+import type { OccurrenceSpan, Schedule, ScheduleParseContext, ScheduleRefusal } from '../schedule/types.ts';
 import type { Execution } from './execution.ts';
-import type { DueSpan, Task, TaskRecord } from './task.ts';
+import { LEDGER_RETENTION_MS } from './ledger.ts';
+import type { ConsumedOccurrences, DueSpan, Occurrence, Task } from './task.ts';
 
 /**
- * The task fields that determine due times. A task's due times are those of its schedule, except for those that were
- * skipped manually or already sent while the clock was ahead. There are none after its last allowed run.
+ * The task fields that determine due times. A task's due times are its carried runs and the regular fires of its
+ * schedule, except for those that are consumed. There are none after its last allowed run.
  */
-export type SchedulableTask = Pick<Task, 'sentEarly' | 'scheduledRuns'> & {
+export type SchedulableTask = Pick<
+  Task,
+  'sentEarly' | 'scheduledRuns' | 'consumed' | 'carried' | 'lastScheduledAtMs'
+> & {
   readonly definition: Pick<Task['definition'], 'schedule' | 'maxRuns'>;
 };
 
@@ -24,41 +28,52 @@ export const nextPollAtMs = ({ nextAtMs, putOff }: Pick<Task, 'nextAtMs' | 'putO
 
 /** The first due time after `afterMs`. */
 export function nextDueMs(task: SchedulableTask, afterMs: number, planner: SchedulePlanner): number | null {
+  const regularMs = nextRegularDueMs(task, afterMs, planner);
+  const carriedMs = hasReachedMaxRuns(task)
+    ? undefined
+    : task.carried?.find(({ dueAtMs }) => dueAtMs > afterMs)?.dueAtMs;
+  return carriedMs === undefined ? regularMs : Math.min(carriedMs, regularMs ?? carriedMs);
+}
+
+/** The first due time after `afterMs` that is a fire of the schedule. */
+export function nextRegularDueMs(task: SchedulableTask, afterMs: number, planner: SchedulePlanner): number | null {
   if (hasReachedMaxRuns(task)) return null;
   const { schedule } = task.definition;
-  let nextMs = planner.nextFireMs(schedule, afterMs);
-  for (const { fromMs, throughMs } of task.sentEarly ?? []) {
-    if (nextMs === null || nextMs < fromMs) return nextMs;
-    if (nextMs <= throughMs) nextMs = planner.nextFireMs(schedule, throughMs);
+  for (let nextMs = planner.nextFireMs(schedule, afterMs); nextMs !== null; ) {
+    const fireMs = nextMs;
+    const span = task.sentEarly?.find(({ fromMs, throughMs }) => fromMs <= fireMs && fireMs <= throughMs);
+    if (span === undefined && !isRepeatedFire(task, fireMs, planner)) return fireMs;
+    const { consumed } = task;
+    const isBehind =
+      span === undefined && consumed !== undefined && planner.nominalMs(schedule, fireMs) <= consumed.throughMs;
+    const untilMs = isBehind ? planner.firstFireFromNominalMs(schedule, consumed.throughMs + 1) : 0;
+    nextMs = untilMs === null ? null : planner.nextFireMs(schedule, Math.max(span?.throughMs ?? fireMs, untilMs - 1));
   }
-  return nextMs;
+  return null;
 }
 
-/**
- * Returns the due times that the current schedule has sent or that a client has skipped. A calendar change may later
- * move those runs to another day.
- */
-export function listConsumedDueTimes({ lastScheduledAtMs, sentEarly = [], records }: Task): readonly number[] {
-  const changesDueTimes = ({ before, changed = [] }: TaskRecord): boolean =>
-    before !== undefined || changed.includes('otherwise') || changed.includes('workdays');
-  const changedAtMs = records.findLast(changesDueTimes)?.atMs ?? 0;
-  const skipped = sentEarly.flatMap(({ fromMs, throughMs }) => (fromMs === throughMs ? [fromMs] : []));
-  return [lastScheduledAtMs ?? 0, ...skipped].filter((ms) => ms > changedAtMs);
+export const isConsumed = ({ throughMs, ahead }: ConsumedOccurrences, nominalMs: number): boolean =>
+  nominalMs <= throughMs || ahead?.includes(nominalMs) === true;
+
+/** Whether a future fire is an occurrence that is consumed or carried, and that a change has moved to this time. */
+function isRepeatedFire(task: SchedulableTask, fireMs: number, planner: SchedulePlanner): boolean {
+  const { consumed, carried, lastScheduledAtMs: lastMs, definition } = task;
+  if ((consumed ?? carried) === undefined || fireMs <= (lastMs ?? 0)) return false;
+  const { schedule } = definition;
+  const nominalMs = planner.nominalMs(schedule, fireMs);
+  if (carried?.some((one) => one.nominalMs === nominalMs) === true) return true;
+  if (consumed === undefined || !isConsumed(consumed, nominalMs)) return false;
+  // Runs that move from or to the day of a clock change can share a nominal time. That is no repetition.
+  const followsLast = lastMs !== null && planner.nextFireMs(schedule, lastMs - 1) === lastMs;
+  return !(followsLast && nominalMs <= planner.nominalMs(schedule, lastMs));
 }
 
-/** Returns the first due time after `afterMs` that is not one of the `used` runs moved to another day. */
-export function nextUnconsumedDueMs(
-  task: SchedulableTask,
-  used: readonly number[],
-  afterMs: number,
-  planner: SchedulePlanner,
-): number | null {
-  const isUsed = (nextMs: number): boolean =>
-    used.some((atMs) => planner.isSameRun(task.definition.schedule, atMs, nextMs));
-  let nextMs = nextDueMs(task, afterMs, planner);
-  while (nextMs !== null && isUsed(nextMs)) nextMs = nextDueMs(task, nextMs, planner);
-  return nextMs;
-}
+/** Returns the occurrence that is due at this time. */
+export const occurrenceAt = (task: SchedulableTask, dueAtMs: number, planner: SchedulePlanner): Occurrence =>
+  task.carried?.find((one) => one.dueAtMs === dueAtMs) ?? {
+    nominalMs: planner.nominalMs(task.definition.schedule, dueAtMs),
+    dueAtMs,
+  };
 
 /** Returns the last due time up to and including `throughMs`. `knownMs` is any due time at or before `throughMs`. */
 export function latestDueMs(
@@ -68,13 +83,64 @@ export function latestDueMs(
   planner: SchedulePlanner,
 ): number {
   const { schedule } = task.definition;
-  let latestMs = planner.latestFireMs(schedule, knownMs, throughMs);
-  for (const span of (task.sentEarly ?? []).toReversed()) {
-    if (latestMs >= span.fromMs && latestMs <= span.throughMs)
-      latestMs = span.fromMs > knownMs ? planner.latestFireMs(schedule, knownMs, span.fromMs - 1) : knownMs;
+  const carriedMs = task.carried?.findLast(({ dueAtMs }) => dueAtMs <= throughMs)?.dueAtMs ?? knownMs;
+  const isPlain = (task.consumed ?? task.carried ?? task.sentEarly) === undefined;
+  const firstMs = isPlain ? knownMs : nextRegularDueMs(task, knownMs, planner);
+  if (firstMs === null || firstMs > throughMs) return Math.max(knownMs, carriedMs);
+  let latestMs = planner.latestFireMs(schedule, firstMs, throughMs);
+  while (latestMs > firstMs) {
+    const fireMs = latestMs;
+    const span = task.sentEarly?.find((one) => one.fromMs <= fireMs && fireMs <= one.throughMs);
+    if (span === undefined && !isRepeatedFire(task, fireMs, planner)) break;
+    latestMs = planner.latestFireMs(schedule, firstMs, (span?.fromMs ?? fireMs) - 1);
   }
-  return latestMs;
+  return Math.max(latestMs, carriedMs);
 }
+
+/**
+ * Returns the nominal times of the task's due times from `firstMs`, which is a due time, through `throughMs`. Times that
+ * are older than the ledger's retention are omitted.
+ */
+export function listDueOccurrences(
+  stored: Task,
+  firstMs: number,
+  throughMs: number,
+  planner: SchedulePlanner,
+): readonly OccurrenceSpan[] {
+  const task = restrictToCurrentSchedule(stored);
+  const { schedule } = task.definition;
+  const spans: OccurrenceSpan[] = [];
+  const oldestMs = throughMs - LEDGER_RETENTION_MS;
+  let atMs = firstMs < oldestMs ? nextDueMs(task, oldestMs, planner) : firstMs;
+  while (atMs !== null && atMs <= throughMs) {
+    const dueAtMs: number = atMs;
+    const { nominalMs } = occurrenceAt(task, dueAtMs, planner);
+    const aheadMs = task.consumed?.ahead?.find((ms) => ms > nominalMs);
+    const isRegular = dueAtMs < throughMs && nextRegularDueMs(task, dueAtMs - 1, planner) === dueAtMs;
+    // The regular fires are listed together, up to the next one that is carried or consumed.
+    const beforeMs = Math.min(
+      isRegular ? throughMs + 1 : 0,
+      task.sentEarly?.find(({ fromMs }) => fromMs > dueAtMs)?.fromMs ?? Infinity,
+      task.carried?.find((one) => one.dueAtMs >= dueAtMs)?.dueAtMs ?? Infinity,
+      (aheadMs === undefined ? null : planner.firstFireFromNominalMs(schedule, aheadMs)) ?? Infinity,
+    );
+    if (beforeMs > dueAtMs) spans.push(...planner.listOccurrences(schedule, dueAtMs, beforeMs - 1));
+    else spans.push({ fromMs: nominalMs, throughMs: nominalMs, count: 1 });
+    atMs = nextDueMs(task, Math.max(dueAtMs, beforeMs - 1), planner);
+  }
+  return spans;
+}
+
+/** Builds the `occurrences` field of a `DueTimesSkipped` event. A one-time task has no ledger. */
+export const describeSkipped = (
+  task: Task,
+  firstMs: number,
+  throughMs: number,
+  planner: SchedulePlanner,
+): { readonly occurrences?: readonly OccurrenceSpan[] } =>
+  task.definition.schedule.kind === 'once'
+    ? {}
+    : { occurrences: listDueOccurrences(task, firstMs, throughMs, planner) };
 
 /**
  * Returns a copy of the task whose schedule has no due times from before the last schedule change. Callers can only
@@ -152,8 +218,16 @@ export interface SchedulePlanner {
   movedFireMs(before: Schedule, after: Schedule, fireMs: number): number | null;
   /** Returns the end of the excluded days that contain `atMs`, or null if the schedule may fire on that day. */
   offUntilMs(schedule: Schedule, atMs: number): number | null;
-  /** Whether the run at `nextMs` is the one already sent at `sentMs`, moved to another day by a calendar change. */
-  isSameRun(schedule: Schedule, sentMs: number, nextMs: number): boolean;
+  /** The time that the expression names for this fire, before a workday move and jitter. */
+  nominalMs(schedule: Schedule, fireMs: number): number;
+  /** The first fire whose nominal time is `nominalMs` or later. */
+  firstFireFromNominalMs(schedule: Schedule, nominalMs: number): number | null;
+  /** The nominal times of the fires in this range, both ends included. */
+  listOccurrences(schedule: Schedule, fromMs: number, throughMs: number): readonly OccurrenceSpan[];
+  /** The last millisecond of the day that contains `atMs`, in the schedule's time zone. */
+  readonly endOfDayMs: (schedule: Schedule, atMs: number) => number;
+  /** Returns `atMs`, or the same local time on the next workday if `atMs` is on a day off. */
+  deferToWorkdayMs(schedule: Schedule, atMs: number): number;
   /** Returns the schedule with the days of its calendars inlined, for callers that compute fire times themselves. */
   resolveCalendars(schedule: Schedule): Schedule;
 }

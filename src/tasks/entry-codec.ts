@@ -1,7 +1,7 @@
 import { ok, type Result, refused } from '../result.ts';
 import type { EntryContent, LogDecision } from './entry.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
-import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated } from './event.ts';
+import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated, TaskEvent } from './event.ts';
 import { formatScheduledExecutionId } from './execution.ts';
 import { copyStoredFields } from './fields/stored-fields.ts';
 import { createTask } from './new-task.ts';
@@ -14,8 +14,23 @@ import type { Callback, RetryPolicy, Task, TaskDefinition } from './task.ts';
  */
 type CompactDecision = CompactCreation | CompactClaim | CompactSuccess;
 
-export const encodeDecision = (decision: LogDecision, version: number): string =>
-  JSON.stringify(toCompact(decision, version) ?? decision);
+export function encodeDecision(decision: LogDecision, version: number): string {
+  const readable =
+    version < FEATURE_LEVELS.occurrences
+      ? { ...decision, events: decision.events.map(omitOccurrenceFields) }
+      : decision;
+  return JSON.stringify(toCompact(readable, version) ?? readable);
+}
+
+/** Event fields of entry version 10. The leader always computes them, and applying an older entry ignores them. */
+const OCCURRENCE_FIELDS = ['plan', 'unsent', 'shiftMs', 'occurrences', 'dropped', 'keepsDueThroughMs'];
+
+function omitOccurrenceFields(event: TaskEvent): TaskEvent {
+  const older = Object.fromEntries(Object.entries(event).filter(([field]) => !OCCURRENCE_FIELDS.includes(field)));
+  if (event.type === 'SuccessExpected' && event.watch !== null)
+    older.watch = { sinceMs: event.watch.sinceMs, checkAtMs: event.watch.checkAtMs };
+  return older as unknown as TaskEvent;
+}
 
 /** Returns the compact form of a decision, or null if it has none. */
 function toCompact(decision: LogDecision, version: number): CompactDecision | null {
@@ -177,10 +192,12 @@ function expandCreation({ created, by }: CompactCreation, version: number): LogD
 
 /** The compact form of the scheduler's claim of the first attempt at a due time. */
 interface CompactClaim {
-  readonly claimed: Omit<ExecutionClaimed, 'type' | 'executionId' | 'scheduledAtMs' | 'attempt'> & {
+  readonly claimed: Omit<ExecutionClaimed, 'type' | 'executionId' | 'scheduledAtMs' | 'attempt' | 'shiftMs'> & {
     /** The version of the task that the decision was based on. */
     readonly version: number;
     readonly dueAtMs: number;
+    /** `shiftMs` in seconds. It is part of every claim of a task with jitter. */
+    readonly shift?: number;
   };
 }
 
@@ -195,7 +212,7 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
   if (claim?.type !== 'ExecutionClaimed' || events.length > 1 || by !== 'schedule' || requires.length !== 3)
     return null;
   if (due?.type !== 'task-due' || next?.type !== 'run-is-next' || known?.type !== 'task-version') return null;
-  const { taskId, run, executionId, scheduledAtMs, nextAtMs, attempt, nodeId, incarnation, instance } = claim;
+  const { taskId, run, executionId, scheduledAtMs, nextAtMs, attempt, nodeId, incarnation, instance, shiftMs } = claim;
   const isOfTask = due.taskId === taskId && next.taskId === taskId && known.taskId === taskId;
   if (!isOfTask || next.run !== run || due.dueAtMs !== scheduledAtMs || attempt !== 1) return null;
   if (executionId !== formatScheduledExecutionId(taskId, scheduledAtMs)) return null;
@@ -209,11 +226,12 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
     incarnation,
     // JSON.stringify omits undefined properties.
     instance: instance as string,
+    shift: (shiftMs && shiftMs / 1_000) as number,
   };
   return { claimed };
 }
 
-function expandClaim({ version, dueAtMs, ...claimed }: CompactClaim['claimed']): LogDecision {
+function expandClaim({ version, dueAtMs, shift, ...claimed }: CompactClaim['claimed']): LogDecision {
   const { taskId, run, nextAtMs, ...sender } = claimed;
   return {
     requires: [
@@ -231,6 +249,7 @@ function expandClaim({ version, dueAtMs, ...claimed }: CompactClaim['claimed']):
         nextAtMs,
         attempt: 1,
         ...sender,
+        ...(shift === undefined ? {} : { shiftMs: Math.round(shift * 1_000) }),
       },
     ],
     by: 'schedule',

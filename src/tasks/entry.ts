@@ -5,6 +5,7 @@ import { FEATURE_LEVELS } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
 import { evolve, findOpenOperation } from './evolve.ts';
 import { hasOpenAttempt } from './execution.ts';
+import { encodeDeadlineRowKey } from './monitored-tasks.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
 import { findRecordedOutage } from './recorded-outages.ts';
 import { isLaterTaskId, type TaskId } from './task.ts';
@@ -237,6 +238,8 @@ export function collectEntityRefs(content: EntryContent): readonly EntityRef[] {
         refs.push(...event.runs.flatMap((run) => buildRunEntityRefs(event.taskId, run)));
       // The run may not have started, but consumers of the log still look it up.
       if (event.type === 'SuccessMissed') refs.push(...buildRunEntityRefs(event.taskId, event.run));
+      if (event.type === 'SuccessExpected' && event.keepsDueThroughMs !== undefined)
+        refs.push({ kind: 'key', key: encodeDeadlineRowKey(event.taskId) });
       if (event.type === 'TaskCancelled') refs.push({ kind: 'open-executions', taskId: event.taskId });
     }
   }

@@ -1,4 +1,4 @@
-import type { Schedule } from '../schedule/types.ts';
+import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import type { Election, MemberChange, RecordedMember } from './cluster-history.ts';
 import type { CommandId } from './command.ts';
 import type { BackfillPlan, ExecutionId, JobProgress } from './execution.ts';
@@ -7,7 +7,15 @@ import type { NamespacedKey } from './namespaced-key.ts';
 import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from './operation.ts';
 import type { TargetChanges } from './outage.ts';
 import type { RetentionChanges } from './retention-policy.ts';
-import type { BodyOverride, DueSpan, SkipReason, TaskDefinition, TaskId } from './task.ts';
+import type {
+  BodyOverride,
+  ConsumedOccurrences,
+  DueSpan,
+  Occurrence,
+  SkipReason,
+  TaskDefinition,
+  TaskId,
+} from './task.ts';
 
 /**
  * Events are facts and are named in the past tense. The leader has already computed everything that needs a clock,
@@ -29,7 +37,18 @@ export interface TaskCreated {
    */
   readonly trace?: string;
 }
-export interface TaskUpdated {
+/** The occurrences of a task after a change of its schedule or calendar (schedule-change.ts). */
+export interface OccurrencePlan {
+  readonly consumed?: ConsumedOccurrences;
+  readonly carried?: readonly Occurrence[];
+  /** The nominal times of dropped runs that are pending again. */
+  readonly restored?: readonly number[];
+}
+interface UnsentOccurrences {
+  /** Occurrences that were due and get no run, because of a pause or this cancellation. Since entry version 10. */
+  readonly unsent?: readonly OccurrenceSpan[];
+}
+export interface TaskUpdated extends UnsentOccurrences {
   readonly type: 'TaskUpdated';
   readonly taskId: TaskId;
   readonly definition: TaskDefinition;
@@ -39,6 +58,8 @@ export interface TaskUpdated {
   readonly trace?: string;
   /** The task's history retains the previous callback (callback-history.ts). Since entry version 9. */
   readonly keepsSent?: true;
+  /** Since entry version 10. */
+  readonly plan?: OccurrencePlan;
 }
 export interface TaskPaused {
   readonly type: 'TaskPaused';
@@ -46,12 +67,12 @@ export interface TaskPaused {
   /** `gone` means that the target responded with 410. */
   readonly reason: 'asked' | 'gone';
 }
-export interface TaskResumed {
+export interface TaskResumed extends UnsentOccurrences {
   readonly type: 'TaskResumed';
   readonly taskId: TaskId;
   readonly nextAtMs: number | null;
 }
-export interface TaskCancelled {
+export interface TaskCancelled extends UnsentOccurrences {
   readonly type: 'TaskCancelled';
   readonly taskId: TaskId;
 }
@@ -66,6 +87,8 @@ export interface ExecutionRequested {
   readonly idempotency?: { readonly key: string; readonly fingerprint: string };
   /** Set for a run at a past due time. The run is queued behind earlier backfill runs. */
   readonly backfill?: BackfillPlan & { readonly scheduledAtMs: number };
+  /** The due time minus the nominal time. Since entry version 10. */
+  readonly shiftMs?: number;
 }
 /**
  * A manual retry of a run that failed permanently (since entry version 8), or of a run that is waiting for its next
@@ -138,6 +161,10 @@ export interface DueTimesSkipped {
    * entry version 9.
    */
   readonly awaySinceMs?: number;
+  /** The nominal times, for the ledger. Since entry version 10, like `dropped`. */
+  readonly occurrences?: readonly OccurrenceSpan[];
+  /** A change dropped pending runs: it `moved` them into the past, or `excluded` them. */
+  readonly dropped?: 'moved' | 'excluded';
 }
 /** The node incarnation (one run of its process) that holds a claim. */
 export interface ClaimHolder {
@@ -158,7 +185,17 @@ interface Claim extends ClaimHolder {
 export interface SuccessExpected {
   readonly type: 'SuccessExpected';
   readonly taskId: TaskId;
-  readonly watch: { readonly sinceMs: number; readonly checkAtMs: number } | null;
+  readonly watch: DeadlineWatch | null;
+  /** Set by a change: a run that is expected and was due by this time stays expected. Since entry version 10. */
+  readonly keepsDueThroughMs?: number;
+}
+export interface DeadlineWatch {
+  readonly sinceMs: number;
+  readonly checkAtMs: number;
+  /** The run that has to succeed. Since entry version 10, like `resumesAtMs`. */
+  readonly expected?: Occurrence & { readonly isDropped?: true };
+  /** The schedule has changed since the run was due. It only says which runs to expect from this time on. */
+  readonly resumesAtMs?: number;
 }
 /**
  * No run succeeded before the success deadline. The event names the run that should have succeeded, which may be in
@@ -173,6 +210,8 @@ export interface ExecutionClaimed extends Claim {
   readonly executionId: ExecutionId;
   readonly scheduledAtMs: number;
   readonly nextAtMs: number | null;
+  /** The due time minus the nominal time. Absent if they are equal. Since entry version 10. */
+  readonly shiftMs?: number;
 }
 /** Claims a later attempt, or the first attempt of a manual run. */
 export interface AttemptClaimed extends Claim {
@@ -283,6 +322,8 @@ export interface TaskReplanned {
   readonly taskId: TaskId;
   readonly nextAtMs: number | null;
   readonly setRight?: ClockCorrection;
+  /** Since entry version 10. */
+  readonly plan?: OccurrencePlan;
 }
 /**
  * All tasks were scanned, and their due times follow this time zone database. If `setBackToMs` matches the last

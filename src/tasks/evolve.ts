@@ -33,7 +33,20 @@ import {
   requeueExecution,
   resetForRetry,
 } from './evolve-execution.ts';
-import type { Execution } from './execution.ts';
+import {
+  applyOccurrencePlan,
+  consumeClaimed,
+  consumeOccurrences,
+  outcomeOfRun,
+  outcomeOfSkip,
+  pruneCarried,
+  recordExpressionChange,
+  recordRunEnd,
+  recordUnsent,
+  rewindOccurrences,
+} from './evolve-occurrences.ts';
+import { type Execution, nominalMsOf } from './execution.ts';
+import { deleteLedgerPages, openLedger, type StoredOutcome } from './ledger.ts';
 import { canTransitionTask, transitionTask } from './lifecycle.ts';
 import {
   AUDIT_LOG_RECORDS_MAX,
@@ -64,6 +77,7 @@ import { setToken } from './tokens.ts';
  * (invariant I3). It is called once per event, in log order (invariant I4). `version` is the entry version.
  */
 export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: number, version: number): void {
+  const hasOccurrences = version >= FEATURE_LEVELS.occurrences;
   switch (event.type) {
     case 'TaskCreated': {
       state.addTask(createTask(event, by, atMs));
@@ -86,7 +100,8 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       }
       const isReopened = task.finishedAtMs !== null && nextAtMs !== null;
       const change = { type: event.type, by, atMs, definition, nextAtMs, changed, keepsSent };
-      const updated = applyTaskCommand(task, isReopened ? 'REOPEN' : 'UPDATE', change);
+      const commanded = applyTaskCommand(task, isReopened ? 'REOPEN' : 'UPDATE', change);
+      const updated = hasOccurrences ? applyUpdateToOccurrences(state, commanded, task, event, atMs) : commanded;
       const { trace: _, ...untraced } = updated;
       const trace = event.trace ?? (definition.schedule.kind === 'once' ? task.trace : undefined);
       const traced = trace === undefined ? untraced : { ...untraced, trace };
@@ -105,24 +120,33 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       );
       return;
     case 'TaskResumed': {
-      const { nextAtMs } = event;
-      state.putTask(
-        applyTaskCommand(requireTask(state, event.taskId), 'RESUME', { type: event.type, by, atMs, nextAtMs }),
-      );
+      const { nextAtMs, unsent = [] } = event;
+      const task = applyTaskCommand(requireTask(state, event.taskId), 'RESUME', {
+        type: event.type,
+        by,
+        atMs,
+        nextAtMs,
+      });
+      const consumed = unsent.length === 0 ? task : pruneCarried(consumeOccurrences(task, unsent, atMs));
+      state.putTask(hasOccurrences ? recordUnsent(state, consumed, 'paused', unsent, atMs) : task);
       return;
     }
     case 'TaskCancelled': {
-      const task = requireTask(state, event.taskId);
+      let task = requireTask(state, event.taskId);
       for (const run of task.openRuns) {
-        state.putExecution(closeExecution(requireRun(state, task.taskId, run), 'CANCEL', null, atMs));
+        const execution = closeExecution(requireRun(state, task.taskId, run), 'CANCEL', null, atMs);
+        state.putExecution(execution);
+        if (hasOccurrences) task = recordRunEnd(state, task, execution, 'cancelled', atMs);
       }
-      state.putTask(applyTaskCommand(task, 'CANCEL', { type: event.type, by, atMs }));
+      const outcome = task.state === 'paused' ? 'paused' : 'cancelled';
+      if (hasOccurrences) task = recordUnsent(state, task, outcome, event.unsent ?? [], atMs);
+      state.putTask(pruneCarried(applyTaskCommand(task, 'CANCEL', { type: event.type, by, atMs })));
       return;
     }
     case 'ExecutionRequested': {
       const task = requireTask(state, event.taskId);
       assertNextRun(task, event.run);
-      state.putExecution(requestExecution(task, event, atMs));
+      state.putExecution(addShift(requestExecution(task, event, atMs), event, version));
       const { run, backfill, idempotency } = event;
       const opened = addOpenRun(task, run, null);
       state.putTask(backfill === undefined ? opened : addBackfill(opened, run, backfill.scheduledAtMs, backfill));
@@ -132,8 +156,10 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     }
     case 'ExecutionRevived': {
       const task = requireTask(state, event.taskId);
-      state.putExecution(resetForRetry(requireRun(state, event.taskId, event.run), atMs, version));
-      if (!task.openRuns.includes(event.run)) state.putTask(reopenRun(task, event.run));
+      const execution = resetForRetry(requireRun(state, event.taskId, event.run), atMs, version);
+      const hadEnded = !task.openRuns.includes(event.run);
+      state.putExecution(hadEnded && hasOccurrences ? { ...execution, isRepeat: true } : execution);
+      if (hadEnded) state.putTask(reopenRun(task, event.run));
       return;
     }
     case 'RunsReplaced':
@@ -148,7 +174,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       // The event only concerns the leader, which keeps the queue of waiting runs.
       return;
     case 'SuccessExpected':
-      storeSuccessDeadline(state, event);
+      storeSuccessDeadline(state, event, version);
       return;
     case 'SuccessMissed': {
       const task = requireTask(state, event.taskId);
@@ -163,14 +189,30 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       else if (task.nextAtMs !== null) state.putTask({ ...task, putOff: { dueAtMs: task.nextAtMs, untilMs } });
       return;
     }
-    case 'DueTimesSkipped':
-      state.putTask(recordSkip(requireTask(state, event.taskId), event, by, atMs));
+    case 'DueTimesSkipped': {
+      const task = requireTask(state, event.taskId);
+      const { occurrences = [], dropped, ...plain } = event;
+      if (!hasOccurrences) {
+        state.putTask(recordSkip(task, plain, by, atMs));
+        return;
+      }
+      const recorded = recordUnsent(state, task, outcomeOfSkip(event, by), occurrences, atMs);
+      // Runs that an edit skips are missed runs, unlike those that the client asked to skip.
+      const skipped = recordSkip(recorded, event, event.reason === undefined ? by : 'schedule', atMs);
+      const isConsumed = dropped === undefined && occurrences.length > 0;
+      state.putTask(pruneCarried(isConsumed ? consumeOccurrences(skipped, occurrences, atMs) : skipped));
       return;
+    }
     case 'ExecutionClaimed': {
       const task = requireTask(state, event.taskId);
       assertNextRun(task, event.run);
-      state.putExecution(beginExecution(task, { ...event, sender: event, atMs }, version), true);
-      state.putTask(addOpenRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs));
+      state.putExecution(
+        addShift(beginExecution(task, { ...event, sender: event, atMs }, version), event, version),
+        true,
+      );
+      const opened = addOpenRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs);
+      if (!hasOccurrences || task.definition.schedule.kind === 'once') state.putTask(opened);
+      else state.putTask({ ...consumeClaimed(opened, event, atMs), ledger: openLedger(task, nominalMsOf(event)) });
       return;
     }
     case 'ExecutionFellDue':
@@ -182,7 +224,9 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.putExecution(claimAttempt(execution, task, event.attempt, event, atMs));
       if (execution.backfill === undefined) return;
       const ran = { fromMs: execution.backfill.sinceMs, throughMs: execution.scheduledAtMs };
-      state.putTask(recordBackfilledSpan(removeBackfill(task, event.run), ran));
+      const opened =
+        hasOccurrences && task.definition.schedule.kind !== 'once' ? { ...task, ledger: openLedger(task) } : task;
+      state.putTask(recordBackfilledSpan(removeBackfill(opened, event.run), ran));
       return;
     }
     case 'ExecutionSucceeded':
@@ -221,8 +265,13 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       return;
     case 'ExecutionsWithdrawn': {
       const transition = event.isSkipped === true ? 'SKIP' : 'CANCEL';
-      for (const run of event.runs)
-        endRun(state, closeExecution(requireRun(state, event.taskId, run), transition, null, atMs), atMs, version);
+      // A skip has its own event, and an update plans the run again.
+      const isRecorded = event.isSkipped !== true && event.takenThroughMs === null;
+      const outcome = !isRecorded ? null : by === 'schedule' ? 'replaced' : 'paused';
+      for (const run of event.runs) {
+        const execution = closeExecution(requireRun(state, event.taskId, run), transition, null, atMs);
+        endRun(state, execution, atMs, version, outcome);
+      }
       if (event.takenThroughMs !== null)
         state.putTask(rewindLastScheduled(requireTask(state, event.taskId), event.takenThroughMs));
       if (event.isSkipped === true)
@@ -241,7 +290,12 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
         if (execution !== undefined)
           state.putExecution(correctExecutionTimes(execution, setRight?.byMs ?? 0, shownMs, atMs));
       }
-      const planned = replan(requireTask(state, taskId), event, by, atMs);
+      const task = requireTask(state, taskId);
+      const rewound = setRight === undefined ? task : rewindOccurrences(task, setRight.takenThroughMs);
+      const moved = replan(rewound, event, by, atMs);
+      const planned = pruneCarried(
+        hasOccurrences && event.plan !== undefined ? applyOccurrencePlan(moved, event.plan) : moved,
+      );
       // A calendar change may have removed all remaining due times. A paused task is left for the client to decide.
       state.putTask(
         setRight === undefined && planned.state === 'scheduled' ? finishIfDone(planned, atMs, false) : planned,
@@ -284,10 +338,13 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.putTask(pruneRuns(task, Math.min(event.throughRun, ...revived.map((run) => run - 1))));
       return;
     }
-    case 'TaskRemoved':
+    case 'TaskRemoved': {
+      const task = hasOccurrences ? state.task(event.taskId) : undefined;
+      if (task !== undefined) deleteLedgerPages(state, task);
       for (const run of event.runs) state.removeExecution(event.taskId, run);
       state.removeTask(event.taskId);
       return;
+    }
     case 'RunsRemembered':
       savePurgedRunCount(state, event);
       return;
@@ -425,10 +482,34 @@ function clearFailureNotified(state: EntityStore, taskId: TaskId, recoveryOwed: 
   state.putTask(recoveryOwed ? { ...rest, recoveryOwed } : rest);
 }
 
-function endRun(state: EntityStore, execution: Execution, atMs: number, version: number): void {
+const addShift = (execution: Execution, { shiftMs }: Pick<Execution, 'shiftMs'>, version: number): Execution =>
+  shiftMs === undefined || version < FEATURE_LEVELS.occurrences ? execution : { ...execution, shiftMs };
+
+function applyUpdateToOccurrences(
+  state: EntityStore,
+  task: Task,
+  before: Task,
+  event: TaskUpdated,
+  atMs: number,
+): Task {
+  const recorded = recordUnsent(state, task, 'paused', event.unsent ?? [], atMs);
+  const planned = event.plan === undefined ? recorded : applyOccurrencePlan(recorded, event.plan);
+  return recordExpressionChange(pruneCarried(planned), before.definition.schedule, atMs);
+}
+
+/** Stores a run that has ended. `outcome` is null if the ledger gets the outcome from another event. */
+function endRun(
+  state: EntityStore,
+  execution: Execution,
+  atMs: number,
+  version: number,
+  outcome: StoredOutcome | null = outcomeOfRun(execution),
+): void {
   invariant(isEnded(execution), 'I7', `run ${execution.run} of task ${execution.taskId} has not ended`);
   state.putExecution(execution);
-  state.putTask(closeRun(requireTask(state, execution.taskId), execution.run, atMs, version));
+  const task = closeRun(requireTask(state, execution.taskId), execution.run, atMs, version);
+  const isRecorded = outcome !== null && version >= FEATURE_LEVELS.occurrences;
+  state.putTask(isRecorded ? recordRunEnd(state, task, execution, outcome, atMs) : task);
 }
 
 function requireTask(state: EntityStore, taskId: TaskId): Task {
@@ -617,7 +698,7 @@ function finishIfDone(task: Task, atMs: number, isStored: boolean): Task {
 
 /** Records skipped due times in the task's history, where clients can see them. */
 export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atMs: number): Task {
-  const { type, fromMs, throughMs, nextAtMs, reason } = skipped;
+  const { type, fromMs, throughMs, nextAtMs, reason, dropped, occurrences: [first] = [] } = skipped;
   const recorded = produce(task, (draft) => {
     const before = findOutageSkipRecord(skipped.awaySinceMs, task);
     if (before !== undefined) draft.records.splice(task.records.indexOf(before), 1);
@@ -628,6 +709,8 @@ export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atM
       fromMs: Math.min(fromMs, before?.fromMs ?? fromMs),
       throughMs: Math.max(throughMs, before?.throughMs ?? throughMs),
       ...(reason === undefined ? {} : { reason }),
+      ...(dropped === undefined || first === undefined ? {} : { nominalMs: first.fromMs }),
+      ...(dropped === 'excluded' ? { isExcluded: true } : {}),
     });
     if (draft.records.length > TASK_HISTORY_RECORDS_MAX) draft.records.shift();
     if (nextAtMs === undefined) return;

@@ -71,6 +71,8 @@ export interface Execution {
   readonly run: number;
   readonly trigger: Trigger;
   readonly scheduledAtMs: number;
+  /** The due time minus the nominal time. Absent if they are equal. Since entry version 10. */
+  readonly shiftMs?: number;
   /** Whether the execution started more than LATE_AFTER_MS after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
@@ -91,11 +93,17 @@ export interface Execution {
   readonly trace?: string;
   /** When the run was last retried manually. */
   readonly revivedAtMs?: number;
+  /** The run had ended before it was retried, so the ledger has an outcome for it. Since entry version 10. */
+  readonly isRepeat?: true;
   /** The task was moved to another instant, so this run is not retried. */
   readonly isReplaced?: true;
   /** Present only while a backfill run is waiting to start. */
   readonly backfill?: BackfillPlan;
 }
+
+/** The time that the schedule names for this run, before a workday move and jitter. */
+export const nominalMsOf = ({ scheduledAtMs, shiftMs = 0 }: Pick<Execution, 'scheduledAtMs' | 'shiftMs'>): number =>
+  scheduledAtMs - shiftMs;
 
 export const formatScheduledExecutionId = (taskId: TaskId, scheduledAtMs: number): ExecutionId =>
   `${taskId}-${scheduledAtMs}` as ExecutionId;

@@ -45,6 +45,12 @@ export const BACKFILLED_SPANS_MAX = 100;
 export const SKIPPED_RUNS_MAX = 100;
 /** The default. Tasks and operators can change it (retention-policy.ts). */
 export const RETAINED_EXECUTIONS_PER_TASK = 50;
+/** The maximum number of pending runs that a change carries over. Further ones are recorded as missed. */
+export const CARRIED_OCCURRENCES_MAX = 100;
+/** A change lists this many dropped runs one by one, and further ones as a range. */
+export const DROPPED_RECORDS_MAX = 10;
+/** The maximum number of consumed future nominal times that a task lists. Earlier ones are merged into a range. */
+export const CONSUMED_AHEAD_MAX = 100;
 /** Up to this many surplus executions accumulate before they are deleted, so that one log entry deletes several. */
 export const EXECUTIONS_PRUNE_MARGIN = 10;
 /** The default. */

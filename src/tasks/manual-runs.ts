@@ -9,10 +9,17 @@ import {
   type Refusal,
   type SkipRun,
 } from './command.ts';
-import { nextDueMs, nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
+import {
+  describeSkipped,
+  nextDueMs,
+  nextPollAtMs,
+  restrictToCurrentSchedule,
+  type SchedulePlanner,
+} from './due-times.ts';
 import type { Precondition } from './entry.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type { TaskEvent } from './event.ts';
+import { consumeOccurrences, describeSkippedRun } from './evolve-occurrences.ts';
 import { type Execution, formatManualExecutionId, formatScheduledExecutionId } from './execution.ts';
 import { BACKFILLED_SPANS_MAX, BACKFILLS_MAX, OPEN_RUNS_MAX, SKIPPED_RUNS_MAX } from './limits.ts';
 import { isFutureRun } from './preclaim.ts';
@@ -144,7 +151,7 @@ function decideSkipRun(
     return ok({
       requires: [...isNext, { type: 'executions-open', taskId, runs }],
       events: [
-        { ...skipped, nextAtMs },
+        { ...skipped, nextAtMs, ...describeSkippedRun(task, held) },
         { type: 'ExecutionsWithdrawn', taskId, runs, takenThroughMs: null },
       ],
     });
@@ -155,9 +162,9 @@ function decideSkipRun(
     const next = shownMs === null ? 'there is none' : `it is due at ${new Date(shownMs).toISOString()}`;
     return refused(createRefusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
   }
-  const events = [
-    { ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(restrictToCurrentSchedule(task), dueAtMs, context.planner) },
-  ];
+  const described = describeSkipped(task, nextAtMs, dueAtMs, context.planner);
+  const after = consumeOccurrences(restrictToCurrentSchedule(task), described.occurrences ?? [], context.nowMs);
+  const events = [{ ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(after, dueAtMs, context.planner), ...described }];
   return ok({ requires: isNext, events });
 }
 
@@ -189,7 +196,7 @@ function decideBackfill(
     task.state === 'scheduled' && nextAtMs !== null ? [{ type: 'task-due', taskId, dueAtMs: nextAtMs }] : [];
   return ok({
     requires: [{ type: 'run-is-next', taskId, run }, ...isNext],
-    events: [createBackfillRunEvent(task, run, plan)],
+    events: [createBackfillRunEvent(task, run, plan, planner)],
   });
 }
 
@@ -198,13 +205,22 @@ function decideBackfill(
  * have given it.
  */
 export function createBackfillRunEvent(
-  { taskId }: Task,
+  { taskId, definition }: Task,
   run: number,
   plan: NonNullable<Extract<TaskEvent, { type: 'ExecutionRequested' }>['backfill']>,
+  planner: SchedulePlanner,
 ): TaskEvent {
   const executionId =
     plan.again === true ? formatManualExecutionId(taskId, run) : formatScheduledExecutionId(taskId, plan.scheduledAtMs);
-  return { type: 'ExecutionRequested', taskId, run, executionId, backfill: plan };
+  const shiftMs = plan.scheduledAtMs - planner.nominalMs(definition.schedule, plan.scheduledAtMs);
+  return {
+    type: 'ExecutionRequested',
+    taskId,
+    run,
+    executionId,
+    backfill: plan,
+    ...(shiftMs === 0 ? {} : { shiftMs }),
+  };
 }
 
 function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {

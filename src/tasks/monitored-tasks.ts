@@ -1,5 +1,6 @@
 import type { EntityStore, IdempotencyRecord } from './entities.ts';
-import type { SuccessExpected } from './event.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
+import type { DeadlineWatch, SuccessExpected } from './event.ts';
 import type { TaskId } from './task.ts';
 
 /**
@@ -15,23 +16,35 @@ export const DEADLINE_ROW_EXPIRY_MAX_MS = DEADLINE_ROW_EXPIRY_MIN_MS + DEADLINE_
 export const encodeDeadlineRowKey = (taskId: TaskId): string => `${DEADLINE_KEY_PREFIX}${taskId}`;
 export const decodeDeadlineRowKey = (row: string): TaskId => row.slice(DEADLINE_KEY_PREFIX.length) as TaskId;
 
-/** Decodes a deadline row: since when the task's runs must succeed, and when that is checked next. */
-export const decodeDeadlineWatch = ({
-  fingerprint,
-  expiresAtMs,
-}: IdempotencyRecord): NonNullable<SuccessExpected['watch']> => ({
-  sinceMs: Number(fingerprint),
-  checkAtMs: expiresAtMs - DEADLINE_ROW_EXPIRY_MIN_MS,
-});
-
-export function storeSuccessDeadline(state: EntityStore, { taskId, watch }: SuccessExpected): void {
-  const key = encodeDeadlineRowKey(taskId);
-  if (watch === null) state.removeKey(key);
-  else
-    state.putKey({
-      key,
-      fingerprint: String(watch.sinceMs),
-      taskId,
-      expiresAtMs: DEADLINE_ROW_EXPIRY_MIN_MS + watch.checkAtMs,
-    });
+/** Decodes a deadline row. Before entry version 10, a row held only the number `sinceMs`. */
+export function decodeDeadlineWatch({ fingerprint, expiresAtMs }: IdempotencyRecord): DeadlineWatch {
+  const stored = JSON.parse(fingerprint) as number | Omit<DeadlineWatch, 'checkAtMs'>;
+  const checkAtMs = expiresAtMs - DEADLINE_ROW_EXPIRY_MIN_MS;
+  return typeof stored === 'number' ? { sinceMs: stored, checkAtMs } : { ...stored, checkAtMs };
 }
+
+function encodeDeadlineWatch({ sinceMs, expected, resumesAtMs }: DeadlineWatch, version: number): string {
+  if (version < FEATURE_LEVELS.occurrences || expected === undefined) return String(sinceMs);
+  const { nominalMs, dueAtMs, isDropped } = expected;
+  return JSON.stringify({ sinceMs, expected: { nominalMs, dueAtMs, isDropped }, resumesAtMs });
+}
+
+export function storeSuccessDeadline(state: EntityStore, event: SuccessExpected, version: number): void {
+  const { taskId, keepsDueThroughMs } = event;
+  const key = encodeDeadlineRowKey(taskId);
+  const row = version < FEATURE_LEVELS.occurrences || keepsDueThroughMs === undefined ? undefined : state.key(key);
+  const open = row === undefined ? undefined : decodeDeadlineWatch(row);
+  const watch =
+    open !== undefined && (open.expected?.dueAtMs ?? Infinity) <= (keepsDueThroughMs ?? 0)
+      ? { ...open, resumesAtMs: resumesAtMsOf(event.watch) }
+      : event.watch;
+  if (watch === null) state.removeKey(key);
+  else {
+    const expiresAtMs = DEADLINE_ROW_EXPIRY_MIN_MS + watch.checkAtMs;
+    state.putKey({ key, fingerprint: encodeDeadlineWatch(watch, version), taskId, expiresAtMs });
+  }
+}
+
+/** The first time from which the schedule says which runs to expect, according to the watch of a change. */
+export const resumesAtMsOf = (watch: DeadlineWatch | null): number =>
+  watch?.resumesAtMs ?? watch?.expected?.dueAtMs ?? DEADLINE_CHECK_MAX_MS;

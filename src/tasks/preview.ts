@@ -2,6 +2,7 @@ import { listStartedOpenRuns } from './backfill.ts';
 import { decideClaim, decideSkipDueTimes } from './claim.ts';
 import { nextPollAtMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
 import { addOpenRun, recordSkip } from './evolve.ts';
+import { consumeClaimed } from './evolve-occurrences.ts';
 import { MAX_RUNS_UPPER_BOUND } from './limits.ts';
 import type { Task } from './task.ts';
 
@@ -36,7 +37,7 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
       const when = atMs > nowMs ? 'after the excluded days' : 'as soon as possible';
       notes = [...notes, `this time has passed: it is sent ${when}`];
     }
-    simulated = { ...addOpenRun(simulated, claimed.run, claimed), openRuns: [] };
+    simulated = { ...consumeClaimed(addOpenRun(simulated, claimed.run, claimed), claimed, atMs), openRuns: [] };
     const { maxRuns = MAX_RUNS_UPPER_BOUND } = simulated.definition;
     if ((simulated.scheduledRuns ?? 0) >= maxRuns) notes = [...notes, 'max_runs: this is the last run'];
     yield { atMs: claimed.scheduledAtMs, notes };

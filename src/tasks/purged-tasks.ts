@@ -4,7 +4,7 @@ import type { TaskDraft } from './command.ts';
 import { buildDefinition, type DecisionContext, parseDraftSchedule } from './decide.ts';
 import type { IdempotencyRecord } from './entities.ts';
 import { FINISHED_TASK_RETENTION_MS } from './limits.ts';
-import { carryOverScheduleState, isSameSchedule } from './same-schedule.ts';
+import { carryOverScheduleState, isSameSeries } from './same-schedule.ts';
 import type { Task, TaskId } from './task.ts';
 
 /**
@@ -30,7 +30,7 @@ export function parsePurgedTaskRuns({
 /** Returns how many runs a purged task with the same schedule has already had. */
 export function previousRunCount(draft: TaskDraft, purged: PurgedTaskRuns | null, context: DecisionContext): number {
   const parsed = purged === null ? null : parseIgnoringEnd(draft, purged, context);
-  return purged !== null && parsed?.ok === true && isSameSchedule(purged.schedule, parsed.value)
+  return purged !== null && parsed?.ok === true && isSameSeries(purged.schedule, parsed.value)
     ? purged.scheduledRuns
     : 0;
 }
@@ -58,7 +58,7 @@ export function reconstructPurgedTask(
   const schedule = parseIgnoringEnd(draft, purged, context);
   if (!schedule.ok) return null;
   const { value } = schedule;
-  const matching = purged !== null && isSameSchedule(purged.schedule, value) ? purged : null;
+  const matching = purged !== null && isSameSeries(purged.schedule, value) ? purged : null;
   const runs = matching?.scheduledRuns ?? 0;
   const hasReachedMaxRuns = draft.maxRuns != null && runs >= draft.maxRuns;
   const lastMs = value.kind === 'once' ? value.atMs : (draft.endsAtMs ?? nowMs);

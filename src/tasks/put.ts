@@ -10,7 +10,7 @@ import { hasReachedMaxRuns, nextDueMs } from './due-times.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
 import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from './purged-tasks.ts';
-import { isSameSchedule } from './same-schedule.ts';
+import { isSameSchedule, isSameSeries } from './same-schedule.ts';
 import type { Callback, Task, TaskDefinition } from './task.ts';
 
 /** The action that an upsert needs to make the task with a key match the request. */
@@ -64,10 +64,11 @@ export function planPut(
     return ok({
       kind: keepsTimes && nextDueMs(after, context.nowMs, context.planner) === null ? 'unchanged' : 'create',
     });
-  const purgedTask = keepsTimes ? null : reconstructPurgedTask(draft, null, context);
+  const staysFinished = keepsTimes || (hasReachedMaxRuns(after) && isSameSeries(wanted.schedule, definition.schedule));
+  const purgedTask = staysFinished ? null : reconstructPurgedTask(draft, null, context);
   if (purgedTask !== null) return ok({ kind: 'over', task: purgedTask });
-  // With a different schedule, the client wants the full number of runs again.
-  if (!keepsTimes && hasReachedMaxRuns(after)) return ok({ kind: 'create' });
+  // With another expression or start, the client wants the full number of runs again.
+  if (!staysFinished && hasReachedMaxRuns(after)) return ok({ kind: 'create' });
   return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
 }
 

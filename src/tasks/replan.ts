@@ -1,16 +1,11 @@
 import type { IntervalSchedule } from '../schedule/types.ts';
-import {
-  latestDueMs,
-  listConsumedDueTimes,
-  nextDueMs,
-  nextUnconsumedDueMs,
-  type SchedulePlanner,
-} from './due-times.ts';
+import { nextDueMs, type SchedulePlanner } from './due-times.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from './entities.ts';
 import type { LogDecision } from './entry.ts';
 import type { ClockCorrection } from './event.ts';
 import { setIntervalAnchor } from './evolve.ts';
 import { closeExecution, isEnded } from './evolve-execution.ts';
+import { rewindOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
 import {
   CLOCK_CORRECTION_TOLERANCE_MS,
@@ -66,7 +61,9 @@ export function replanAfterBackwardStep(
   const isOnce = schedule.kind === 'once';
   const isKept = task.finishedAtMs !== null || isOnce;
   const sentEarly = isKept ? [] : sentEarlyOf(anchored, adjustedRuns, takenThroughMs, setBack, planner);
-  const computedMs = isKept ? null : nextDueMs({ ...anchored, sentEarly }, takenThroughMs, planner);
+  const computedMs = isKept
+    ? null
+    : nextDueMs({ ...rewindOccurrences(anchored, takenThroughMs), sentEarly }, takenThroughMs, planner);
   const nextAtMs = isOnce && preclaimed.length > 0 ? schedule.atMs : (computedMs ?? task.nextAtMs);
   const runs = newest
     .filter(({ createdAtMs, endedAtMs, attempts }) => {
@@ -192,36 +189,10 @@ export function replanAfterTzdataChange(task: Task, planner: SchedulePlanner): L
 }
 
 /**
- * Recomputes the next due time after a calendar change. A run that was due stays due, possibly on another day. A
- * completed task is reopened if it has due times again.
- */
-export function replanAfterCalendarChange(task: Task, nowMs: number, planner: SchedulePlanner): LogDecision | null {
-  const { taskId, nextAtMs: knownMs, lastScheduledAtMs: sentMs, putOff } = task;
-  const { schedule } = task.definition;
-  if (schedule.kind === 'once' || task.state === 'cancelled') return null;
-  if (knownMs !== null && knownMs <= nowMs) return putOff === undefined ? null : createReplanDecision(task, knownMs);
-  const nextAtMs = nextUnconsumedDueMs(task, listConsumedDueTimes(task), Math.max(nowMs, sentMs ?? 0), planner);
-  if (nextAtMs === knownMs) return null;
-  const decision = createReplanDecision(task, nextAtMs);
-  // A run can move into the past, in which case it is skipped.
-  const firstMs = knownMs === null ? null : nextDueMs(task, Math.max(sentMs ?? 0, nowMs - RUN_MOVE_MAX_MS), planner);
-  if (knownMs === null || firstMs === null || firstMs > nowMs) return decision;
-  const skippedMs = latestDueMs(task, firstMs, nowMs, planner);
-  if (!planner.isSameRun(schedule, skippedMs, knownMs)) return decision;
-  // Every member that supports calendars also supports skip reasons.
-  const reason = 'calendar_changed';
-  const skipped = { type: 'DueTimesSkipped', taskId, fromMs: skippedMs, throughMs: skippedMs, reason } as const;
-  return { ...decision, events: [...decision.events, skipped] };
-}
-
-/** No run moves further than a year. */
-const RUN_MOVE_MAX_MS = 366 * 86_400_000;
-
-/**
  * Creates the decision that sets a new next due time. If the task changes in the meantime, a precondition fails and the
  * leader re-evaluates the task.
  */
-function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: ClockCorrection): LogDecision {
+export function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: ClockCorrection): LogDecision {
   const { taskId, version, runCount } = task;
   const key = getNamespacedKey(task.definition);
   return {

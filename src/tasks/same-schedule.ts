@@ -44,17 +44,28 @@ export function isSameSchedule(one: Schedule, other: Schedule): boolean {
   return one.kind === 'once' && other.kind === 'once' && one.atMs === other.atMs;
 }
 
-/** Whether the schedules have the same runs, although possibly on different days or with different jitter. */
-export function hasSameRuns(one: Schedule, other: Schedule): boolean {
-  if (one.kind === 'once' || other.kind === 'once') return false;
-  return isSameSchedule(keepOnlyMoveRules(one), keepOnlyMoveRules(other));
+/** Whether the schedule has due times that differ from their nominal times. */
+export const shiftsRuns = (schedule: Schedule): boolean =>
+  schedule.kind !== 'once' && (schedule.within?.otherwise ?? schedule.within?.jitter) !== undefined;
+
+/** Returns the schedule whose fires are all nominal times of this one. An interval counts from `starts_at`. */
+export function removeRestrictions(schedule: Schedule): Schedule {
+  if (schedule.kind === 'once' || schedule.within === undefined) return schedule;
+  const { within, ...expression } = schedule;
+  const { startsAtMs } = within;
+  return schedule.kind === 'every' && startsAtMs !== undefined ? { ...expression, within: { startsAtMs } } : expression;
 }
 
-function keepOnlyMoveRules(schedule: Exclude<Schedule, { kind: 'once' }>): Schedule {
-  const { otherwise, workdays } = schedule.within ?? {};
-  const moves = otherwise === undefined ? {} : { otherwise };
-  return { ...schedule, within: workdays === undefined ? moves : { ...moves, workdays } };
-}
+/** Whether the schedules name the same nominal times, however they move, delay or exclude runs. */
+export const hasSameOccurrences = (one: Schedule, other: Schedule): boolean =>
+  isSameSchedule(removeRestrictions(one), removeRestrictions(other));
+
+/** Whether `max_runs` continues to count after a change from one schedule to the other. */
+export const isSameSeries = (one: Schedule, other: Schedule): boolean =>
+  hasSameOccurrences(one, other) && startOf(one) === startOf(other);
+
+const startOf = (schedule: Schedule): number | undefined =>
+  schedule.kind === 'once' ? undefined : schedule.within?.startsAtMs;
 
 /** Whether the schedules have the same times, and differ only in the delay that jitter adds. */
 export function differsInJitterOnly(one: Schedule, other: Schedule): boolean {

@@ -1,22 +1,24 @@
 import { refused } from '../result.ts';
 import type { Schedule } from '../schedule/types.ts';
 import { createRefusal, type Refusal } from './command.ts';
-import { hasReachedMaxRuns, type SchedulePlanner } from './due-times.ts';
+import { hasReachedMaxRuns, nextDueMs, occurrenceAt, type SchedulePlanner } from './due-times.ts';
 import type { LogDecision, Precondition } from './entry.ts';
-import type { SuccessExpected } from './event.ts';
-import { type Execution, formatScheduledExecutionId } from './execution.ts';
+import type { DeadlineWatch, DueTimesSkipped, SuccessExpected } from './event.ts';
+import { type Execution, formatScheduledExecutionId, nominalMsOf } from './execution.ts';
 import type { SuccessDeadline } from './fields/field-codecs.ts';
-import { DEADLINE_CHECK_MAX_MS } from './monitored-tasks.ts';
+import { DEADLINE_CHECK_MAX_MS, resumesAtMsOf } from './monitored-tasks.ts';
+import { wasWithdrawnUnsent } from './preclaim.ts';
 import { listManuallySkippedSpans } from './replan.ts';
-import type { Task, TaskDefinition, TaskId } from './task.ts';
+import type { DueSpan, Task, TaskDefinition, TaskId } from './task.ts';
 
 /**
  * Success deadlines (a dead man's switch): detects that a task has not succeeded in time for any reason. Its runs may
  * fail, hang or wait for their target, the task may have been paused and forgotten, or no node may have been running.
- * The check is therefore based on the schedule, not on the runs that were sent.
+ * The check is therefore based on the schedule, not on the runs that were sent. A watch names the run that it expects,
+ * so a later change cannot alter what was due.
  */
 
-type DeadlineWatch = NonNullable<SuccessExpected['watch']>;
+type ExpectedRun = NonNullable<DeadlineWatch['expected']>;
 
 const timezoneOf = (schedule: Schedule): string | undefined =>
   schedule.kind === 'once' ? undefined : (schedule.timezone ?? schedule.within?.except?.timezone);
@@ -45,28 +47,85 @@ function dailyScheduleAt({ byMinutes }: { readonly byMinutes: number }, schedule
   return { kind: 'cron', format: fields, fields, timezone: timezoneOf(schedule) ?? 'UTC', dst: 'once' };
 }
 
-/** The first due time after `afterMs` that should have a run, whether the task is paused or not. */
-function firstExpectedMs(task: Task, afterMs: number, planner: SchedulePlanner): number | null {
-  const { definition, lastScheduledAtMs, finishedAtMs } = task;
-  const skipped = [...listManuallySkippedSpans(task), ...(task.sentEarly ?? [])];
-  for (let atMs = planner.nextFireMs(definition.schedule, afterMs); atMs !== null; ) {
-    // There are no due times after the last allowed run or after the task has finished.
-    if ((hasReachedMaxRuns(task) || finishedAtMs !== null) && atMs > (lastScheduledAtMs ?? 0)) return null;
-    const dueAtMs: number = atMs;
-    const span = skipped.find(({ fromMs, throughMs }) => fromMs <= dueAtMs && dueAtMs <= throughMs);
-    if (span === undefined) return dueAtMs;
-    atMs = planner.nextFireMs(definition.schedule, span.throughMs);
-  }
-  return null;
+/** Whether a client has skipped this due time, or it is after the last allowed run or the end of the task. */
+function isExcused(task: Task, dueAtMs: number): boolean {
+  if ((hasReachedMaxRuns(task) || task.finishedAtMs !== null) && dueAtMs > (task.lastScheduledAtMs ?? 0)) return true;
+  return listExcusedSpans(task).some(({ fromMs, throughMs }) => fromMs <= dueAtMs && dueAtMs <= throughMs);
+}
+
+const listExcusedSpans = (task: Task): readonly DueSpan[] => [
+  ...listManuallySkippedSpans(task),
+  ...(task.sentEarly ?? []),
+];
+
+/** The first occurrence after `afterMs` that should have a run, whether the task is paused or not. */
+function firstScheduledRun(task: Task, afterMs: number, planner: SchedulePlanner): ExpectedRun | null {
+  // Occurrences that a pause has consumed are expected too.
+  const lastScheduledAtMs = Math.max(task.lastScheduledAtMs ?? 0, task.updatedAtMs);
+  const planned = { ...task, lastScheduledAtMs, scheduledRuns: 0, sentEarly: listExcusedSpans(task) };
+  const dueAtMs = nextDueMs(planned, afterMs, planner);
+  return dueAtMs === null || isExcused(task, dueAtMs) ? null : occurrenceAt(task, dueAtMs, planner);
+}
+
+/**
+ * The first run after `afterMs` that has to succeed. Before `resumesAtMs` the task had another schedule, so only its
+ * runs and its history show what was due. A run that a change dropped is expected from the time of that change.
+ */
+function firstExpectedRun(
+  task: Task,
+  afterMs: number,
+  resumesAtMs: number,
+  { planner, newest }: DeadlineCheckContext,
+): ExpectedRun | null {
+  const started = newest
+    .filter((run) => run.trigger === 'schedule' && !wasWithdrawnUnsent(run) && !isExcused(task, run.scheduledAtMs))
+    .map((run) => ({ nominalMs: nominalMsOf(run), dueAtMs: run.scheduledAtMs }));
+  const candidates: ExpectedRun[] = [...started, ...listDroppedRuns(task)].filter(({ dueAtMs }) => dueAtMs > afterMs);
+  const scheduled = firstScheduledRun(task, Math.max(afterMs, resumesAtMs - 1), planner);
+  return candidates.reduce((first, one) => (first === null || one.dueAtMs < first.dueAtMs ? one : first), scheduled);
+}
+
+const listDroppedRuns = ({ records }: Task): readonly ExpectedRun[] =>
+  records.flatMap(({ nominalMs, isExcluded, atMs }) =>
+    nominalMs === undefined || isExcluded ? [] : [{ nominalMs, dueAtMs: atMs, isDropped: true }],
+  );
+
+function createWatch(
+  { definition: { expect, schedule } }: Task,
+  sinceMs: number,
+  expected: ExpectedRun | null,
+  planner: SchedulePlanner,
+): DeadlineWatch | null {
+  if (expect === undefined || expected === null) return null;
+  const checkAtMs = successDeadlineMs(expect, schedule, expected.dueAtMs, planner);
+  return checkAtMs === null || checkAtMs > DEADLINE_CHECK_MAX_MS ? null : { sinceMs, checkAtMs, expected };
 }
 
 /** Returns when the task's success deadline must be checked next, or null if it has no pending deadline. */
-export function nextDeadlineWatch(task: Task, sinceMs: number, planner: SchedulePlanner): DeadlineWatch | null {
-  const { expect, schedule } = task.definition;
-  if (expect === undefined || task.finishedAtMs !== null) return null;
-  const dueAtMs = firstExpectedMs(task, sinceMs, planner);
-  const checkAtMs = dueAtMs === null ? null : successDeadlineMs(expect, schedule, dueAtMs, planner);
-  return checkAtMs === null || checkAtMs > DEADLINE_CHECK_MAX_MS ? null : { sinceMs, checkAtMs };
+export const nextDeadlineWatch = (task: Task, sinceMs: number, planner: SchedulePlanner): DeadlineWatch | null =>
+  task.definition.expect === undefined || task.finishedAtMs !== null
+    ? null
+    : createWatch(task, sinceMs, firstScheduledRun(task, sinceMs, planner), planner);
+
+/**
+ * Creates the event that moves the success deadline after a change of the due times. `task` is the task after the
+ * change, and `skipped` are the runs that the change dropped.
+ */
+export function expectAfterChange(
+  task: Task,
+  skipped: readonly DueTimesSkipped[],
+  nowMs: number,
+  planner: SchedulePlanner,
+): SuccessExpected {
+  const { taskId, nextAtMs, lastScheduledAtMs } = task;
+  // `sinceMs` must not be in the future, which is how the monitor detects a clock step.
+  const first = nextAtMs === null ? null : firstScheduledRun(task, Math.max(nowMs, nextAtMs - 1), planner);
+  const upcoming = createWatch(task, nowMs, first, planner);
+  const nominalMs = skipped.find(({ dropped }) => dropped === 'moved')?.occurrences?.[0]?.fromMs;
+  const dropped =
+    nominalMs === undefined ? null : createWatch(task, nowMs, { nominalMs, dueAtMs: nowMs, isDropped: true }, planner);
+  const watch = dropped === null ? upcoming : { ...dropped, resumesAtMs: resumesAtMsOf(upcoming) };
+  return { type: 'SuccessExpected', taskId, watch, keepsDueThroughMs: Math.max(nowMs, lastScheduledAtMs ?? 0) };
 }
 
 /** Recomputes the success deadline after due times have moved. Returns null if it is unchanged. */
@@ -76,6 +135,14 @@ export function decideDeadlineReplan(
   nowMs: number,
   planner: SchedulePlanner,
 ): LogDecision | null {
+  if (current?.expected !== undefined && current.sinceMs <= nowMs) {
+    const event = expectAfterChange(task, [], nowMs, planner);
+    const isOpen = current.expected.dueAtMs <= (event.keepsDueThroughMs ?? nowMs);
+    const isSame = isOpen
+      ? current.resumesAtMs === resumesAtMsOf(event.watch)
+      : current.expected.dueAtMs === event.watch?.expected?.dueAtMs && current.checkAtMs === event.watch.checkAtMs;
+    return isSame ? null : { ...decideSuccessDeadline(task, { missing: null, watch: null }), events: [event] };
+  }
   const recomputed = nextDeadlineWatch(task, Math.min(current?.sinceMs ?? nowMs, nowMs), planner);
   // A past day that was excluded until now had no deadline.
   const watch =
@@ -102,34 +169,47 @@ interface DeadlineCheckResult {
   readonly watch: DeadlineWatch | null;
 }
 
-/** Checks the success deadline of the first due time after `sinceMs`. */
+/** Checks whether the run that the watch expects has succeeded in time, and finds the next run to expect. */
 export function checkSuccessDeadline(
   task: Task,
-  sinceMs: number,
-  { nowMs, planner, newest }: DeadlineCheckContext,
+  current: DeadlineWatch,
+  context: DeadlineCheckContext,
 ): DeadlineCheckResult {
+  const { nowMs, planner, newest } = context;
   const { expect, schedule } = task.definition;
-  const dueAtMs = firstExpectedMs(task, sinceMs, planner);
-  const untilMs =
-    expect === undefined || dueAtMs === null ? null : successDeadlineMs(expect, schedule, dueAtMs, planner);
-  const next = (fromMs: number): DeadlineWatch | null => nextDeadlineWatch(task, fromMs, planner);
-  // The schedule or calendar has changed since the check was scheduled.
-  if (task.state === 'cancelled' || expect === undefined || dueAtMs === null || untilMs === null || untilMs > nowMs)
-    return { missing: null, watch: next(sinceMs) };
-  const isDaily = 'byMinutes' in expect;
+  const { resumesAtMs = 0 } = current;
+  const dropped = listDroppedRuns(task).find(({ nominalMs }) => nominalMs === current.expected?.nominalMs);
+  const next = (fromMs: number): DeadlineWatch | null => {
+    const sinceMs = Math.max(fromMs, current.expected?.isDropped ? (dropped?.dueAtMs ?? 0) : 0);
+    const watch = createWatch(task, sinceMs, firstExpectedRun(task, sinceMs, resumesAtMs, context), planner);
+    return watch !== null && sinceMs < resumesAtMs ? { ...watch, resumesAtMs } : watch;
+  };
+  if (task.state === 'cancelled' || expect === undefined) return { missing: null, watch: null };
+  // A watch from before entry version 10 does not name its run.
+  const { expected, checkAtMs: untilMs = Infinity } =
+    (current.expected === undefined
+      ? createWatch(task, current.sinceMs, firstScheduledRun(task, current.sinceMs, planner), planner)
+      : current) ?? {};
+  if (expected === undefined || untilMs > nowMs) return { missing: null, watch: next(current.sinceMs) };
+  const { dueAtMs, nominalMs, isDropped } = expected;
+  if (isDropped ? dropped === undefined : isExcused(task, dueAtMs)) return { missing: null, watch: next(dueAtMs) };
   // The clock may have been ahead, in which case runs of later days were already sent.
-  const due = newest.filter(({ scheduledAtMs }) => dueAtMs <= scheduledAtMs && scheduledAtMs < untilMs);
-  const inTime = due.find(({ state, endedAtMs }) => state === 'succeeded' && (endedAtMs ?? nowMs) <= untilMs);
-  if (isDaily) {
-    // Only the newest runs were loaded, so the task's last success is checked too.
-    const { lastSuccessMs = 0 } = task;
-    if (inTime !== undefined || (dueAtMs <= lastSuccessMs && lastSuccessMs <= untilMs))
-      return { missing: null, watch: next(untilMs - 1) };
+  const isInWindow = (ms: number): boolean => dueAtMs <= ms && ms < untilMs;
+  const due = newest.filter((run) => isInWindow(run.scheduledAtMs) || nominalMsOf(run) === nominalMs);
+  const succeeded = due.filter(({ state }) => state === 'succeeded');
+  // Only the newest runs were loaded. If none of them is a success in the window, the task knows whether there was one.
+  const { succeededDueMs = current.expected === undefined && 'byMinutes' in expect ? task.lastSuccessMs : 0 } = task;
+  const metMs =
+    succeeded.length === 0 && isInWindow(succeededDueMs ?? 0)
+      ? succeededDueMs
+      : succeeded.find(({ endedAtMs }) => (endedAtMs ?? nowMs) <= untilMs)?.scheduledAtMs;
+  if ('byMinutes' in expect) {
+    if (metMs !== undefined) return { missing: null, watch: next(untilMs - 1) };
     // If the cluster was down for several days, one notification is enough.
     const lastUntilMs = planner.latestFireMs(dailyScheduleAt(expect, schedule), untilMs, nowMs);
     return { missing: missingRunOf(task, due, dueAtMs), watch: next(lastUntilMs - 1) };
   }
-  if (inTime !== undefined) return { missing: null, watch: next(Math.max(dueAtMs, inTime.scheduledAtMs)) };
+  if (metMs !== undefined) return { missing: null, watch: next(Math.max(dueAtMs, metMs)) };
   // If several deadlines have passed by now, one notification is enough.
   const missing = missingRunOf(task, due.toReversed(), dueAtMs);
   return { missing, watch: next(Math.max(dueAtMs, nowMs - expect.withinMs)) };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { mergeDaySpans } from '../../src/schedule/days-off.ts';
-import { latestFireMs, nextFireMs, nominalFireMs } from '../../src/schedule/next-fire.ts';
+import { latestFireMs, nextFireMs, plannedFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { Schedule, ScheduleRestrictionsInput } from '../../src/schedule/types.ts';
 import { createScheduleContext, listFires } from './schedule-fixtures.ts';
@@ -86,7 +86,7 @@ describe('jitter', () => {
         // The nominal time is the last unjittered fire up to this instant, and the delay is within the maximum.
         const nominalMs = latestFireMs(unjittered, fromMs, atMs);
         assert.ok(atMs - nominalMs <= jitterSec * 1_000, `${atMs - nominalMs}`);
-        assert.equal(nominalFireMs(schedule, atMs), nominalMs);
+        assert.equal(plannedFireMs(schedule, atMs), nominalMs);
         // No fire is skipped: a search from just before this fire finds it.
         assert.equal(nextFireMs(schedule, atMs - 1), atMs);
         const followingMs = nextFireMs(schedule, atMs) ?? 0;

@@ -115,7 +115,10 @@ test('if the leader’s response to a task creation is lost, the node determines
   const rename = { type: 'UpdateTask', taskId, version: null, changes: { name: 'theirs' } } as const;
   const renamed = decideUpdate(rename, created, [], context);
   assert.ok(renamed.ok);
-  applyEntry(projection.entities, { ...content, pairs: [{ requires: [], events: [renamed.value], by: 'other' }] });
+  applyEntry(projection.entities, {
+    ...content,
+    pairs: [{ requires: [], events: [renamed.value.event], by: 'other' }],
+  });
   projection.markApplied(2);
   assert.equal((await projection.readTask(taskId))?.version, 2);
   // If the response had the version of another client's change, the next If-Match would overwrite that change.

@@ -80,7 +80,8 @@ test('the stored form of creations and updates is unchanged for every entry vers
       const state = new InMemoryEntities();
       const store = (decision: LogDecision, atMs: number) => {
         // Version 5 entries are still read, but no longer written. They had no compact forms.
-        const encoded = version === 5 ? JSON.stringify(decision) : encodeDecision(decision, version);
+        const events = decision.events.map(({ plan: _plan, ...event }) => event);
+        const encoded = version === 5 ? JSON.stringify({ ...decision, events }) : encodeDecision(decision, version);
         const text = joinEncodedDecisions(version, atMs, [encoded]);
         const entry = decodeEntry(text);
         assert.ok(entry.ok);

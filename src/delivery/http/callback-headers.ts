@@ -145,6 +145,7 @@ export function buildRequestHeaders(request: CallbackRequest, startedAtMs: numbe
     'xcron-term',
     String(request.term),
   );
+  if (request.nominalAtMs !== undefined) wire.push('xcron-nominal-at', new Date(request.nominalAtMs).toISOString());
   if (request.lastSuccessMs !== undefined)
     wire.push('xcron-last-success-at', new Date(request.lastSuccessMs).toISOString());
   // A task's own `traceparent` header takes precedence.

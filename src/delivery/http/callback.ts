@@ -12,6 +12,8 @@ export interface CallbackRequest {
   readonly scheduledAtMs: number;
   /** The scheduled time before jitter. Absent if no jitter has delayed the run. */
   readonly plannedAtMs?: number;
+  /** The time that the schedule names, before a workday move and jitter. Absent if it equals `scheduledAtMs`. */
+  readonly nominalAtMs?: number;
   /** When the last successful run was sent. Absent if there is none. */
   readonly lastSuccessMs?: number;
   /** For the header `traceparent` (W3C Trace Context). */

@@ -15,6 +15,7 @@ import {
 } from '../../tasks/decide.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import { applyOccurrencePlan } from '../../tasks/evolve-occurrences.ts';
 import { createTask } from '../../tasks/new-task.ts';
 import { previewRuns, type UpcomingRun } from '../../tasks/preview.ts';
 import { planPut } from '../../tasks/put.ts';
@@ -190,8 +191,9 @@ function simulateUpdate(draft: TaskDraft, task: Task, context: DecisionContext):
   );
   const decided = decideUpdate({ type: 'UpdateTask', taskId: task.taskId, version: null, changes }, task, [], context);
   if (!decided.ok) return decided;
-  const { definition, nextAtMs } = decided.value;
-  return ok({ ...task, definition, nextAtMs });
+  const { definition, nextAtMs, plan } = decided.value.event;
+  const updated = { ...task, definition, nextAtMs };
+  return ok(plan === undefined ? updated : applyOccurrencePlan(updated, plan));
 }
 
 /**

@@ -1,0 +1,55 @@
+import type { SchedulePlanner } from './due-times.ts';
+import { hasReachedMaxRuns } from './due-times.ts';
+import type { StateMeta } from './entities.ts';
+import type { LogDecision } from './entry.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
+import { applyOccurrencePlan } from './evolve-occurrences.ts';
+import { createReplanDecision } from './replan.ts';
+import { type ChangeContext, planScheduleChange } from './schedule-change.ts';
+import { expectAfterChange } from './success-deadline.ts';
+import type { Task } from './task.ts';
+
+/**
+ * Recomputes the next due time after a calendar change, by the rules in schedule-change.ts. A completed task is
+ * reopened if it has due times again. Returns null if nothing has to change.
+ */
+export function replanAfterCalendarChange(task: Task, nowMs: number, planner: SchedulePlanner): LogDecision | null {
+  const { taskId, nextAtMs: firstDueMs, putOff } = task;
+  const { schedule, expect } = task.definition;
+  if (schedule.kind === 'once' || task.state === 'cancelled' || hasReachedMaxRuns(task)) return null;
+  // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
+  if (firstDueMs !== null && firstDueMs <= nowMs && (task.state === 'paused' || !isStale(task, planner)))
+    return putOff === undefined ? null : createReplanDecision(task, firstDueMs);
+  const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
+  const { nextAtMs, plan, skipped } = planScheduleChange(task, change);
+  const isSameCarried = JSON.stringify(plan.carried) === JSON.stringify(task.carried);
+  if (nextAtMs === firstDueMs && isSameCarried && skipped.length === 0) return null;
+  const finishedAtMs = nextAtMs === null ? task.finishedAtMs : null;
+  const replanned = { ...applyOccurrencePlan(task, plan), nextAtMs, finishedAtMs };
+  return {
+    ...createReplanDecision(task, nextAtMs),
+    events: [
+      { type: 'TaskReplanned', taskId, nextAtMs, plan },
+      ...skipped.map((event) => ({ ...event, reason: 'calendar_changed' as const })),
+      ...(expect === undefined ? [] : [expectAfterChange(replanned, skipped, nowMs, planner)]),
+    ],
+  };
+}
+
+/** Whether the task's next due time was computed with other days off. */
+function isStale({ definition, nextAtMs, carried }: Task, planner: SchedulePlanner): boolean {
+  if (nextAtMs === null || carried?.[0]?.dueAtMs === nextAtMs) return false;
+  return planner.nextFireMs(definition.schedule, nextAtMs - 1) !== nextAtMs;
+}
+
+/** Replans a due task that the replanner has not reached since its calendar changed, for example after a failover. */
+export function replanStaleDueTime(
+  task: Task,
+  { calendarsChanged }: StateMeta,
+  { nowMs, planner, level = 0 }: ChangeContext & { readonly level?: number },
+): LogDecision | null {
+  const { schedule } = task.definition;
+  if (calendarsChanged === undefined || level < FEATURE_LEVELS.occurrences || schedule.kind === 'once') return null;
+  const hasCalendars = schedule.within?.except?.calendars !== undefined;
+  return hasCalendars && isStale(task, planner) ? replanAfterCalendarChange(task, nowMs, planner) : null;
+}

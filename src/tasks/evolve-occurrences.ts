@@ -1,0 +1,142 @@
+import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
+import type { EntityStore } from './entities.ts';
+import type { DueTimesSkipped, ExecutionClaimed, OccurrencePlan } from './event.ts';
+import { type Execution, nominalMsOf } from './execution.ts';
+import { openLedger, recordOutcomes, type StoredOutcome } from './ledger.ts';
+import { CONSUMED_AHEAD_MAX } from './limits.ts';
+import { hasSameOccurrences, shiftsRuns } from './same-schedule.ts';
+import type { ConsumedOccurrences, Task } from './task.ts';
+
+/** Tracks which occurrences of a task are consumed, and how they ended. Since entry version 10. */
+
+export const toSingleSpan = (nominalMs: number): OccurrenceSpan => ({
+  fromMs: nominalMs,
+  throughMs: nominalMs,
+  count: 1,
+});
+
+/** Adds occurrences that were claimed or skipped at `atMs`. */
+export function addConsumed(
+  consumed: ConsumedOccurrences,
+  spans: readonly OccurrenceSpan[],
+  atMs: number,
+): ConsumedOccurrences {
+  let { throughMs } = consumed;
+  const ahead = new Set(consumed.ahead);
+  for (const span of spans) {
+    if (span.throughMs <= atMs || span.isApproximate === true || span.count > CONSUMED_AHEAD_MAX) {
+      throughMs = Math.max(throughMs, span.throughMs);
+      continue;
+    }
+    for (let at = 0; at < span.count; at += 1)
+      ahead.add(span.fromMs + (at === 0 ? 0 : (at * (span.throughMs - span.fromMs)) / (span.count - 1)));
+  }
+  const passedMs = Math.min(atMs, spans.at(-1)?.throughMs ?? 0);
+  const sorted = [...ahead].sort((one, other) => one - other);
+  const folded = sorted.findLast((ms, at) => ms <= passedMs || at < sorted.length - CONSUMED_AHEAD_MAX);
+  throughMs = Math.max(throughMs, folded ?? 0);
+  const remaining = sorted.filter((ms) => ms > throughMs);
+  return remaining.length === 0 ? { throughMs } : { throughMs, ahead: remaining };
+}
+
+/**
+ * Marks occurrences as consumed, so that no later change plans them again. A task whose due times are its nominal times
+ * stores nothing, because `lastScheduledAtMs` and `sentEarly` say the same.
+ */
+export function consumeOccurrences(task: Task, spans: readonly OccurrenceSpan[], atMs: number): Task {
+  const isShifted = shiftsRuns(task.definition.schedule);
+  if (!isShifted && (task.consumed ?? task.carried) === undefined) return task;
+  const { consumed: before = { throughMs: 0 }, ...rest } = task;
+  const consumed = addConsumed(before, spans, atMs);
+  const lastMs = spans.at(-1)?.throughMs ?? 0;
+  const isImplied = !isShifted && task.carried === undefined && (before.ahead?.at(-1) ?? 0) < lastMs;
+  return isImplied && lastMs === task.lastScheduledAtMs ? rest : { ...rest, consumed };
+}
+
+/** Removes the carried occurrences before the task's next due time. */
+export function pruneCarried(task: Task): Task {
+  if (task.carried === undefined) return task;
+  const { carried, ...rest } = task;
+  const remaining = carried.filter(({ dueAtMs }) => dueAtMs >= (task.nextAtMs ?? Infinity));
+  return remaining.length === 0 ? rest : { ...rest, carried: remaining };
+}
+
+export const consumeClaimed = (task: Task, claimed: ExecutionClaimed, atMs: number): Task =>
+  pruneCarried(consumeOccurrences(task, [toSingleSpan(nominalMsOf(claimed))], atMs));
+
+/** Due times after `takenThroughMs` were consumed under a wrong clock. `sentEarly` then lists those that were sent. */
+export function rewindOccurrences(task: Task, takenThroughMs: number): Task {
+  if (Math.max(task.lastScheduledAtMs ?? 0, task.records.at(-1)?.atMs ?? 0) <= takenThroughMs) return task;
+  const { consumed: _consumed, carried: _carried, succeededDueMs: _succeeded, ...rest } = task;
+  return rest;
+}
+
+/** Applies the result of a schedule or calendar change (schedule-change.ts). */
+export function applyOccurrencePlan(task: Task, { consumed, carried, restored = [] }: OccurrencePlan): Task {
+  const { consumed: _consumed, carried: _carried, ...rest } = task;
+  const isRestored = ({ nominalMs }: Task['records'][number]): boolean => restored.some((ms) => ms === nominalMs);
+  return {
+    ...rest,
+    ...(consumed === undefined ? {} : { consumed }),
+    ...(carried === undefined ? {} : { carried }),
+    records: restored.length === 0 ? task.records : task.records.filter((record) => !isRestored(record)),
+  };
+}
+
+/** Records in the ledger that an update has changed the nominal times of a task that already had due times. */
+export function recordExpressionChange(task: Task, before: Schedule, atMs: number): Task {
+  const { schedule } = task.definition;
+  if (schedule.kind === 'once' || task.lastScheduledAtMs === null || hasSameOccurrences(before, schedule)) return task;
+  return { ...task, ledger: { ...openLedger(task), changedAtMs: atMs } };
+}
+
+/** Records occurrences that got no run. */
+export function recordUnsent(
+  state: EntityStore,
+  task: Task,
+  outcome: StoredOutcome,
+  spans: readonly OccurrenceSpan[],
+  atMs: number,
+): Task {
+  const opened = task.ledger === undefined ? { ...task, ledger: openLedger(task, spans[0]?.fromMs) } : task;
+  const outcomes = spans.map((span) => ({ ...span, outcome }));
+  return spans.length === 0 ? task : recordOutcomes(state, opened, outcomes, atMs);
+}
+
+export const outcomeOfSkip = ({ reason, dropped }: DueTimesSkipped, by: string): StoredOutcome =>
+  dropped === 'excluded' ? dropped : (reason ?? (by === 'schedule' ? 'no_sender' : 'manual'));
+
+/** The outcome of a run that has ended after it started. */
+export function outcomeOfRun({ state, attempts }: Execution): StoredOutcome {
+  if (state === 'failed') return attempts.every(({ startedAtMs }) => startedAtMs === null) ? 'expired' : state;
+  return state === 'succeeded' || state === 'unknown' ? state : 'cancelled';
+}
+
+/** Records the end of a run. A run that ends before its due time was only preclaimed, and has no outcome. */
+export function recordRunEnd(
+  state: EntityStore,
+  task: Task,
+  execution: Execution,
+  outcome: StoredOutcome,
+  atMs: number,
+): Task {
+  const { trigger, attempts, scheduledAtMs, isRepeat } = execution;
+  const succeeded =
+    outcome === 'succeeded' && task.definition.expect !== undefined && scheduledAtMs > (task.succeededDueMs ?? 0)
+      ? { ...task, succeededDueMs: scheduledAtMs }
+      : task;
+  const isUnstarted = attempts.length === 0 || (execution.state === 'cancelled' && atMs < scheduledAtMs);
+  const hasLedger = task.definition.schedule.kind !== 'once' || task.ledger !== undefined;
+  if (trigger === 'manual' || isUnstarted || !hasLedger) return succeeded;
+  const span = { ...toSingleSpan(nominalMsOf(execution)), outcome };
+  return recordOutcomes(
+    state,
+    succeeded,
+    [trigger === 'backfill' || isRepeat ? { ...span, isRepeat: true } : span],
+    atMs,
+  );
+}
+
+/** Builds the `occurrences` field of a `DueTimesSkipped` event that ends a claimed run. */
+export const describeSkippedRun = (task: Task, execution: Execution): Pick<DueTimesSkipped, 'occurrences'> =>
+  task.definition.schedule.kind === 'once' ? {} : { occurrences: [toSingleSpan(nominalMsOf(execution))] };

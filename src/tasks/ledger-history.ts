@@ -1,0 +1,206 @@
+import type { OccurrenceSpan } from '../schedule/types.ts';
+import { listDueOccurrences, occurrenceAt, type SchedulePlanner } from './due-times.ts';
+import type { IdempotencyRecord } from './entities.ts';
+import { isEnded } from './evolve-execution.ts';
+import { outcomeOfRun } from './evolve-occurrences.ts';
+import { type Execution, nominalMsOf } from './execution.ts';
+import { LEDGER_RETENTION_MS, openLedger, readLedgerSpans, type StoredOutcome } from './ledger.ts';
+import { wasWithdrawnUnsent } from './preclaim.ts';
+import type { Task } from './task.ts';
+
+/** Reads the ledger: what became of each occurrence of a task. */
+
+/** `in_flight` has started and not ended. `waiting` is due and has not started. */
+export type Outcome = StoredOutcome | 'in_flight' | 'waiting';
+export type OutcomeCategory = 'succeeded' | 'failed' | 'skipped' | 'missed' | 'pending';
+
+/** The category of each outcome, in order of precedence: of several outcomes of one occurrence, the first counts. */
+export const OUTCOME_CATEGORIES: Readonly<Record<Outcome, OutcomeCategory>> = {
+  succeeded: 'succeeded',
+  in_flight: 'pending',
+  unknown: 'failed',
+  failed: 'failed',
+  expired: 'failed',
+  replaced: 'skipped',
+  cancelled: 'skipped',
+  waiting: 'pending',
+  manual: 'skipped',
+  overlap: 'skipped',
+  paused: 'skipped',
+  node_lost: 'missed',
+  target_down: 'missed',
+  no_room: 'missed',
+  no_sender: 'missed',
+  changed: 'missed',
+  calendar_changed: 'missed',
+  excluded: 'skipped',
+};
+const PRECEDENCE = new Map(Object.keys(OUTCOME_CATEGORIES).map((outcome, at) => [outcome, at]));
+const rankOf = ({ outcome }: OutcomeSpan): number => PRECEDENCE.get(outcome) ?? 0;
+
+/** A request may have reached the target. */
+const SENT_OUTCOMES: ReadonlySet<Outcome> = new Set([
+  'succeeded',
+  'in_flight',
+  'unknown',
+  'failed',
+  'replaced',
+  'cancelled',
+]);
+
+export interface OutcomeSpan extends OccurrenceSpan {
+  readonly outcome: Outcome;
+  readonly isRepeat?: true;
+}
+
+export interface OccurrenceHistory {
+  /** Outcomes before this nominal time are unknown. */
+  readonly sinceMs: number;
+  /** The spans may overlap (see `resolveOutcomes`). A run that moved to an earlier workday can be in the future. */
+  readonly spans: readonly OutcomeSpan[];
+}
+
+/**
+ * Combines the ledger with the occurrences that have no final outcome yet. `executions` are the open runs. A one-time
+ * task has no ledger, so it needs all of its retained runs.
+ */
+export function buildOccurrenceHistory(
+  task: Task,
+  pages: readonly IdempotencyRecord[],
+  executions: readonly Execution[],
+  { nowMs, planner }: { readonly nowMs: number; readonly planner: SchedulePlanner },
+): OccurrenceHistory {
+  const isOnce = task.definition.schedule.kind === 'once';
+  const single = (outcome: Outcome, atMs: number): OutcomeSpan => ({
+    outcome,
+    fromMs: atMs,
+    throughMs: atMs,
+    count: 1,
+  });
+  const spans: OutcomeSpan[] = [...readLedgerSpans(task, pages)];
+  for (const execution of executions) {
+    const { trigger, scheduledAtMs, attempts, isRepeat } = execution;
+    if (trigger === 'manual' || scheduledAtMs > nowMs || attempts.length === 0) continue;
+    if (isEnded(execution) && (!isOnce || execution.state === 'skipped' || wasWithdrawnUnsent(execution))) continue;
+    const span = single(isEnded(execution) ? outcomeOfRun(execution) : 'in_flight', nominalMsOf(execution));
+    spans.push(trigger === 'backfill' || isRepeat ? { ...span, isRepeat: true } : span);
+  }
+  for (const { fromMs, reason, by } of isOnce && task.ledger === undefined ? task.records : [])
+    if (fromMs !== undefined) spans.push(single(reason ?? (by === 'schedule' ? 'no_sender' : 'manual'), fromMs));
+  const { nextAtMs } = task;
+  const next = nextAtMs === null ? null : occurrenceAt(task, nextAtMs, planner);
+  if (next !== null && next.dueAtMs <= nowMs) {
+    const outcome = task.state === 'paused' ? 'paused' : 'waiting';
+    for (const span of listDueOccurrences(task, next.dueAtMs, nowMs, planner)) spans.push({ ...span, outcome });
+  } else if (next !== null && next.nominalMs <= nowMs) spans.push(single('waiting', next.nominalMs));
+  const sinceMs = isOnce && task.ledger === undefined ? 0 : (openLedger(task, next?.nominalMs).sinceMs ?? 0);
+  return { sinceMs: Math.max(sinceMs, nowMs - LEDGER_RETENTION_MS), spans };
+}
+
+const DAY_MS = 86_400_000;
+
+const stepOf = ({ fromMs, throughMs, count }: OccurrenceSpan): number =>
+  count === 1 ? 0 : (throughMs - fromMs) / (count - 1);
+
+/** Whether the span contains this nominal time. An approximate span may contain any time in its range. */
+function contains(span: OccurrenceSpan, atMs: number): boolean {
+  if (atMs < span.fromMs || atMs > span.throughMs) return false;
+  return span.isApproximate === true || span.count === 1 || (atMs - span.fromMs) % stepOf(span) === 0;
+}
+
+/** Returns a function that tells whether a request may have been sent for an occurrence, or null if that is unknown. */
+export function createSentCheck({ sinceMs, spans }: OccurrenceHistory): (nominalMs: number) => boolean | null {
+  const sent = spans.filter(({ outcome }) => SENT_OUTCOMES.has(outcome));
+  // Callers check ascending times, so the spans of one day are selected once.
+  let day = { fromMs: 0, spans: [] as readonly OutcomeSpan[] };
+  return (nominalMs) => {
+    const fromMs = nominalMs - (nominalMs % DAY_MS);
+    if (day.fromMs !== fromMs)
+      day = { fromMs, spans: sent.filter((span) => span.throughMs >= fromMs && span.fromMs < fromMs + DAY_MS) };
+    return day.spans.some((span) => contains(span, nominalMs)) || (nominalMs < sinceMs ? null : false);
+  };
+}
+
+/** Returns the times at positions `first` through `last` of a span. An approximate span is spread evenly. */
+function slice(span: OutcomeSpan, first: number, last: number): OutcomeSpan {
+  const at = (position: number): number => Math.floor(span.fromMs + position * stepOf(span));
+  return { ...span, fromMs: at(first), throughMs: at(last), count: last - first + 1 };
+}
+
+/**
+ * Returns the outcomes in each interval between ascending boundaries, such as midnights. In the result, each occurrence
+ * has exactly one outcome. Totals are exact, but an approximate span that crosses a boundary is divided in proportion.
+ */
+export function resolveOutcomes(
+  spans: readonly OutcomeSpan[],
+  boundariesMs: readonly number[],
+): readonly (readonly OutcomeSpan[])[] {
+  const intervals = boundariesMs.slice(1).map((): OutcomeSpan[] => []);
+  for (const span of spans) {
+    const countBefore = (atMs: number): number => {
+      if (atMs <= span.fromMs) return 0;
+      return atMs > span.throughMs ? span.count : Math.ceil((atMs - span.fromMs) / stepOf(span));
+    };
+    let at = Math.max(
+      0,
+      boundariesMs.findLastIndex((atMs) => atMs <= span.fromMs),
+    );
+    for (; at < intervals.length && (boundariesMs[at] ?? 0) <= span.throughMs; at += 1) {
+      const [first, end] = [countBefore(boundariesMs[at] ?? 0), countBefore(boundariesMs[at + 1] ?? 0)];
+      if (first < end) intervals[at]?.push(slice(span, first, end - 1));
+    }
+  }
+  return intervals.map((found) => (found.length < 2 ? found : removeDuplicates(found)));
+}
+
+function removeDuplicates(spans: readonly OutcomeSpan[]): readonly OutcomeSpan[] {
+  const ranked = spans.toSorted((one, other) => rankOf(one) - rankOf(other) || other.count - one.count);
+  const exact: OutcomeSpan[] = [];
+  for (const span of ranked) if (span.isApproximate !== true) exact.push(...subtract(span, exact));
+  const counted = ranked.filter(({ isApproximate }) => isApproximate === true);
+  return (counted.length === 0 ? exact : applyRepeats([...exact, ...counted])).sort((a, b) => a.fromMs - b.fromMs);
+}
+
+/** Returns the parts of an exact span that are in none of the others. */
+function subtract(span: OutcomeSpan, others: readonly OutcomeSpan[]): readonly OutcomeSpan[] {
+  const overlapping = others.filter((one) => one.fromMs <= span.throughMs && span.fromMs <= one.throughMs);
+  if (overlapping.length === 0) return [span];
+  const parts: OutcomeSpan[] = [];
+  let first = 0;
+  for (let position = 0; position <= span.count; position += 1) {
+    const atMs = span.fromMs + position * stepOf(span);
+    if (position < span.count && !overlapping.some((one) => contains(one, atMs))) continue;
+    if (first < position) parts.push(slice(span, first, position - 1));
+    first = position + 1;
+  }
+  return parts;
+}
+
+/**
+ * Where only counts are known, a repeat cannot be matched with its first outcome. It then replaces the worst outcome in
+ * its range, or is left out if there is no worse one.
+ */
+function applyRepeats(spans: readonly OutcomeSpan[]): OutcomeSpan[] {
+  const counts = new Map(spans.map((span) => [span, span.count]));
+  for (const repeat of spans.filter(({ isRepeat }) => isRepeat === true)) {
+    const candidates = spans.filter(
+      (one) =>
+        one.isRepeat !== true &&
+        (one.isApproximate ?? repeat.isApproximate) === true &&
+        one.fromMs <= repeat.throughMs &&
+        repeat.fromMs <= one.throughMs,
+    );
+    if (candidates.length === 0) continue;
+    let left = repeat.count;
+    for (const worse of candidates.filter((one) => rankOf(one) > rankOf(repeat)).toReversed()) {
+      const replaced = Math.min(left, counts.get(worse) ?? 0);
+      counts.set(worse, (counts.get(worse) ?? 0) - replaced);
+      left -= replaced;
+    }
+    counts.set(repeat, repeat.count - left);
+  }
+  return [...counts].flatMap(([span, count]) => {
+    if (count === span.count) return [span];
+    return count === 0 ? [] : [{ ...span, count, isApproximate: true as const }];
+  });
+}

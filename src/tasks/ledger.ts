@@ -1,0 +1,205 @@
+import type { OccurrenceSpan } from '../schedule/types.ts';
+import type { EntityStore, IdempotencyRecord } from './entities.ts';
+import type { Ledger, PackedSpan, Task, TaskId } from './task.ts';
+
+/**
+ * The ledger: the outcome of every occurrence of a recurring task, as run-length spans of nominal times. Applying an
+ * event writes it, so it costs no log entry. Recent spans are in the task's row, and older ones are in pages that
+ * expire. Spans are unordered. An occurrence can have several outcomes, and ledger-history.ts resolves them.
+ */
+
+/** Rows store the position in this list, so outcomes can only be appended. */
+const STORED_OUTCOMES = [
+  'succeeded',
+  'failed',
+  /** An `at_most_once` run may or may not have reached its target. */
+  'unknown',
+  /** The run failed before any request was sent. */
+  'expired',
+  'cancelled',
+  /** `overlap: replace` cancelled the run. */
+  'replaced',
+  'paused',
+  /** A client skipped the run. */
+  'manual',
+  /** The run was pending, and a new definition or calendar does not contain it. */
+  'excluded',
+  // The remaining outcomes are the values of `SkipReason`.
+  'overlap',
+  'no_sender',
+  'no_room',
+  'target_down',
+  'node_lost',
+  'changed',
+  'calendar_changed',
+] as const;
+export type StoredOutcome = (typeof STORED_OUTCOMES)[number];
+
+export interface LedgerSpan extends OccurrenceSpan {
+  readonly outcome: StoredOutcome;
+  /** The outcome of a backfill or a manual retry. The occurrence may already have another outcome. */
+  readonly isRepeat?: true;
+}
+
+/** The flags in the `kind` of a stored span. */
+const REPEAT = 32;
+const APPROXIMATE = 64;
+
+// These values determine the hashed rows, so they can only change together with the entry version.
+const DAY_MS = 86_400_000;
+export const LEDGER_RETENTION_MS = 366 * DAY_MS;
+/** A UTC day with more spans keeps only one count per outcome. */
+const SPANS_PER_DAY_MAX = 32;
+/** Closed spans move to a page when there are this many. */
+const PAGE_SPANS_MIN = 12;
+/** With more spans than this in the row, even those that could still grow move to a page. */
+const ROW_SPANS_MAX = 64;
+/** The number of pages that are deleted with a task. Older ones expire. */
+const DELETED_PAGES_MAX = 400;
+
+/** Pages share the table of the idempotency keys, which is hashed, copied and expired. */
+const encodePageKey = (taskId: TaskId, page: number): string => `ledger\n${taskId}\n${page}`;
+
+/** Yields the keys of the task's pages, newest first. All pages after the first missing one have expired. */
+export function* listLedgerPageKeys({ taskId, ledger }: Task): Generator<string, void> {
+  for (let page = (ledger?.pages ?? 0) - 1; page >= 0; page -= 1) yield encodePageKey(taskId, page);
+}
+
+export function deleteLedgerPages(state: EntityStore, task: Task): void {
+  const { pages = 0 } = task.ledger ?? {};
+  for (let page = Math.max(0, pages - DELETED_PAGES_MAX); page < pages; page += 1)
+    state.removeKey(encodePageKey(task.taskId, page));
+}
+
+/** Returns the spans in the task's row and in these pages. */
+export function readLedgerSpans({ ledger }: Task, pages: readonly IdempotencyRecord[]): readonly LedgerSpan[] {
+  return [...pages.flatMap(({ fingerprint }) => decodePage(fingerprint)), ...(ledger?.spans ?? [])].map(unpack);
+}
+
+/** A page stores each start relative to the previous one. */
+const encodePage = (spans: readonly PackedSpan[]): string =>
+  JSON.stringify(spans.map(([kind, fromMs, ...rest], at) => [kind, fromMs - (spans[at - 1]?.[1] ?? 0), ...rest]));
+
+function decodePage(text: string): readonly PackedSpan[] {
+  let fromMs = 0;
+  return (JSON.parse(text) as PackedSpan[]).map(([kind, deltaMs, lengthMs, count]) => {
+    fromMs += deltaMs;
+    return [kind, fromMs, lengthMs, count];
+  });
+}
+
+function pack({ outcome, isRepeat, isApproximate, fromMs, throughMs, count }: LedgerSpan): PackedSpan {
+  const kind = STORED_OUTCOMES.indexOf(outcome) + (isRepeat ? REPEAT : 0) + (isApproximate ? APPROXIMATE : 0);
+  return [kind, fromMs, throughMs - fromMs, count];
+}
+
+const unpack = ([kind, fromMs, lengthMs, count]: PackedSpan): LedgerSpan => ({
+  outcome: STORED_OUTCOMES[kind % REPEAT] ?? 'unknown',
+  fromMs,
+  throughMs: fromMs + lengthMs,
+  count,
+  ...(kind & REPEAT ? { isRepeat: true } : {}),
+  ...(kind & APPROXIMATE ? { isApproximate: true } : {}),
+});
+
+/**
+ * Returns the task's ledger, or starts one. A task that had due times before entry version 10 has a past that the
+ * ledger does not know.
+ */
+export function openLedger({ ledger, lastScheduledAtMs, backfilled }: Task, firstNominalMs = Infinity): Ledger {
+  if (ledger !== undefined) return ledger;
+  const knownThroughMs = lastScheduledAtMs ?? backfilled?.at(-1)?.throughMs;
+  if (knownThroughMs === undefined) return { spans: [] };
+  return { spans: [], sinceMs: Number.isFinite(firstNominalMs) ? firstNominalMs : knownThroughMs + 1 };
+}
+
+/** Returns the task with these outcomes in its ledger, and writes the pages that fill up. */
+export function recordOutcomes(state: EntityStore, task: Task, outcomes: readonly LedgerSpan[], atMs: number): Task {
+  if (outcomes.length === 0) return task;
+  let ledger = openLedger(task);
+  for (const outcome of outcomes) {
+    const spans = addSpan(ledger.spans, pack(outcome));
+    const closed = spans.length > ledger.spans.length ? selectClosedSpans(spans, outcome.fromMs) : [];
+    if (closed.length === 0) {
+      ledger = { ...ledger, spans };
+      continue;
+    }
+    const { taskId } = task;
+    const { pages = 0 } = ledger;
+    const expiresAtMs = atMs + LEDGER_RETENTION_MS + DAY_MS;
+    state.putKey({ key: encodePageKey(taskId, pages), fingerprint: encodePage(closed), taskId, expiresAtMs });
+    ledger = { ...ledger, spans: spans.filter((span) => !closed.includes(span)), pages: pages + 1 };
+  }
+  return { ...task, ledger };
+}
+
+const dayOf = (atMs: number): number => Math.floor(atMs / DAY_MS);
+const endOf = ([, fromMs, lengthMs]: PackedSpan): number => fromMs + lengthMs;
+const stepOf = ([, , lengthMs, count]: PackedSpan): number => (count === 1 ? 0 : lengthMs / (count - 1));
+const isOnDay = (span: PackedSpan, day: number): boolean => dayOf(span[1]) === day && dayOf(endOf(span)) === day;
+
+/** Returns the spans that fill a page: those of earlier days whose next time has passed. */
+function selectClosedSpans(spans: readonly PackedSpan[], writtenMs: number): readonly PackedSpan[] {
+  const day = dayOf(writtenMs);
+  const isClosed = (span: PackedSpan): boolean =>
+    spans.length > ROW_SPANS_MAX
+      ? !isOnDay(span, day)
+      : dayOf(endOf(span)) < day && endOf(span) + stepOf(span) < writtenMs;
+  const closed = spans.filter(isClosed);
+  return closed.length < PAGE_SPANS_MIN ? [] : closed;
+}
+
+function addSpan(spans: readonly PackedSpan[], added: PackedSpan): readonly PackedSpan[] {
+  const day = dayOf(added[1]);
+  // A repeat is counted apart, so that a backfill stays exact on a day whose first outcomes are only counted.
+  const isOfDay = (span: PackedSpan): boolean => isOnDay(span, day) && (span[0] & REPEAT) === (added[0] & REPEAT);
+  const isCountedOnly = isOfDay(added) && spans.some((span) => span[0] >= APPROXIMATE && isOfDay(span));
+  const merged = isCountedOnly ? [...spans, added] : mergeSpan(spans, added);
+  if (!isCountedOnly && (merged.length <= SPANS_PER_DAY_MAX || merged.filter(isOfDay).length <= SPANS_PER_DAY_MAX))
+    return merged;
+  const counts = new Map<number, PackedSpan>();
+  for (const span of merged.filter(isOfDay)) {
+    const kind = span[0] | APPROXIMATE;
+    const sum = counts.get(kind) ?? [kind, span[1], span[2], 0];
+    const fromMs = Math.min(sum[1], span[1]);
+    counts.set(kind, [kind, fromMs, Math.max(endOf(sum), endOf(span)) - fromMs, sum[3] + span[3]]);
+  }
+  return [...merged.filter((span) => !isOfDay(span)), ...counts.values()];
+}
+
+/** Adds a span, and joins it with its neighbours. Runs end out of order, so a new span can close a gap. */
+function mergeSpan(spans: readonly PackedSpan[], added: PackedSpan): readonly PackedSpan[] {
+  if (added[0] >= APPROXIMATE) return [...spans, added];
+  let best: { readonly parts: readonly PackedSpan[]; readonly joined: PackedSpan } | null = null;
+  const consider = (parts: readonly PackedSpan[]): void => {
+    const joined = joinSpans([...parts, added]);
+    if (joined !== null && (best === null || stepOf(joined) < stepOf(best.joined))) best = { parts, joined };
+  };
+  const similar = spans.filter(([kind]) => kind === added[0]);
+  for (const span of similar) consider([span]);
+  if (best === null && added[3] === 1) {
+    // Any two times are equally spaced, so it takes three single times to establish a step.
+    const singles = new Map(similar.filter((span) => span[3] === 1).map((span) => [span[1], span]));
+    for (const [atMs, near] of singles) {
+      const far = singles.get(2 * atMs - added[1]) ?? singles.get(2 * added[1] - atMs);
+      if (far !== undefined && far !== near) consider([near, far]);
+    }
+  }
+  if (best === null) return [...spans, added];
+  const { parts, joined } = best as NonNullable<typeof best>;
+  const others = spans.filter((span) => !parts.includes(span));
+  return others.length === 0 ? [joined] : mergeSpan(others, joined);
+}
+
+/** Returns one span with the times of all parts, or null if they are fewer than three or not equally spaced. */
+function joinSpans(parts: PackedSpan[]): PackedSpan | null {
+  const [first, second] = parts.sort((one, other) => one[1] - other[1]);
+  if (first === undefined || second === undefined) return null;
+  const stepMs = second[1] - endOf(first);
+  let count = 0;
+  for (const part of parts) {
+    if (part[1] !== first[1] + count * stepMs || part[2] !== (part[3] - 1) * stepMs) return null;
+    count += part[3];
+  }
+  return stepMs > 0 && count >= 3 ? [first[0], first[1], (count - 1) * stepMs, count] : null;
+}
