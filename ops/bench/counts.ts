@@ -12,6 +12,10 @@ export async function benchCounts(): Promise<void> {
     ['one of 64 at once, three nodes', cluster, 'sharedCreations'],
     ['run, one node', singleNode, 'runs'],
     ['run, three nodes', cluster, 'runs'],
+    ['recurring run, one node', singleNode, 'recurringRuns'],
+    ['recurring run, three nodes', cluster, 'recurringRuns'],
+    ['recurring run with jitter, one node', singleNode, 'jitteredRuns'],
+    ['recurring run with jitter, three nodes', cluster, 'jitteredRuns'],
   ];
   console.log(`| | ${Object.values(COLUMNS).join(' | ')} |`);
   console.log(`|---|${'---|'.repeat(Object.keys(COLUMNS).length)}`);

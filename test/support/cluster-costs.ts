@@ -1,6 +1,7 @@
 import type { NodeMetrics } from '../../src/node/api.ts';
 import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
+import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { draft } from '../tasks/scenario.ts';
 import { by, committedTaskIdOf, leaderOf } from './cluster-actions.ts';
@@ -30,7 +31,12 @@ export interface ClusterCosts {
   readonly creations: OperationCost;
   /** Creations by 64 concurrent clients. */
   readonly sharedCreations: OperationCost;
+  /** Runs of one-time tasks. */
   readonly runs: OperationCost;
+  /** The second run of tasks that repeat every minute. */
+  readonly recurringRuns: OperationCost;
+  /** The same with jitter. */
+  readonly jitteredRuns: OperationCost;
 }
 
 const OPERATIONS = 1_000;
@@ -42,9 +48,50 @@ const LONG_TURN_MS = 2;
 /** The client round trip: the time from a response until the client's next request reaches the node. */
 const CLIENT_ROUND_TRIP_MS = 0.5;
 const START_MS = Date.UTC(2027, 0, 1);
-const YEARLY = '0 0 1 1 *';
+const YEARLY = { schedule: '0 0 1 1 *' };
+const MINUTE_MS = 60_000;
+const JITTER_MS = 30_000;
+/** The time after the last due time in which the last results are committed. */
+const RESULTS_MS = 200;
 
 export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> {
+  const [creations, sharedCreations, runs] = await measureWorkload(nodes, createAndRunOnce);
+  const [recurringRuns] = await measureWorkload(nodes, (driver) => runEveryMinute(driver, 0));
+  const [jitteredRuns] = await measureWorkload(nodes, (driver) => runEveryMinute(driver, JITTER_MS));
+  return { creations, sharedCreations, runs, recurringRuns, jitteredRuns } as ClusterCosts;
+}
+
+/** The operations of a workload on a new cluster. */
+interface Driver {
+  nowMs(): number;
+  create(clients: number, fields: (nth: number) => Partial<TaskDraft>): Promise<void>;
+  idleUntil(atMs: number): Promise<void>;
+  /** Adds the cost of `work` to the results. */
+  measure(work: () => Promise<void>): Promise<void>;
+  /** Measures the period in which every task runs once. */
+  measureRuns(firstMs: number, endMs: number): Promise<void>;
+}
+
+async function createAndRunOnce({ nowMs, create, measure, measureRuns }: Driver): Promise<void> {
+  await measure(() => create(1, () => YEARLY));
+  await measure(() => create(CLIENTS, () => YEARLY));
+  const firstMs = nowMs() + 3 * DEFAULT_LOOK_AHEAD_MS;
+  await create(CLIENTS, (nth) => ({ schedule: new Date(firstMs + nth * RUN_INTERVAL_MS).toISOString() }));
+  await measureRuns(firstMs, firstMs + (OPERATIONS + 10) * RUN_INTERVAL_MS);
+}
+
+async function runEveryMinute({ nowMs, create, idleUntil, measureRuns }: Driver, jitterMs: number): Promise<void> {
+  const firstMs = Math.ceil((nowMs() + JITTER_MS) / MINUTE_MS) * MINUTE_MS;
+  // Without the wait, a task with jitter could still run for the minute in which it is created.
+  await idleUntil(firstMs - MINUTE_MS + JITTER_MS + 1_000);
+  await create(CLIENTS, () => ({ schedule: '* * * * *', ...(jitterMs === 0 ? {} : { jitterMs }) }));
+  await measureRuns(firstMs + MINUTE_MS, firstMs + MINUTE_MS + jitterMs + RESULTS_MS);
+}
+
+async function measureWorkload(
+  nodes: number,
+  workload: (driver: Driver) => Promise<void>,
+): Promise<readonly OperationCost[]> {
   const clock = createSteppedClock(START_MS);
   const random = createRandom(1, 'counts');
   const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
@@ -68,12 +115,12 @@ export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> 
     return work;
   }
 
-  async function create(clients: number, schedule: (nth: number) => string): Promise<void> {
+  async function create(clients: number, fields: (nth: number) => Partial<TaskDraft>): Promise<void> {
     const { node } = leaderOf(cluster);
     let nth = 0;
     const client = async (): Promise<void> => {
       while (nth < OPERATIONS) {
-        const command = { type: 'CreateTask', draft: draft({ schedule: schedule(nth) }), idempotency: null } as const;
+        const command = { type: 'CreateTask', draft: draft(fields(nth)), idempotency: null } as const;
         nth += 1;
         committedTaskIdOf(await node.submit(command, by));
         await new Promise<void>((resolve) => clock.setTimer(CLIENT_ROUND_TRIP_MS, resolve));
@@ -89,24 +136,23 @@ export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> 
     measured.push({ from, to: totalsOf(cluster) });
   }
 
+  async function measureRuns(firstMs: number, endMs: number): Promise<void> {
+    await idleUntil(firstMs - DEFAULT_LOOK_AHEAD_MS - RUN_INTERVAL_MS);
+    const sentBefore = cluster.sent.length;
+    await measure(() => passUntil(() => clock.nowMs() >= endMs));
+    const sent = cluster.sent.length - sentBefore;
+    if (sent !== OPERATIONS) throw new Error(`${sent} of ${OPERATIONS} callbacks were sent`);
+  }
+
   try {
     await passUntil(() => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready));
     await idleUntil(clock.nowMs() + 1_000);
-    await measure(() => create(1, () => YEARLY));
-    await measure(() => create(CLIENTS, () => YEARLY));
-    const firstMs = clock.nowMs() + 3 * DEFAULT_LOOK_AHEAD_MS;
-    await create(CLIENTS, (nth) => new Date(firstMs + nth * RUN_INTERVAL_MS).toISOString());
-    await idleUntil(firstMs - DEFAULT_LOOK_AHEAD_MS - RUN_INTERVAL_MS);
-    const endMs = firstMs + (OPERATIONS + 10) * RUN_INTERVAL_MS;
-    await measure(() => passUntil(() => clock.nowMs() >= endMs));
-    if (cluster.sent.length !== OPERATIONS)
-      throw new Error(`${cluster.sent.length} of ${OPERATIONS} callbacks were sent`);
+    await workload({ nowMs: clock.nowMs, create, idleUntil, measure, measureRuns });
     const statements = await countStatements(
       leaderOf(cluster).entries(),
       measured.flatMap(({ from, to }) => [from.entries, to.entries]),
     );
-    const [creations, sharedCreations, runs] = measured.map(({ from, to }) => costOf(from, to, statements));
-    return { creations, sharedCreations, runs } as ClusterCosts;
+    return measured.map(({ from, to }) => costOf(from, to, statements));
   } finally {
     await advanceWhile(cluster.stop());
   }
