@@ -245,17 +245,25 @@ function sentEarlyOf(
   const sent: DueSpan[] = [...(task.sentEarly ?? []), ...byBackfills, ...listManuallySkippedSpans(task)];
   let runBefore = 0;
   let sentBeforeMs = afterMs;
+  let hasPrunedGap = false;
+  // A preclaim that this correction withdraws has advanced `lastScheduledAtMs`, although it sent nothing.
+  let lastSentMs = task.lastScheduledAtMs ?? 0;
   for (const execution of newest.toReversed()) {
     const { run, trigger, scheduledAtMs } = execution;
-    const hasPrunedGap = run > runBefore + 1;
+    hasPrunedGap ||= run > runBefore + 1;
     runBefore = run;
-    if (trigger !== 'schedule' || wasWithdrawnUnsent(execution)) continue;
-    if (scheduledAtMs > afterMs) {
-      const fromMs = hasPrunedGap ? prunedSpanStartMs(task, sentBeforeMs, scheduledAtMs, setBack) : scheduledAtMs;
-      sent.push({ fromMs, throughMs: scheduledAtMs });
+    if (trigger !== 'schedule') continue;
+    if (wasWithdrawnUnsent(execution)) {
+      if (task.openRuns.includes(run)) lastSentMs = Math.min(lastSentMs, scheduledAtMs - 1);
+      continue;
     }
+    if (hasPrunedGap) sent.push(...listPrunedSpans(task, sentBeforeMs, scheduledAtMs, setBack));
+    sent.push({ fromMs: scheduledAtMs, throughMs: scheduledAtMs });
     sentBeforeMs = Math.max(afterMs, scheduledAtMs);
+    hasPrunedGap = false;
   }
+  // Retention can also delete the newest scheduled runs.
+  if (hasPrunedGap || runBefore < task.runCount) sent.push(...listPrunedSpans(task, sentBeforeMs, lastSentMs, setBack));
   return mergeSpans(
     sent.filter(({ throughMs }) => throughMs > afterMs),
     (throughMs) => planner.nextFireMs(task.definition.schedule, throughMs),
@@ -263,20 +271,23 @@ function sentEarlyOf(
 }
 
 /**
- * Returns the start of a span of due times that were all sent. Due times are used in order, so every due time up to a
- * sent one was sent, except for those that the history lists as skipped.
+ * Returns the spans after `afterMs` and up to `throughMs` whose due times were all sent. Due times are used in order, so
+ * every due time up to a used one was sent, except for those that the history lists as skipped.
  */
-function prunedSpanStartMs(
+function listPrunedSpans(
   task: Task,
   afterMs: number,
-  sentAtMs: number,
-  { toMs, shownMs }: BackwardClockStep,
-): number {
-  const lastSkip = task.records.findLast(({ throughMs }) => throughMs !== undefined && throughMs < sentAtMs);
+  throughMs: number,
+  setBack: BackwardClockStep,
+): readonly DueSpan[] {
+  if (throughMs <= afterMs) return [];
+  const lastSkip = task.records.findLast(({ fromMs }) => fromMs !== undefined && fromMs <= throughMs);
   const since = [afterMs + 1, (lastSkip?.throughMs ?? 0) + 1, task.createdAtMs - INSTANT_PAST_MAX_MS];
   // A client changed the task while the clock was wrong. From then on, its due times followed that clock.
-  if (lastSkip === undefined && task.updatedAtMs > toMs) since.push(shownMs - MISFIRE_AFTER_MS);
-  return Math.min(sentAtMs, Math.max(...since));
+  if (lastSkip === undefined && task.updatedAtMs > setBack.toMs) since.push(setBack.shownMs - MISFIRE_AFTER_MS);
+  const fromMs = Math.max(...since);
+  const earlier = lastSkip?.fromMs === undefined ? [] : listPrunedSpans(task, afterMs, lastSkip.fromMs - 1, setBack);
+  return fromMs > throughMs ? earlier : [...earlier, { fromMs, throughMs }];
 }
 
 /** Merges spans that have no due time between them. */

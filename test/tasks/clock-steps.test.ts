@@ -219,6 +219,23 @@ describe('a clock that runs ahead and is then corrected', () => {
     assert.ok(after.length > 3_500);
   });
 
+  for (const keptRuns of [0, 1])
+    for (const interruption of ['nothing', 'a misfire', 'a manual run'] as const)
+      test(`a clock correction repeats no run if ${keptRuns} runs are retained after ${interruption}`, () => {
+        const scenario = new Scenario().create({ schedule: '* * * * *' });
+        stepClock(scenario, START_MS, START_MS + HOUR);
+        const early = scenario.fireUntil(START_MS + HOUR + 5 * MINUTE);
+        if (interruption === 'a misfire') early.push(...scenario.after(10 * MINUTE).fireUntil(scenario.nowMs));
+        if (interruption === 'a manual run') scenario.when({ type: 'RunTask', version: null });
+        stepClock(scenario, scenario.nowMs, START_MS + 30 * SECOND);
+        assert.ok(correctTask(scenario, keptRuns));
+        const after = scenario.fireUntil(START_MS + 2 * HOUR);
+        assert.deepEqual(
+          minutesOf([...early, ...after].toSorted((a, b) => a - b)),
+          Array.from({ length: 120 }, (_, at) => at + 1),
+        );
+      });
+
   test('a clock correction moves a pending retry back by the size of the step', () => {
     const scenario = new Scenario().create({ schedule: '0 * * * *' });
     stepClock(scenario, START_MS, START_MS + YEARS);
