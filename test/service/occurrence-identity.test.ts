@@ -9,8 +9,6 @@ import { type ServedCluster, serveCluster } from '../support/served-cluster.ts';
  * one node, and on three nodes whose leader is killed after each change and again before the next due time.
  */
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
 const TASK = '/v1/tasks/key:job';
 const CALENDAR = '/v1/calendars/office';
 const JOB_URL = 'https://jobs.example/run';
