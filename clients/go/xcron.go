@@ -150,6 +150,7 @@ type Execution struct {
 	Run           int        `json:"run"`
 	Trigger       string     `json:"trigger"`
 	ScheduledAt   time.Time  `json:"scheduled_at"`
+	NominalAt     time.Time  `json:"nominal_at"`
 	Late          bool       `json:"late"`
 	State         string     `json:"state"`
 	Failures      int        `json:"failures"`
@@ -560,6 +561,7 @@ type Run struct {
 	TaskID        string
 	ScheduledAt   time.Time
 	PlannedAt     time.Time // The time in the schedule. It is earlier than ScheduledAt if the task has jitter.
+	NominalAt     time.Time // The time that the schedule names, before a move to a workday and jitter.
 	LastSuccessAt *time.Time
 	Attempt       int
 	ReportToken   string // Pass it to Report if the task's completion is "report".
@@ -584,6 +586,10 @@ func parseRun(header http.Header, body []byte, path string) (Run, error) {
 	// Older nodes do not send this header.
 	if run.PlannedAt, err = time.Parse(time.RFC3339, header.Get("xcron-planned-at")); err != nil {
 		run.PlannedAt = run.ScheduledAt
+	}
+	// The header is only sent if it differs from the due time.
+	if run.NominalAt, err = time.Parse(time.RFC3339, header.Get("xcron-nominal-at")); err != nil {
+		run.NominalAt = run.ScheduledAt
 	}
 	if last, err := time.Parse(time.RFC3339, header.Get("xcron-last-success-at")); err == nil {
 		run.LastSuccessAt = &last

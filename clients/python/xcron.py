@@ -160,6 +160,7 @@ class Execution(TypedDict):
     run: int
     trigger: Literal["schedule", "manual", "backfill"]
     scheduled_at: datetime
+    nominal_at: datetime
     late: bool
     state: ExecutionState
     failures: int
@@ -379,6 +380,12 @@ class Run:
     path: str  # The path and query of an `xcron://` URL. For HTTP callbacks, get them from your server.
     headers: Mapping[str, str]  # Header names are lowercase.
     body: bytes
+
+    @property
+    def nominal_at(self) -> datetime:
+        """The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence."""
+        nominal_at = self.headers.get("xcron-nominal-at")
+        return self.scheduled_at if nominal_at is None else _parse_time(nominal_at)
 
     def json(self) -> Any:
         return json.loads(self.body)

@@ -105,6 +105,7 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
   await record({ route: 'resumeCluster' });
   await advance('1s');
   await record({ route: 'listMissed', show: 'items.task.key items.from next_cursor' });
+  await record({ route: 'readReport', query: 'key=sync&since=1d&days=false' });
 
   await record({ route: 'runTaskCluster', body: { task_id: REPORT[0] } });
   await advance('1s');

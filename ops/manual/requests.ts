@@ -5,6 +5,7 @@ import { taskCreateBodySchema } from '../../src/http/requests/task-schema.ts';
 import * as answers from '../../src/http/responses/schemas.ts';
 import type { ApiRoute } from '../../src/http/route.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
+import { occurrenceCountsSchema } from '../../src/http/routes/occurrence-report.ts';
 import { statisticsCountsSchema } from '../../src/http/routes/statistics.ts';
 import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
@@ -17,6 +18,8 @@ const SHARED_RESPONSES: readonly (readonly [title: string, schema: JsonSchema])[
   ['Run summary', answers.lastRunSchema],
   ['Run with task', answers.deadLetterSchema],
   ['Missed runs', answers.missedRunsSchema],
+  ['Dropped runs', answers.droppedRunsSchema],
+  ['Occurrence counts', occurrenceCountsSchema],
   ['Task history entry', answers.taskRecordSchema],
   ['Cluster member', memberSchema],
   ['Run statistics', statisticsCountsSchema],

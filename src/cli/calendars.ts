@@ -3,6 +3,7 @@ import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } fro
 import type { ApiRequest } from './client/api-client.ts';
 import { addTaskServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
 import { getJsonField, getStringField, readPage } from './client/task-responses.ts';
+import { printWriteEffects } from './client/write-effects.ts';
 import { readTextFileWithLimit } from './read-text-file.ts';
 import { escapeControlCharacters, formatTable } from './terminal.ts';
 
@@ -102,6 +103,7 @@ async function sendAndPrint(
   if (client === null) return EXIT_CODES.usage;
   const response = await client.send(request);
   if (!response.ok) return printFailure(context.terminal, response);
+  printWriteEffects(context.terminal, response.json, client.namespace);
   for (const line of options.json === true ? [response.text.trimEnd()] : formatLines(response.json))
     context.terminal.out(line);
   return EXIT_CODES.done;

@@ -6,6 +6,7 @@ import { addClusterCommands } from './cluster/cluster-commands.ts';
 import { addDebugCommands } from './cluster/debug-commands.ts';
 import { addEventsCommand } from './cluster/events.ts';
 import { addTargetCommands } from './cluster/target-commands.ts';
+import { addReportCommand } from './report/report-command.ts';
 import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
 import { addListenCommand } from './tasks/listen.ts';
@@ -60,6 +61,7 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
   addServeCommand(program, run);
   addTaskCommands(program, run);
   addApplyCommands(program, run);
+  addReportCommand(program, run);
   addClusterCommands(program, run);
   addTargetCommands(program, run);
   addTokenCommands(program, run);

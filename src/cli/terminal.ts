@@ -84,7 +84,7 @@ export function truncateText(text: string, charsMax: number): string {
 /** Formats rows as aligned columns separated by two spaces, without trailing whitespace. */
 export function formatTable(headers: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
   const widths = headers.map((title, column) =>
-    Math.max(title.length, ...rows.map((row) => displayWidth(row[column] ?? ''))),
+    rows.reduce((width, row) => Math.max(width, displayWidth(row[column] ?? '')), title.length),
   );
   return [headers, ...rows].map((row) =>
     row

@@ -18,6 +18,7 @@ interface PendingCreate extends CreateRequest {
 }
 
 interface BulkItemResult {
+  readonly warnings?: readonly string[];
   readonly task?: Task;
   readonly error?: Problem;
 }
@@ -86,9 +87,10 @@ export function createTaskBatcher(
       }
     }
     for (const [at, { resolve, reject }] of creations.entries()) {
-      const { task = null, error } = items[at] ?? {};
+      const { task = null, error, warnings } = items[at] ?? {};
       const refusal = error === undefined ? null : new XcronError(error.detail ?? '', error);
-      if (refusal === null || isRetryable(refusal, true)) resolve(task);
+      if (refusal === null || isRetryable(refusal, true))
+        resolve(task === null || warnings === undefined ? task : { ...task, warnings });
       else reject(refusal);
     }
   }

@@ -11,6 +11,7 @@ import type {
   Calendar,
   CallOptions,
   Changed,
+  DroppedRuns,
   DryRunOptions,
   Execution,
   FailureCause,
@@ -18,12 +19,14 @@ import type {
   FailureGroup,
   Limit,
   ListedTask,
+  MissedFilter,
   MissedRuns,
   NewTask,
   Preview,
   ReadOptions,
   Report,
   Reported,
+  ReportFilter,
   RunOfTask,
   Skipped,
   Target,
@@ -32,6 +35,7 @@ import type {
   TaskChanges,
   TaskFilter,
   TaskRecord,
+  TaskReport,
   TaskSelection,
   Timing,
   Truncated,
@@ -68,6 +72,11 @@ export type TaskName = string | { readonly key: string };
 export interface PutResult {
   readonly task: Task;
   readonly result: 'created' | 'changed' | 'unchanged';
+}
+
+export interface CalendarChange extends Calendar, Changed {
+  /** The pending runs that the change has dropped. Absent if there are none. */
+  readonly dropped_runs?: DroppedRuns;
 }
 
 export interface Xcron {
@@ -155,7 +164,12 @@ export interface Xcron {
   /** Retries all permanently failed runs that match the filter. */
   retryFailures(filter: FailureFilter | { readonly all: true }, options?: DryRunOptions): Promise<BulkActionResult>;
   /** Iterates over the due times of all tasks that were missed and skipped during downtime, most recent first. */
-  missed(options?: ReadOptions): AsyncGenerator<MissedRuns, void, undefined>;
+  missed(options?: ReadOptions & MissedFilter): AsyncGenerator<MissedRuns, void, undefined>;
+  /**
+   * Iterates over the tasks, and counts for each day what was due, succeeded, failed, skipped and missed. Tasks that
+   * were removed are not covered.
+   */
+  taskReports(filter?: ReportFilter, options?: ReadOptions): AsyncGenerator<TaskReport, void, undefined>;
 
   /** Previews when a new task would run. `from` sets the assumed creation time. */
   preview(
@@ -176,7 +190,7 @@ export interface Xcron {
   /** Returns the calendar, or null if it does not exist. */
   calendar(name: string, options?: CallOptions): Promise<Calendar | null>;
   /** Creates or replaces a calendar. `days` is a list of days or the text of an .ics file. */
-  setCalendar(name: string, days: readonly string[] | string, options?: CallOptions): Promise<Calendar & Changed>;
+  setCalendar(name: string, days: readonly string[] | string, options?: CallOptions): Promise<CalendarChange>;
   /**
    * Removes a calendar. The call is rejected while a task references it. Returns false if the calendar did not exist.
    */
@@ -376,7 +390,10 @@ export function connect(options: ConnectOptions = {}): Xcron {
     retry: ({ task_id, run }, options) =>
       request('POST', `${pathOf(task_id)}/executions/${run}/retry`, options, { isIdempotent: false }),
     retryFailures: (filter, options) => runBulkAction(`${base}/dead-letters/retry`, filter, options),
-    missed: (options) => paginate(`${base}/missed`, options),
+    missed: ({ key, tag, reason, since, ...options } = {}) =>
+      paginate(`${base}/missed`, options, { key, tag, reason, since }),
+    taskReports: (filter = {}, options) =>
+      paginate(`${base}/report`, options, { ...filter, days: filter.days?.toString() }),
     preview: (task, { from, count, ...options } = {}) =>
       request('POST', `/v1/schedule/preview${toQueryString({ from, count })}`, options, { body: task }),
     upcoming: (task, { count, ...options } = {}) => read(`${pathOf(task)}/preview`, options, { count }),
@@ -395,7 +412,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
       const headers = isFile ? { 'content-type': 'text/calendar' } : {};
       const text = isFile ? days : serializeBody(days);
       const apiRequest = { method: 'PUT', path: calendarPath(name), text, headers, isIdempotent: true } as const;
-      return (await call(apiRequest, options)).json as Calendar & Changed;
+      return (await call(apiRequest, options)).json as CalendarChange;
     },
     removeCalendar: async (name, options) =>
       (await orNull(request('DELETE', calendarPath(name), options), 'calendar_not_found')) !== null,

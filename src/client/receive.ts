@@ -40,6 +40,8 @@ export interface ReceivedRun {
   readonly scheduledAt: Date;
   /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
   readonly plannedAt: Date;
+  /** The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence. */
+  readonly nominalAt: Date;
   /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
   readonly lastSuccessAt: Date | null;
   /** The attempt number, starting at 1. */
@@ -319,6 +321,7 @@ async function toReceivedRun(request: Request): Promise<ReceivedRun> {
     scheduledAt: new Date(scheduledAt),
     // Older nodes do not send `xcron-planned-at`.
     plannedAt: new Date(headers.get('xcron-planned-at') ?? scheduledAt),
+    nominalAt: new Date(headers.get('xcron-nominal-at') ?? scheduledAt),
     lastSuccessAt: lastSuccess === null ? null : new Date(lastSuccess),
     attempt: Number(headers.get('xcron-attempt') ?? 1),
     path: `${pathname}${search}`,

@@ -28,6 +28,21 @@ export interface LastRun {
   readonly attempts: number;
 }
 
+export interface DroppedRuns {
+  /** The number of dropped runs. */
+  readonly count: number;
+  /** The first 100 of them. */
+  readonly items: readonly {
+    readonly task: NamedTask;
+    /** The nominal time of the run. */
+    readonly nominal_at: string;
+    /** When the run would have been due. */
+    readonly scheduled_at: string;
+  }[];
+  /** True if not all tasks could be checked, so more runs may have been dropped. */
+  readonly incomplete?: true;
+}
+
 export interface Task {
   /** The id of the task. */
   readonly id: string;
@@ -135,6 +150,13 @@ export interface Task {
   readonly finished_at: string | null;
   /** True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created. */
   readonly over?: true;
+  /**
+   * In the response to a write: settings that are valid, but probably do not have the intended effect. Absent if there
+   * are none.
+   */
+  readonly warnings?: readonly string[];
+  /** The pending runs that this change has dropped. Absent if there are none. */
+  readonly dropped_runs?: DroppedRuns;
 }
 
 export interface RecentRun extends LastRun {
@@ -199,6 +221,8 @@ export interface Execution {
   readonly trigger: 'schedule' | 'manual' | 'backfill';
   /** When the run was due. */
   readonly scheduled_at: string;
+  /** The time that the schedule names, before a move to a workday and `jitter`. */
+  readonly nominal_at: string;
   /** Whether the run started more than a second after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
@@ -291,6 +315,8 @@ export interface MissedRuns {
   readonly from: string;
   /** The end of the skipped range, just before the due time that was sent. */
   readonly through: string;
+  /** The nominal time of a run that a change has dropped. */
+  readonly nominal_at?: string;
   /**
    * Why the runs were skipped. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the
    * previous run was still in progress. `no_room`: the target or limit had no free capacity. `target_down`: the target
@@ -298,6 +324,90 @@ export interface MissedRuns {
    * `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
    */
   readonly reason?: string;
+}
+
+export interface OccurrenceCounts {
+  /** The number of occurrences: the sum of the next five fields. */
+  readonly due: number;
+  /** Occurrences whose run succeeded. */
+  readonly succeeded: number;
+  /** Occurrences whose run failed permanently or has an unknown result. */
+  readonly failed: number;
+  /** Occurrences that a user or a rule of the task skipped. */
+  readonly skipped: number;
+  /** Occurrences that should have run, but did not. */
+  readonly missed: number;
+  /** Occurrences that are waiting or in flight. */
+  readonly pending: number;
+  /** The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added. */
+  readonly outcomes: Readonly<Record<string, number>>;
+  /**
+   * True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days,
+   * are approximate.
+   */
+  readonly counts_only: boolean;
+}
+
+export interface TaskReport {
+  readonly task: NamedTask;
+  /** The time zone of the days. */
+  readonly timezone: string;
+  /** The start of the period. */
+  readonly from: string;
+  /** The end of the period (exclusive). */
+  readonly to: string;
+  /** The part of the period in which the task existed, but that its ledger does not cover. It is not counted. */
+  readonly unknown_period: {
+    /** Its start. */
+    readonly from: string;
+    /** Its end (exclusive). */
+    readonly to: string;
+  } | null;
+  readonly total: OccurrenceCounts;
+  /** The days that have occurrences, oldest first. Absent with `days=false`. */
+  readonly days?: readonly {
+    /** The day, such as `2027-03-14`. */
+    readonly date: string;
+    /** The number of occurrences: the sum of the next five fields. */
+    readonly due: number;
+    /** Occurrences whose run succeeded. */
+    readonly succeeded: number;
+    /** Occurrences whose run failed permanently or has an unknown result. */
+    readonly failed: number;
+    /** Occurrences that a user or a rule of the task skipped. */
+    readonly skipped: number;
+    /** Occurrences that should have run, but did not. */
+    readonly missed: number;
+    /** Occurrences that are waiting or in flight. */
+    readonly pending: number;
+    /** The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added. */
+    readonly outcomes: Readonly<Record<string, number>>;
+    /**
+     * True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days,
+     * are approximate.
+     */
+    readonly counts_only: boolean;
+  }[];
+  /** The newest 20 ranges of failed and missed occurrences, newest first. */
+  readonly exceptions: readonly {
+    /** The count that includes these occurrences. */
+    readonly category: 'failed' | 'missed';
+    /** The outcome, such as `failed` or `no_sender`. */
+    readonly outcome: string;
+    /** The first nominal time. */
+    readonly from: string;
+    /** The last nominal time. */
+    readonly through: string;
+    /** The number of occurrences. */
+    readonly count: number;
+    /**
+     * True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days,
+     * are approximate.
+     */
+    readonly counts_only: boolean;
+  }[];
+  /** The number of ranges that are not listed. */
+  readonly more_exceptions: number;
 }
 
 export interface TaskRecord {
@@ -389,6 +499,13 @@ export interface BulkWriteResult {
   readonly changed: readonly string[];
   /** True if the task finished so long ago that it has been purged. Nothing was created. */
   readonly over?: boolean;
+  /**
+   * In the response to a write: settings that are valid, but probably do not have the intended effect. Absent if there
+   * are none.
+   */
+  readonly warnings?: readonly string[];
+  /** The pending runs that this change has dropped. Absent if there are none. */
+  readonly dropped_runs?: DroppedRuns;
   readonly error?: ItemError;
 }
 

@@ -165,6 +165,8 @@ export class PendingNode implements SchedulerNode {
   listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) =>
     this.#node?.listDeadLetters(...args) ?? unavailableRead();
   listMissed: SchedulerNode['listMissed'] = (...args) => this.#node?.listMissed(...args) ?? unavailableRead();
+  readOccurrences: SchedulerNode['readOccurrences'] = (...args) =>
+    this.#node?.readOccurrences(...args) ?? unavailableRead();
   readExecution: SchedulerNode['readExecution'] = (...args) => this.#node?.readExecution(...args) ?? unavailableRead();
   readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node?.readTaskViews(...args) ?? unavailableRead();
   operate: SchedulerNode['operate'] = (operation, context, requestId) =>

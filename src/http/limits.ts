@@ -67,6 +67,12 @@ export const FAILING_TASKS_SCAN_MAX = 100;
 export const FAILURES_GROUPED_MAX = 10_000;
 export const FAILURES_BATCH_SIZE = 1_000;
 export const RECENT_RUNS_MAX = 10;
+/** Maximum number of dropped runs that a response names. The others are only counted. */
+export const DROPPED_RUNS_LISTED_MAX = 100;
+/** Maximum number of tasks that a calendar upload checks for dropped runs. */
+export const DROPPED_RUNS_SCAN_MAX = 10_000;
+/** A page of the report ends early, with a cursor, once it has processed this many ledger spans and days. */
+export const REPORT_PAGE_SPANS_MAX = 200_000;
 /**
  * Responses up to this size are exempt from backpressure. That covers health checks, metrics, errors and most single
  * tasks.

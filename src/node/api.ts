@@ -26,6 +26,7 @@ import type { Command, CommandId, CreateTask, PutTask, Refusal } from '../tasks/
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { JobReport } from '../tasks/job.ts';
+import type { OccurrenceHistory } from '../tasks/ledger-history.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
 import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationRecord } from '../tasks/operation.ts';
 import type { TaskDraftKey } from '../tasks/put.ts';
@@ -70,6 +71,8 @@ export interface SchedulerNode {
   /** Like `listExecutions`, but omits executions that were claimed ahead of their due time and are not due yet. */
   listVisibleExecutions: SchedulerNode['listExecutions'];
   readExecution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>>;
+  /** Reads a task with the outcomes of its occurrences. Returns undefined if the task does not exist. */
+  readOccurrences(taskId: TaskId, consistency?: Consistency): Promise<ReadOutcome<TaskOccurrences | undefined>>;
   /** Returns the client-facing view of each task, in the same order, with up to `runs` of its newest runs. */
   readTaskViews(
     tasks: readonly Task[],
@@ -167,6 +170,13 @@ export interface TaskView {
   readonly task: Task;
   /** The retained runs, newest first. */
   readonly runs: readonly Execution[];
+}
+
+export interface TaskOccurrences {
+  readonly task: Task;
+  readonly history: OccurrenceHistory;
+  /** When the history was read. */
+  readonly nowMs: number;
 }
 
 export interface ExecutionWithTask {

@@ -77,6 +77,8 @@ export class Node implements SchedulerNode {
   listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) => this.#node.requests.queries.deadLetters(...args);
   listMissed: SchedulerNode['listMissed'] = (...args) => this.#node.requests.queries.listMissed(...args);
   readExecution: SchedulerNode['readExecution'] = (...args) => this.#node.requests.queries.readExecution(...args);
+  readOccurrences: SchedulerNode['readOccurrences'] = (taskId, consistency) =>
+    this.#node.requests.queries.readOccurrences(taskId, this.planner, consistency);
   readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node.requests.queries.readTaskViews(...args);
   operate: SchedulerNode['operate'] = (operation, { by }, requestId) =>
     this.#node.requests.adminService.operate(operation, by, requestId ?? this.#node.nextRpcId());

@@ -103,6 +103,8 @@ function loadZone(name: string): Zone | null {
   }
 }
 
+export const UTC_ZONE = createUtcZone('UTC');
+
 function createUtcZone(name: string): Zone {
   return {
     name,

@@ -5,6 +5,7 @@ import type {
   MissedTimesWithTask,
   ProjectionPage,
   ReadOutcome,
+  TaskOccurrences,
   TaskView,
   UnavailableReason,
 } from '../node/api.ts';
@@ -13,6 +14,7 @@ import { READ_DEADLINE_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import type { DeadLetter, MissedRunsCursor, Projection, TaskFilter } from '../store/state/projection.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { EntityRef } from '../tasks/entry.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { toNamespacedKey } from '../tasks/namespaced-key.ts';
@@ -21,6 +23,7 @@ import { isVisibleToClients } from '../tasks/preclaim.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
+import { readOccurrences } from './occurrence-reads.ts';
 
 /**
  * Serves client reads on any node. Unless the client accepts a stale read, a read reflects every previously
@@ -93,6 +96,14 @@ export class QueryService {
         ? execution
         : undefined;
     }, consistency);
+  }
+
+  readOccurrences(
+    taskId: TaskId,
+    planner: SchedulePlanner,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<TaskOccurrences | undefined>> {
+    return this.list((projection) => readOccurrences(projection, taskId, this.#options.clock, planner), consistency);
   }
 
   readTaskViews(

@@ -117,6 +117,10 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       readIfInScope(taskId, () => node.listVisibleExecutions(taskId, beforeRun, limit, consistency), consistency),
     readExecution: (taskId, run, consistency) =>
       readIfInScope(taskId, () => node.readExecution(taskId, run, consistency), consistency),
+    async readOccurrences(taskId, consistency) {
+      const read = await node.readOccurrences(taskId, consistency);
+      return read.ok && read.value !== undefined && !isInScope(read.value.task, scope) ? ok(undefined) : read;
+    },
     readTaskViews: (...args) => node.readTaskViews(...args),
     listDeadLetters: (cursor, limit, consistency) =>
       fillPage(

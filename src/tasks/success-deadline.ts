@@ -42,7 +42,7 @@ function successDeadlineMs(
   return planner.nextFireMs(dailyScheduleAt(expected, schedule), dueAtMs);
 }
 
-function dailyScheduleAt({ byMinutes }: { readonly byMinutes: number }, schedule: Schedule): Schedule {
+export function dailyScheduleAt({ byMinutes }: { readonly byMinutes: number }, schedule: Schedule): Schedule {
   const fields = `0 ${byMinutes % 60} ${Math.floor(byMinutes / 60)} * * *`;
   return { kind: 'cron', format: fields, fields, timezone: timezoneOf(schedule) ?? 'UTC', dst: 'once' };
 }

@@ -13,6 +13,8 @@ export interface ReceivedCallback {
   readonly scheduledAt: Date;
   /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
   readonly plannedAt: Date;
+  /** The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence. */
+  readonly nominalAt: Date;
   /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
   readonly lastSuccessAt: Date | null;
   /** The attempt number, starting at 1. */
@@ -97,6 +99,7 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
     scheduledAt: new Date(header('xcron-scheduled-at')),
     // Older nodes do not send `xcron-planned-at`.
     plannedAt: new Date(header('xcron-planned-at') || header('xcron-scheduled-at')),
+    nominalAt: new Date(header('xcron-nominal-at') || header('xcron-scheduled-at')),
     lastSuccessAt: header('xcron-last-success-at') === '' ? null : new Date(header('xcron-last-success-at')),
     attempt: Number(header('xcron-attempt')),
     accepted: token === '' ? null : { id, token },

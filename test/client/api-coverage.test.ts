@@ -57,6 +57,7 @@ test('the client has a working method for every application-facing route', async
     retry: () => xcron.retry(run),
     retryFailures: () => xcron.retryFailures(all),
     missed: () => Array.fromAsync(xcron.missed()),
+    taskReports: () => Array.fromAsync(xcron.taskReports({ since: '7d', days: false })),
     preview: () => xcron.preview({ schedule: '@daily' }, { from: new Date(0), count: 1 }),
     upcoming: () => xcron.upcoming(failing.id, { count: 2 }),
     limits: () => xcron.limits(),

@@ -138,6 +138,10 @@ describe('an embedded node with a movable clock', () => {
     await clock.advance('1s');
     const { headers, body } = target.received.find(({ path }) => path === '/signed') ?? assert.fail();
     assert.deepEqual(verifyCallback({ headers, body, secret: SECRET }).json, { order: 1 });
+    const nominalAtOf = (extra: object) =>
+      verifyCallback({ headers: { ...headers, ...extra }, body, secret: SECRET }).nominalAt;
+    assert.deepEqual(nominalAtOf({}), clock.now());
+    assert.deepEqual(nominalAtOf({ 'xcron-nominal-at': '2027-01-31T17:00:00.000Z' }), new Date('2027-01-31T17:00:00Z'));
     assert.throws(() => verifyCallback({ headers, body: '{}', secret: SECRET }), CallbackRefused);
   });
 

@@ -19,6 +19,7 @@ import type { QueueStats } from '../../src/scheduler/queues/queue-stats.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { toBulkItemOutcome, unchangedOutcome } from '../../src/service/command-handler.ts';
 import { dryRunWrite } from '../../src/service/dry-run.ts';
+import { readOccurrences } from '../../src/service/occurrence-reads.ts';
 import { createOverviewService } from '../../src/service/overview.ts';
 import { buildTargetList, retryTargets } from '../../src/service/target-queries.ts';
 import { TokenAuthenticator } from '../../src/service/token-authenticator.ts';
@@ -156,7 +157,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     [...state.executions.values()].filter((one) => one.taskId === taskId).sort((a, b) => b.run - a.run);
 
   const reads = createMemoryQueries({ tasks: state.tasks, executions: state.executions, keys: new Map() });
-  // Only the functions that the overview calls.
+  // Only the functions that the overview and `readOccurrences` call.
   const projection = {
     ...Object.fromEntries(
       Object.entries(reads).map(([name, fn]) => [
@@ -167,6 +168,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     load: async () => {},
     readTask: async (taskId: TaskId) => state.task(taskId),
     readExecution: async (taskId: TaskId, run: number) => state.execution(taskId, run),
+    readKey: async (key: string) => state.key(key),
   } as unknown as Projection;
 
   return {
@@ -269,6 +271,8 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       return this.listExecutions(...args);
     },
     readExecution: async (taskId, run, consistency) => read(state.execution(taskId, run), consistency),
+    readOccurrences: async (taskId, consistency) =>
+      read(await readOccurrences(projection, taskId, clock, planner), consistency),
     readTaskViews: async (tasks, count, consistency) =>
       read(
         tasks.map((task) => {

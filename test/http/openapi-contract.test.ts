@@ -77,6 +77,10 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
   ],
   'a token expires in the future': [/\/expires_at must be in the future/, /in the future/],
   'a range has its end after its beginning': [/\/to must be later than from/, /The end of the range/],
+  'a period is in the past, and its bounds parse': [
+    /\/(since|until) must (be a duration|be later than since|not be in the future)/,
+    /a duration .*, a date.*, or a timestamp/,
+  ],
   'other fields of a preview need its format': [/\/format is required if other fields/, /and the parameters below/],
   'the key in a body is that of the path': [/\/key must be the same/, /`key` in the body must be the same/],
 };

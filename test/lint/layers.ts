@@ -103,6 +103,7 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
     import: ['client'],
     // Plain JavaScript, because it runs before anything is installed, on any version of Node.
     launch: [],
+    report: ['client'],
     serve: [],
     store: ['serve'],
     tasks: ['client', 'import', 'serve'],

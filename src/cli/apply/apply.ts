@@ -17,6 +17,7 @@ import {
   findOwningSet,
   findTasksInOtherNamespaces,
   sendTaskBatches,
+  type TaskApplyResult,
 } from './remote-state.ts';
 import { parseTaskFile, type TaskFileEntry } from './task-files.ts';
 
@@ -85,6 +86,7 @@ export async function applyTaskFiles(
   const changes = differing.filter(({ result }) => result !== 'kept');
   const unlistedTasks = remote.unlisted.filter((task) => !renamed.some(({ from }) => from === task));
   const toCancel = isPruning ? unlistedTasks : [];
+  let written: readonly TaskApplyResult[] = [];
   if (!isDryRun) {
     for (const { from, to } of renamed) {
       const body = JSON.stringify({ key: to.task.key });
@@ -97,6 +99,7 @@ export async function applyTaskFiles(
       { dryRun: false, terminal },
     );
     if (!applyResult.ok) return printFailure(terminal, applyResult);
+    written = applyResult.changes;
     // Another client may have changed the tasks on the node since the dry run.
     if (applyResult.refusals.length > 0) {
       const outcome = `${applyResult.changes.length} of ${changes.length} changes were made, and no task was cancelled; run it again`;
@@ -118,6 +121,10 @@ export async function applyTaskFiles(
     cancelled: toCancel,
     unlisted: isPruning ? [] : unlistedTasks,
     elsewhere: elsewhere.tasks,
+    warnings: dryRunResult.changes.flatMap(({ task: { key }, warnings = [] }) =>
+      warnings.map((message) => ({ key, message })),
+    ),
+    droppedRuns: written.flatMap(({ droppedRuns }) => droppedRuns ?? []),
   };
   printApplyOutcome(outcome, options, terminal);
   return EXIT_CODES.done;

@@ -1,6 +1,8 @@
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
+import { getArrayField } from '../client/task-responses.ts';
+import { printDroppedRuns } from '../client/write-effects.ts';
 import { escapeControlCharacters, formatNameList, formatTable, type Terminal } from '../terminal.ts';
 import type { FieldDiff } from './diff.ts';
 import type { RemoteTask, TaskApplyResult } from './remote-state.ts';
@@ -29,6 +31,10 @@ interface ApplyOutcome {
   readonly unlisted: readonly RemoteTask[];
   /** Tasks in other namespaces that have the same sets and keys as the new tasks. */
   readonly elsewhere: readonly RemoteTask[];
+  /** The warnings for all tasks in the files, including the unchanged ones. */
+  readonly warnings: readonly { readonly key: string; readonly message: string }[];
+  /** The `dropped_runs` of each change that dropped pending runs. */
+  readonly droppedRuns: readonly unknown[];
 }
 
 interface OutputOptions {
@@ -77,6 +83,11 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
   if (taken > 0) counts.push(`${taken} taken over`);
   if (kept > 0) counts.push(`${kept} skipped (other owner)`);
   terminal.out(`${counts.join(' · ')}${isDryRun ? ' (dry run: nothing was changed)' : ''}`);
+  for (const [message, warned] of Map.groupBy(outcome.warnings, (warning) => warning.message))
+    terminal.err(
+      escapeControlCharacters(`xcron: warning: ${formatNameList(warned.map(({ key }) => key))}: ${message}`),
+    );
+  for (const dropped of outcome.droppedRuns) printDroppedRuns(terminal, dropped, outcome.namespace);
   // Without this warning, a task would keep running unnoticed after its entry was removed, or was given another key and
   // schedule.
   if (unlisted.length > 0)
@@ -120,7 +131,7 @@ function countChanges({ changes, unchanged }: ApplyOutcome) {
 }
 
 function formatOutcomeJson(outcome: ApplyOutcome): string {
-  const { server, namespace, isDryRun, changes, over, cancelled, unlisted, elsewhere } = outcome;
+  const { server, namespace, isDryRun, changes, over, cancelled, unlisted, elsewhere, warnings, droppedRuns } = outcome;
   const { created, changed, unchanged, taken, kept } = countChanges(outcome);
   const tasks = changes.map(({ task, result, changed: fields, owner, fields: diffs = [] }) => ({
     key: task.key,
@@ -137,5 +148,7 @@ function formatOutcomeJson(outcome: ApplyOutcome): string {
     over: over.map((task) => ({ key: task.key, ended_at: findPastEndTime(task) })),
     not_in_files: unlisted.map(toReference),
     in_other_namespaces: elsewhere.map(toReference),
+    ...(warnings.length === 0 ? {} : { warnings }),
+    ...(droppedRuns.length === 0 ? {} : { dropped_runs: droppedRuns.flatMap((one) => getArrayField(one, 'items')) }),
   });
 }

@@ -2,6 +2,7 @@ import { type ApiClient, type ApiFailure, createApiClient } from '../client/api-
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { readWarnings } from '../client/write-effects.ts';
 import { escapeControlCharacters, showProgress, type Terminal } from '../terminal.ts';
 import type { TaskFileEntry } from './task-files.ts';
 
@@ -140,6 +141,9 @@ export interface TaskApplyResult {
   readonly changed: readonly string[];
   /** The task counts as unchanged because it finished so long ago that the node no longer retains it. */
   readonly isPurged?: boolean;
+  readonly warnings?: readonly string[];
+  /** The `dropped_runs` of the response, if the change dropped pending runs. */
+  readonly droppedRuns?: unknown;
 }
 
 interface BulkSendResult {
@@ -188,6 +192,8 @@ export async function sendTaskBatches(
             result,
             changed: toStringArray(getJsonField(item, 'changed')),
             isPurged: getJsonField(item, 'over') === true,
+            warnings: readWarnings(item),
+            droppedRuns: getJsonField(item, 'dropped_runs'),
           });
       }
     }

@@ -1,3 +1,5 @@
+import { escapeControlCharacters } from '../terminal.ts';
+
 /**
  * The fields of a task response that the CLI reads. Any field may be missing, because the node may be older or newer
  * than the CLI.
@@ -138,4 +140,16 @@ export function getStringField(json: unknown, key: string): string {
   const value = getJsonField(json, key);
   if (typeof value === 'string') return value;
   return typeof value === 'number' || typeof value === 'boolean' ? String(value) : '';
+}
+
+export function getArrayField(json: unknown, key: string): readonly unknown[] {
+  const value = getJsonField(json, key);
+  return Array.isArray(value) ? value : [];
+}
+
+/** Names a task by its key, or else by its id and name. The namespace is shown unless the user has selected one. */
+export function formatTaskReference(task: unknown, selectedNamespace: string | null): string {
+  const [id, namespace, key, name] = ['id', 'namespace', 'key', 'name'].map((field) => getStringField(task, field));
+  const prefix = namespace === '' || selectedNamespace !== null ? '' : `${namespace}/`;
+  return escapeControlCharacters(`${prefix}${key === '' ? `${id} ${name}`.trimEnd() : `key:${key}`}`);
 }

@@ -185,7 +185,7 @@ async function openResources(
     host,
     // Connection timeouts use real time, even if the tasks use a different clock.
     clock: { ...systemClock, nowMs: () => clock.nowMs() },
-    defaults: { timezone: values.defaultTimezone },
+    defaults: { timezone: values.defaultTimezone, hasFailureUrl: values.onFailureUrl !== null },
     version: manifest.version,
     dataDirectory: resolve(values.dataDir),
     uiDirectory: join(manifest.root, 'dist', 'ui'),

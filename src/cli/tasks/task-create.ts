@@ -6,7 +6,8 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { getJsonField, readTask } from '../client/task-responses.ts';
+import { readTask } from '../client/task-responses.ts';
+import { printWriteEffects } from '../client/write-effects.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
@@ -37,6 +38,7 @@ export async function createTask(options: CreateOptions, context: CommandContext
       );
     return exit;
   }
+  printWriteEffects(terminal, response.json, client.namespace);
   if (options.json === true) {
     terminal.out(response.text.trimEnd());
     return EXIT_CODES.done;
@@ -44,10 +46,6 @@ export async function createTask(options: CreateOptions, context: CommandContext
   const task = readTask(response.json);
   const next = task.nextAt === '' ? 'never again' : task.nextAt;
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';
-  if (getJsonField(response.json, 'expect') && !getJsonField(response.json, 'on_failure'))
-    terminal.err(
-      'xcron: add --on-failure URL: otherwise no notification is sent, unless the nodes have --on-failure-url',
-    );
   terminal.out(
     `task ${escapeControlCharacters(task.id)}${replayNote} · next at ${escapeControlCharacters(next)} · ${escapeControlCharacters(task.url)}`,
   );

@@ -2,6 +2,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { readTask } from '../client/task-responses.ts';
+import { printWriteEffects } from '../client/write-effects.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
@@ -24,6 +25,7 @@ export async function updateTask(id: string, options: UpdateOptions, context: Co
     expectedField: 'id',
   });
   if (!response.ok) return printFailure(terminal, response);
+  printWriteEffects(terminal, response.json, client.namespace);
   const { nextAt } = readTask(response.json);
   if (options.json === true) terminal.out(response.text.trimEnd());
   else

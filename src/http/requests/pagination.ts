@@ -98,7 +98,7 @@ export function buildPageResponse<Item>(
  * The list that a cursor belongs to. Cursors are opaque to clients, and their format may change. Each cursor embeds its
  * list kind, so that a cursor from another list is rejected instead of misinterpreted.
  */
-type ListKind = 'tasks' | 'next' | 'failing' | 'executions' | 'letters' | 'missed';
+type ListKind = 'tasks' | 'next' | 'failing' | 'executions' | 'letters' | 'missed' | 'report';
 
 const encodeCursor = (kind: ListKind, after: string): string => Buffer.from(`${kind}:${after}`).toString('base64url');
 
@@ -151,6 +151,20 @@ export const encodeFailingTaskCursor = ({ sinceMs, taskId }: FailingTask): strin
 export function decodeFailingTaskCursor(cursor: string): FailingTask | null {
   const position = decodePosition('failing', cursor);
   return position === null ? null : { sinceMs: position.atMs, taskId: position.taskId };
+}
+
+/** The position in a report. `nowMs` is the time of the first page, so that all pages cover the same period. */
+interface ReportPosition {
+  readonly nowMs: number;
+  readonly taskId: TaskId;
+}
+
+export const encodeReportCursor = ({ nowMs, taskId }: ReportPosition): string =>
+  encodeCursor('report', `${nowMs}-${taskId}-1`);
+
+export function decodeReportCursor(cursor: string): ReportPosition | null {
+  const position = decodePosition('report', cursor);
+  return position === null ? null : { nowMs: position.atMs, taskId: position.taskId };
 }
 
 /** Decodes a cursor made of a time, a task ID and a number that distinguishes the task's entries at that time. */

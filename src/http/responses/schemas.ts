@@ -2,7 +2,7 @@ import { type TSchema, Type } from 'typebox';
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CALLBACK_METHODS } from '../../tasks/task.ts';
-import { FAILING_TASKS_SCAN_MAX } from '../limits.ts';
+import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { ERROR_CODES } from './error-catalogue.ts';
 
@@ -75,6 +75,56 @@ const callbackFields = {
   body: Type.Optional(Type.Unknown({ description: 'The body exactly as it was given; absent if there is none.' })),
 };
 
+const taskState = enumSchema(['scheduled', 'paused', 'completed', 'cancelled']);
+
+export const taskReferenceSchema = Type.Object(
+  {
+    id,
+    namespace,
+    key: toSchema({ ...orNull(Type.String()), description: 'The key of the task.' }),
+    name: toSchema({ ...orNull(Type.String()), description: 'The name of the task.' }),
+    state: taskState,
+  },
+  noAdditionalProperties,
+);
+
+export const droppedRunsSchema = Type.Object(
+  {
+    count: count('The number of dropped runs.'),
+    items: Type.Array(
+      Type.Object(
+        {
+          task: taskReferenceSchema,
+          nominal_at: timestampSchema('The nominal time of the run.'),
+          scheduled_at: timestampSchema('When the run would have been due.'),
+        },
+        noAdditionalProperties,
+      ),
+      { description: `The first ${DROPPED_RUNS_LISTED_MAX} of them.` },
+    ),
+    incomplete: Type.Optional(
+      Type.Literal(true, {
+        description: 'True if not all tasks could be checked, so more runs may have been dropped.',
+      }),
+    ),
+  },
+  {
+    ...noAdditionalProperties,
+    description: 'The pending runs that this change has dropped. Absent if there are none.',
+  },
+);
+
+/** The fields that only the response to a write has. */
+export const writeEffectFields = {
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description:
+        'In the response to a write: settings that are valid, but probably do not have the intended effect. Absent if there are none.',
+    }),
+  ),
+  dropped_runs: Type.Optional(droppedRunsSchema),
+};
+
 export const taskSchema = Type.Object(
   {
     id,
@@ -94,7 +144,7 @@ export const taskSchema = Type.Object(
       noAdditionalProperties,
     ),
     ...tableFields,
-    state: enumSchema(['scheduled', 'paused', 'completed', 'cancelled']),
+    state: taskState,
     version: Type.Integer({
       minimum: 1,
       description: 'Increases each time a client changes the task. It is part of the ETag.',
@@ -124,6 +174,7 @@ export const taskSchema = Type.Object(
           'True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created.',
       }),
     ),
+    ...writeEffectFields,
   },
   noAdditionalProperties,
 );
@@ -211,6 +262,7 @@ export const executionSchema = Type.Object(
       'What triggered the run: `schedule`, `manual` for a manual run, or `backfill` for a requested run with a due time in the past.',
     ),
     scheduled_at: timestampSchema('When the run was due.'),
+    nominal_at: timestampSchema('The time that the schedule names, before a move to a workday and `jitter`.'),
     late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
     state: enumSchema(EXECUTION_STATES),
     failures: count('How many attempts have failed.'),
@@ -252,17 +304,6 @@ export const reportResponseSchema = Type.Object(
     deadline_at: toSchema(
       orNull(timestampSchema('The deadline for the next report from the target. Null once the run has ended.')),
     ),
-  },
-  noAdditionalProperties,
-);
-
-export const taskReferenceSchema = Type.Object(
-  {
-    id,
-    namespace,
-    key: toSchema({ ...orNull(Type.String()), description: 'The key of the task.' }),
-    name: toSchema({ ...orNull(Type.String()), description: 'The name of the task.' }),
-    state: taskSchema.properties.state,
   },
   noAdditionalProperties,
 );
@@ -340,6 +381,7 @@ export const missedRunsSchema = Type.Object(
     at: timestampSchema('When these due times were skipped.'),
     from: timestampSchema('The first skipped due time.'),
     through: timestampSchema('The end of the skipped range, just before the due time that was sent.'),
+    nominal_at: Type.Optional(timestampSchema('The nominal time of a run that a change has dropped.')),
     reason: Type.Optional(skippedReason),
   },
   noAdditionalProperties,

@@ -3,7 +3,7 @@ import { callbackAtLastAttempt } from '../../tasks/callback-history.ts';
 import { overrideCallbackBody } from '../../tasks/callback-text.ts';
 import { formatSchedule, getScheduleTimeZone } from '../../tasks/decide.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
-import type { Attempt, Execution, JobProgress } from '../../tasks/execution.ts';
+import { type Attempt, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
@@ -157,6 +157,7 @@ export function serializeExecution(execution: Execution): string {
     run: execution.run,
     trigger: execution.trigger,
     scheduled_at: toTimestamp(execution.scheduledAtMs),
+    nominal_at: toTimestamp(nominalMsOf(execution)),
     late: execution.late,
     state: publicState(execution.state),
     failures: execution.failures,

@@ -9,6 +9,8 @@ import { executionRoutes } from './executions.ts';
 import { failureRoutes } from './failures.ts';
 import { healthRoutes } from './health.ts';
 import { manualRunRoutes } from './manual-runs.ts';
+import { listMissedRoute } from './missed.ts';
+import { occurrenceReportRoute } from './occurrence-report.ts';
 import { originalApiRoutes } from './original-api.ts';
 import { overviewRoutes } from './overview.ts';
 import { connectReceiverRoute } from './receivers.ts';
@@ -33,6 +35,8 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   reportRunRoute,
   connectReceiverRoute,
   ...failureRoutes,
+  listMissedRoute,
+  occurrenceReportRoute,
   ...schedulePreviewRoutes,
   ...overviewRoutes,
   ...clusterRoutes,

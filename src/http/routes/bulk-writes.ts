@@ -4,7 +4,7 @@ import { invariant } from '../../invariant.ts';
 import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { TaskDraft } from '../../tasks/command.ts';
-import type { TaskId } from '../../tasks/task.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
 import { BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, BULK_WRITE_BATCH_SIZE, PAGE_CHARS_MAX } from '../limits.ts';
 import { extractRawJsonItems, findOversizedContainer, type JsonBody } from '../requests/json-body.ts';
 import { lazyValidatorCompiler, toFieldErrors } from '../requests/schema-validation.ts';
@@ -26,10 +26,11 @@ import {
   toProblemJson,
   unavailableError,
 } from '../responses/api-error.ts';
-import { problemSchema, taskSchema } from '../responses/schemas.ts';
+import { problemSchema, taskSchema, writeEffectFields } from '../responses/schemas.ts';
 import { serializeTask, toApiFieldName } from '../responses/task-json.ts';
 import type { ApiContext, ApiRoute } from '../route.ts';
 import { getLastRun } from './tasks.ts';
+import { findDraftWarnings, findRunsDroppedByEdit, readTaskBeforePut, type WriteEffects } from './write-effects.ts';
 
 /** Bulk writes. Tasks with a key are upserted, the others are created, and each task gets its own result. */
 
@@ -68,6 +69,7 @@ const resultSchema = Type.Object(
         description: 'True if the task finished so long ago that it has been purged. Nothing was created.',
       }),
     ),
+    ...writeEffectFields,
     error: Type.Optional(problemSchema),
     task: Type.Optional(taskSchema),
   },
@@ -85,7 +87,7 @@ const validateTaskBody = lazyValidatorCompiler({
 function parseWriteCommand(
   json: JsonBody,
   { defaults, rules }: ApiContext,
-  traced: Pick<TaskDraft, 'trace'>,
+  inherited: Pick<TaskDraft, 'trace' | 'namespace'>,
 ): Result<WriteCommand, ApiError> {
   const oversizedPath = findOversizedContainer(json.value);
   if (oversizedPath !== null) return refused(apiError('validation_failed', `${oversizedPath} has too many members`));
@@ -95,7 +97,7 @@ function parseWriteCommand(
   }
   const read = draftTask(json, defaults, rules);
   if (!read.ok) return read;
-  const draft = { ...read.value, ...traced };
+  const draft = { ...read.value, ...inherited };
   const { key = null } = draft;
   return ok(
     key === null
@@ -104,12 +106,18 @@ function parseWriteCommand(
   );
 }
 
-function resultJson({ result, changed, isOver: over }: PutTaskResult, taskId: string | null, task?: string): string {
+function resultJson(
+  { result, changed, isOver: over }: PutTaskResult,
+  taskId: string | null,
+  effects: WriteEffects,
+  task?: string,
+): string {
   const serialized = JSON.stringify({
     result,
     task_id: over === true ? null : taskId,
     changed: changed.map(toApiFieldName),
     over,
+    ...effects,
   });
   return task === undefined ? serialized : `${serialized.slice(0, -1)},"task":${task}}`;
 }
@@ -117,10 +125,15 @@ function resultJson({ result, changed, isOver: over }: PutTaskResult, taskId: st
 const refusedJson = (error: ApiError): string =>
   `{"result":"refused","task_id":${JSON.stringify(error.taskId)},"changed":[],"error":${toProblemJson(error)}}`;
 
-function outcomeJson(outcome: BulkItemOutcome, tasks: ReadonlyMap<TaskId, string>): string {
+function outcomeJson(outcome: BulkItemOutcome, effects: WriteEffects, tasks: ReadonlyMap<TaskId, string>): string {
   if (outcome.outcome !== 'committed') return refusedJson(submitOutcomeToApiError(outcome));
   const { taskId, put, created } = outcome;
-  return resultJson(put ?? { result: created ? 'created' : 'unchanged', changed: [] }, taskId, tasks.get(taskId));
+  return resultJson(
+    put ?? { result: created ? 'created' : 'unchanged', changed: [] },
+    taskId,
+    effects,
+    tasks.get(taskId),
+  );
 }
 
 const writeTasks: ApiRoute = {
@@ -137,15 +150,15 @@ const writeTasks: ApiRoute = {
     schema: Type.Object({ items: Type.Array(resultSchema) }, { additionalProperties: false }),
   },
   errors: ['idempotency_key_refused'],
-  async handle({ json, headers }, context) {
+  async handle({ json, headers, params: { namespace } }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const { tasks, dry_run: isDryRun = false, idempotency_keys: keys } = json.value as Static<typeof bulkBody>;
     if (keys !== undefined && keys.length !== tasks.length)
       return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
+    const inherited = { ...parseTraceparent(headers), ...(namespace === undefined ? {} : { namespace }) };
     const texts = extractRawJsonItems(json.text, ['tasks']);
     // Each task has its own idempotency key, supplied or derived from the request's key, so the entire request is safe
     // to retry.
-    const traced = parseTraceparent(headers);
     const keyHeader = headers['idempotency-key'];
     const idempotencyOf = (at: number) =>
       keys === undefined
@@ -160,7 +173,7 @@ const writeTasks: ApiRoute = {
     for (let from = 0; from < tasks.length; from += BULK_WRITE_BATCH_SIZE) {
       const writes = tasks.slice(from, from + BULK_WRITE_BATCH_SIZE).map((value, offset) => {
         const at = from + offset;
-        const write = parseWriteCommand({ value, text: texts[at] ?? '' }, context, traced);
+        const write = parseWriteCommand({ value, text: texts[at] ?? '' }, context, inherited);
         const idempotency = idempotencyOf(at);
         if (!write.ok || write.value.type !== 'CreateTask' || !idempotency.ok) return write;
         return ok({ ...write.value, idempotency: idempotency.value });
@@ -218,12 +231,43 @@ function splitAtRepeatedKeys(
 
 async function submitWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
-  { node, requestContext }: ApiContext,
+  context: ApiContext,
   budget: SizeBudget,
 ): Promise<string[]> {
-  const outcomes = await node.submitMany(validCommands(writes), requestContext);
+  const { node, requestContext } = context;
+  const commands = validCommands(writes);
+  const before = await Promise.all(
+    commands.map(({ type, draft: { key } }) =>
+      type === 'PutTask' && key != null ? readTaskBeforePut(key, context) : undefined,
+    ),
+  );
+  const outcomes = await node.submitMany(commands, requestContext);
+  const dropped = await findDroppedRuns(before, outcomes, context);
   const tasks = await serializeTasks(outcomes, node, budget);
-  return mergeResults(writes, outcomes, (outcome) => outcomeJson(outcome, tasks));
+  return mergeResults(writes, outcomes, (outcome, { draft }) => {
+    const isCommitted = outcome.outcome === 'committed';
+    const effects = isCommitted
+      ? { ...findDraftWarnings(draft, outcome.taskId, context), ...dropped.get(outcome.taskId) }
+      : {};
+    return outcomeJson(outcome, effects, tasks);
+  });
+}
+
+/** Compares each changed task with its state before the write. `before` has one item per outcome. */
+async function findDroppedRuns(
+  before: readonly (Task | undefined)[],
+  outcomes: readonly BulkItemOutcome[],
+  context: ApiContext,
+): Promise<ReadonlyMap<TaskId, WriteEffects>> {
+  const dropped = new Map<TaskId, WriteEffects>();
+  const comparisons = outcomes.map(async (outcome, at) => {
+    if (outcome.outcome !== 'committed' || outcome.put?.result !== 'changed') return;
+    const after = await context.node.readTask(outcome.taskId);
+    if (after.ok && after.value !== undefined)
+      dropped.set(outcome.taskId, findRunsDroppedByEdit(before[at], after.value, context));
+  });
+  await Promise.all(comparisons);
+  return dropped;
 }
 
 /** The remaining response size available for full tasks. A task may have grown since it was created. */
@@ -257,12 +301,14 @@ async function serializeTasks(
 
 async function dryRunWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
-  { node, requestContext }: ApiContext,
+  context: ApiContext,
 ): Promise<string[] | ApiError> {
-  const dryRun = await node.dryRun(validCommands(writes), requestContext);
+  const dryRun = await context.node.dryRun(validCommands(writes), context.requestContext);
   if (!dryRun.ok) return unavailableError(dryRun.reason, dryRun.retryAfterMs);
-  return mergeResults(writes, dryRun.value, (result) =>
-    result.ok ? resultJson(result.value, null) : refusedJson(refusalToApiError(result.error)),
+  return mergeResults(writes, dryRun.value, (result, { draft }) =>
+    result.ok
+      ? resultJson(result.value, null, findDraftWarnings(draft, null, context))
+      : refusedJson(refusalToApiError(result.error)),
   );
 }
 
@@ -273,14 +319,14 @@ const validCommands = (writes: readonly Result<WriteCommand, ApiError>[]): reado
 function mergeResults<T>(
   writes: readonly Result<WriteCommand, ApiError>[],
   results: readonly T[],
-  toJson: (result: T) => string,
+  toJson: (result: T, command: WriteCommand) => string,
 ): string[] {
   const remaining = results.values();
   return writes.map((write) => {
     if (!write.ok) return refusedJson(write.error);
     const { value: result } = remaining.next();
     invariant(result !== undefined, 'I10', 'a task has no result');
-    return toJson(result);
+    return toJson(result, write.value);
   });
 }
 

@@ -16,7 +16,9 @@ import {
   refusalToApiError,
   unavailableError,
 } from '../responses/api-error.ts';
+import { droppedRunsSchema } from '../responses/schemas.ts';
 import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
+import { findRunsDroppedByCalendar } from './write-effects.ts';
 
 /** /v1/calendars: calendars of excluded days that tasks can reference. */
 
@@ -96,7 +98,11 @@ const setCalendar: ApiRoute = {
     status: 200,
     description: 'The stored calendar. Days before last year are dropped.',
     schema: Type.Object(
-      { ...calendar, changed: Type.Boolean({ description: 'False if the calendar already had these days.' }) },
+      {
+        ...calendar,
+        changed: Type.Boolean({ description: 'False if the calendar already had these days.' }),
+        dropped_runs: Type.Optional(droppedRunsSchema),
+      },
       noAdditionalProperties,
     ),
   },
@@ -111,10 +117,14 @@ const setCalendar: ApiRoute = {
     if (!read.ok) return fieldError('validation_failed', '', read.error.message);
     const qualifiedName = qualifyCalendarName(namespace, localName);
     const text = serializeCalendarDays(read.value);
+    const isSame = node.calendars().days[qualifiedName] === text;
+    const effects = isSame ? {} : await findRunsDroppedByCalendar(qualifiedName, text, context);
     const outcome = await node.operate({ type: 'set-calendar', name: qualifiedName, days: text }, requestContext, null);
     if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
     await waitForReschedule(node, clock, qualifiedName);
-    return { status: 200, body: JSON.stringify({ ...calendarJson(qualifiedName, text), changed: outcome.changed }) };
+    const { changed } = outcome;
+    const body = { ...calendarJson(qualifiedName, text), changed, ...(changed ? effects : {}) };
+    return { status: 200, body: JSON.stringify(body) };
   },
 };
 

@@ -1,5 +1,5 @@
 import { type Static, Type } from 'typebox';
-import type { DeadLetter, ExecutionWithTask, MissedTimesWithTask, RunFailure, SchedulerNode } from '../../node/api.ts';
+import type { DeadLetter, ExecutionWithTask, RunFailure, SchedulerNode } from '../../node/api.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../limits.ts';
@@ -7,10 +7,8 @@ import {
   buildPageQuerySchema,
   buildPageResponse,
   decodeDeadLetterCursor,
-  decodeMissedRunsCursor,
   EXECUTION_PAGE_LIMITS,
   encodeDeadLetterCursor,
-  encodeMissedRunsCursor,
   parsePageQuery,
 } from '../requests/pagination.ts';
 import { NON_EMPTY_FILTER, parseConsistency } from '../requests/shared-parameters.ts';
@@ -23,13 +21,7 @@ import {
   submitOutcomeToApiError,
   unavailableError,
 } from '../responses/api-error.ts';
-import {
-  deadLetterSchema,
-  failureGroupSchema,
-  missedRunsSchema,
-  pageSchema,
-  taskSchema,
-} from '../responses/schemas.ts';
+import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../responses/schemas.ts';
 import { serializeExecution, serializePage, toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
 import { failureCausesRoute } from './failure-causes.ts';
@@ -44,7 +36,7 @@ import {
 import { serializeRunWithTask } from './overview.ts';
 import { buildTaskResponse } from './tasks.ts';
 
-/** Routes for failures across all tasks: dead letters, their retries, and missed due times. */
+/** Routes for failures across all tasks: dead letters and their retries. */
 
 /** Lists the permanently failed executions of all tasks. */
 
@@ -284,50 +276,10 @@ async function retryAll(
   };
 }
 
-/**
- * Lists the due times of all tasks that were missed and skipped during downtime, so that a user can rerun some of them.
- */
-
-const listMissed: ApiRoute = {
-  id: 'listMissed',
-  method: 'GET',
-  path: '/v1/missed',
-  summary:
-    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task)',
-  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS),
-  success: { status: 200, description: 'One page.', schema: pageSchema(missedRunsSchema) },
-  errors: ['cursor_refused'],
-  async handle({ query }, { node }) {
-    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
-    if (!page.ok) return page.error;
-    const { limit, after } = page.value;
-    const read = await node.listMissed(after, limit + 1, parseConsistency(query));
-    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    const { rows, through } = read.value;
-    return buildPageResponse(
-      rows,
-      limit,
-      missedJson,
-      ({ missed }) => encodeMissedRunsCursor(missed),
-      through && encodeMissedRunsCursor(through),
-    );
-  },
-};
-
-const missedJson = ({ task, missed }: MissedTimesWithTask): string =>
-  JSON.stringify({
-    task: toTaskReference(task),
-    at: toTimestamp(missed.atMs),
-    from: toTimestamp(missed.fromMs),
-    through: toTimestamp(missed.throughMs),
-    reason: task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs)?.reason,
-  });
-
 export const failureRoutes: readonly ApiRoute[] = [
   listDeadLetters,
   failureCausesRoute,
   listFailureGroups,
   retryRun,
   retryDeadLetters,
-  listMissed,
 ];

@@ -1,6 +1,6 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
-import type { SchedulerNode } from '../../node/api.ts';
+import type { SchedulerNode, TaskOccurrences } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import {
   type BackfillRequest,
@@ -9,8 +9,7 @@ import {
   findLastReplanMs,
   scanBackfillDueTimes,
 } from '../../tasks/backfill.ts';
-import type { DecisionContext } from '../../tasks/decide.ts';
-import { nextPollAtMs } from '../../tasks/due-times.ts';
+import { nextPollAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import { isFutureRun } from '../../tasks/preclaim.ts';
 import type { Task } from '../../tasks/task.ts';
@@ -34,7 +33,7 @@ import {
 } from '../responses/api-error.ts';
 import { taskSchema } from '../responses/schemas.ts';
 import { toTimestamp } from '../responses/task-json.ts';
-import type { ApiRoute } from '../route.ts';
+import type { ApiRequest, ApiRoute } from '../route.ts';
 import { buildTaskResponse } from './tasks.ts';
 
 /** Routes for manual runs: run now, skip the next run, and backfill. */
@@ -223,7 +222,8 @@ const backfillBody = Type.Object(
     ),
     again: Type.Optional(
       Type.Boolean({
-        description: 'Also run due times that have run already. A repeated request then runs them again.',
+        description:
+          'Also run due times that have run already. A repeated request then runs them again. Required for a range before a change of the schedule.',
       }),
     ),
     limit: Type.Optional(
@@ -280,11 +280,13 @@ const backfillTask: ApiRoute = {
     const range = parseBackfillRange(body, clock.nowMs());
     if (!range.ok) return range.error;
     for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
-      const task = await findTask(request, node);
-      if ('failed' in task) return task;
+      const occurrences = await findOccurrences(request, node);
+      if ('failed' in occurrences) return occurrences;
+      const { task } = occurrences;
       const newest = await readRecentExecutions(task, node);
       if ('failed' in newest) return newest;
-      const found = await scanDueTimes(task, newest, range.value, { nowMs: clock.nowMs(), planner: node.planner });
+      const found = await scanDueTimes(occurrences, newest, range.value, node.planner);
+      if (found.crossesChangeAtMs !== undefined) return createChangedScheduleError(found.crossesChangeAtMs);
       if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
       const { fromMs: sinceMs, again } = range.value;
       const command = { type: 'BackfillTask', taskId: task.taskId, version: null, sinceMs, again } as const;
@@ -302,6 +304,22 @@ const backfillTask: ApiRoute = {
   },
 };
 
+async function findOccurrences(request: ApiRequest, node: SchedulerNode): Promise<TaskOccurrences | ApiError> {
+  const task = await findTask(request, node);
+  if ('failed' in task) return task;
+  // The task was just read on this node, so a stale read of its ledger is current enough.
+  const read = await node.readOccurrences(task.taskId, 'stale');
+  if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+  return read.value ?? apiError('task_not_found', `task ${task.taskId} has been removed`);
+}
+
+const createChangedScheduleError = (changedAtMs: number): ApiError =>
+  fieldError(
+    'validation_failed',
+    '/from',
+    `is before the schedule changed at ${toTimestamp(changedAtMs)}, and the old schedule may have done this work at other times: start after the change, or set "again" (--again) to run every due time in the range`,
+  );
+
 type BackfillRange = BackfillRequest & { readonly limit: number };
 
 function parseBackfillRange(
@@ -318,15 +336,15 @@ function parseBackfillRange(
 
 /** Finds the due times to backfill. Scans in batches, so that a long range does not block other requests. */
 async function scanDueTimes(
-  task: Task,
+  { task, history, nowMs }: TaskOccurrences,
   newest: readonly Execution[],
   { limit, ...range }: BackfillRange,
-  { nowMs, planner }: Pick<DecisionContext, 'nowMs' | 'planner'>,
+  planner: SchedulePlanner,
 ): Promise<BackfillScan> {
   let found = EMPTY_BACKFILL_SCAN;
   for (let scanned = 0; scanned < limit; scanned += BACKFILL_BATCH_SIZE) {
     const until = Math.min(limit, scanned + BACKFILL_BATCH_SIZE);
-    found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, limit: until }, found);
+    found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, history, limit: until }, found);
     // The scan has reached the end of the range, or the maximum number of separate spans.
     if (found.nextFromMs === null || found.count + found.ranAlready < until) break;
     await othersTurn();

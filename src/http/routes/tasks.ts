@@ -69,6 +69,7 @@ import type { ErrorCode } from '../responses/error-catalogue.ts';
 import { taskPageSchema, taskSchema } from '../responses/schemas.ts';
 import { serializePage, serializeTask, summarizeRun, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
+import { addWriteEffects, readTaskBeforePut } from './write-effects.ts';
 
 /** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
 
@@ -133,7 +134,8 @@ const createTask: ApiRoute = {
     'idempotency_key_reused',
     'outcome_unknown',
   ],
-  async handle({ json, headers }, { node, rules, defaults, requestContext, basePath }) {
+  async handle({ json, headers }, context) {
+    const { node, rules, defaults, requestContext, basePath } = context;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const idempotency = parseIdempotencyKey(headers['idempotency-key'], 'POST /v1/tasks', json.text);
     if (!idempotency.ok) return idempotency.error;
@@ -146,9 +148,10 @@ const createTask: ApiRoute = {
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
     const { task, created } = outcome;
     const location = `${basePath}/v1/tasks/${task.taskId}`;
-    return created
+    const response = created
       ? toTaskResponse({ task, runs: [] }, 201, { location })
-      : buildTaskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
+      : await buildTaskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
+    return addWriteEffects(response, context, task);
   },
 };
 
@@ -181,7 +184,8 @@ export const putTaskRoute: ApiRoute = {
   },
   alternateStatus: { status: 201, description: 'The task was created.' },
   errors: [...FIELD_ERROR_CODES, 'version_mismatch', 'if_match_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle(request, { node, rules, defaults, requestContext, basePath }) {
+  async handle(request, context) {
+    const { node, rules, defaults, requestContext, basePath } = context;
     const { json, headers } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const named = parseTaskPathParameter(request);
@@ -197,6 +201,7 @@ export const putTaskRoute: ApiRoute = {
     const { key } = named;
     if (draft.value.key != null && draft.value.key !== key)
       return fieldError('validation_failed', '/key', 'must be the same as the key in the path, or be omitted');
+    const before = await readTaskBeforePut(key, context);
     const outcome = await node.submit(
       { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceparent(headers) }, version: version.value },
       requestContext,
@@ -204,10 +209,11 @@ export const putTaskRoute: ApiRoute = {
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
     const { task, created, put } = outcome;
     const result = put?.result ?? (created ? 'created' : 'changed');
-    return buildTaskResponse(node, task, result === 'created' ? 201 : 200, {
+    const response = await buildTaskResponse(node, task, result === 'created' ? 201 : 200, {
       location: `${basePath}/v1/tasks/${task.taskId}`,
       'xcron-result': result,
     });
+    return addWriteEffects(response, context, task, result === 'changed' ? before : undefined);
   },
 };
 
@@ -236,7 +242,8 @@ export const updateTaskRoute: ApiRoute = {
     'if_match_refused',
     'outcome_unknown',
   ],
-  async handle(request, { node, rules, defaults, requestContext }) {
+  async handle(request, context) {
+    const { node, rules, defaults, requestContext } = context;
     const { json } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const expected = parsePreconditions(request.headers);
@@ -253,7 +260,8 @@ export const updateTaskRoute: ApiRoute = {
       if (preconditionError !== null) return refusalToApiError(preconditionError);
       const traced = { ...changes.value, ...parseTraceparent(request.headers) };
       const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
-      if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
+      if (outcome.outcome === 'committed')
+        return addWriteEffects(await buildTaskResponse(node, outcome.task), context, outcome.task, task);
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
         return submitOutcomeToApiError(outcome);
     }

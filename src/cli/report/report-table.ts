@@ -1,0 +1,73 @@
+import type { OccurrenceCounts, TaskReport } from '../../client/responses.ts';
+import { formatTaskReference } from '../client/task-responses.ts';
+import { escapeControlCharacters, formatTable } from '../terminal.ts';
+
+export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
+const COUNT_HEADERS = COUNT_COLUMNS.map((column) => column.toUpperCase());
+const EXCEPTIONS_SHOWN_MAX = 100;
+
+const formatCounts = (counts: OccurrenceCounts): readonly string[] =>
+  COUNT_COLUMNS.map((column) => String(counts[column]));
+
+/** Lists the outcomes that the columns do not name, such as the rule that skipped a run. */
+export const formatOutcomes = ({ outcomes }: OccurrenceCounts): string =>
+  Object.entries(outcomes)
+    .filter(([outcome]) => !COUNT_COLUMNS.some((column) => column === outcome))
+    .map(([outcome, count]) => `${escapeControlCharacters(outcome)} ${count}`)
+    .join(', ');
+
+export const formatUnknownPeriod = ({ unknown_period: period }: TaskReport): string =>
+  period === null ? '' : `unknown from ${period.from} to ${period.to}`;
+
+const joinNotes = (...notes: readonly string[]): string => notes.filter((note) => note !== '').join('; ');
+const formatNotes = (counts: OccurrenceCounts): string =>
+  joinNotes(formatOutcomes(counts), counts.counts_only ? 'counts only' : '');
+
+export function formatDayTable(report: TaskReport, namespace: string | null): readonly string[] {
+  const { task, timezone, days = [] } = report;
+  if (days.length === 0) return [];
+  const rows = days.map((day) => [day.date, ...formatCounts(day), formatNotes(day)]);
+  const title = `${formatTaskReference(task, namespace)} (${escapeControlCharacters(timezone)})`;
+  return [title, ...formatTable(['DATE', ...COUNT_HEADERS, 'NOTES'], rows), ''];
+}
+
+/** Formats the totals of each task, the exceptions, and the sum over all tasks. */
+export function formatSummary(reports: readonly TaskReport[], namespace: string | null): readonly string[] {
+  const shown = reports.filter(({ total, unknown_period }) => total.due > 0 || unknown_period !== null);
+  const rows = shown.map((report) => [
+    formatTaskReference(report.task, namespace),
+    ...formatCounts(report.total),
+    joinNotes(formatNotes(report.total), formatUnknownPeriod(report)),
+  ]);
+  const sums = COUNT_COLUMNS.map((column) => `${reports.reduce((sum, { total }) => sum + total[column], 0)} ${column}`);
+  const idle = shown.length === reports.length ? '' : ` (${reports.length - shown.length} with nothing due)`;
+  const unknown = reports.filter(({ unknown_period }) => unknown_period !== null).length;
+  return [
+    ...(rows.length === 0 ? [] : [...formatTable(['TASK', ...COUNT_HEADERS, 'NOTES'], rows), '']),
+    ...formatExceptions(reports, namespace),
+    `${countTasks(reports.length)}${idle}: ${sums.join(' · ')}`,
+    ...(unknown === 0 ? [] : [`Part of the period is unknown for ${countTasks(unknown)}, and is not counted.`]),
+  ];
+}
+
+const countTasks = (count: number): string => `${count} ${count === 1 ? 'task' : 'tasks'}`;
+
+function formatExceptions(reports: readonly TaskReport[], namespace: string | null): readonly string[] {
+  const all = reports.flatMap(({ task, exceptions }) => exceptions.map((exception) => ({ task, ...exception })));
+  if (all.length === 0) return [];
+  all.sort((one, other) => Date.parse(other.through) - Date.parse(one.through));
+  const rows = all
+    .slice(0, EXCEPTIONS_SHOWN_MAX)
+    .map(({ task, from, through, count, category, outcome, counts_only }) => [
+      formatTaskReference(task, namespace),
+      escapeControlCharacters(outcome === category ? outcome : `${category}: ${outcome}`),
+      String(count),
+      `${from === through ? from : `${from} to ${through}`}${counts_only ? ' (counts only)' : ''}`,
+    ]);
+  const more = reports.reduce((sum, report) => sum + report.more_exceptions, all.length - rows.length);
+  return [
+    ...formatTable(['TASK', 'EXCEPTION', 'COUNT', 'NOMINAL TIME'], rows),
+    ...(more === 0 ? [] : [`… and ${more} more; select fewer tasks or a shorter period`]),
+    '',
+  ];
+}

@@ -1,0 +1,53 @@
+import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { toQueryString } from '../client/task-requests.ts';
+import { formatTaskReference, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { escapeControlCharacters, formatTable } from '../terminal.ts';
+import type { ShowOptions } from './task-show.ts';
+
+export interface MissedOptions extends ShowOptions {
+  readonly key?: string;
+  readonly tag?: string;
+  readonly reason?: string;
+  readonly since?: string;
+  readonly limit: number;
+  readonly all?: true;
+}
+
+/** `xcron task missed`: lists the missed due times of all tasks, most recent first. */
+export async function listMissed(options: MissedOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const { key, tag, reason, since } = options;
+  if (options.limit < 1) return printUsageError(terminal, '--limit must be at least 1 (--all lists everything)');
+  if (since !== undefined && parseTimeBound(since, Date.now()) === null)
+    return printUsageError(terminal, `--since ${INVALID_TIME_BOUND_MESSAGE}`);
+  const client = openClient(options, context);
+  if (client === null) return EXIT_CODES.usage;
+  const wanted = options.all === true ? Number.POSITIVE_INFINITY : options.limit;
+  const items: unknown[] = [];
+  let cursor: string | undefined;
+  // A filtered page can be short or empty although more pages follow.
+  do {
+    const limit = String(Math.min(EXECUTION_PAGE_ITEMS_MAX, wanted - items.length));
+    const path = `/v1/missed${toQueryString({ key, tag, reason, since, limit, cursor })}`;
+    const response = await client.send({ method: 'GET', path, expectedField: 'items' });
+    if (!response.ok) return printFailure(terminal, response);
+    if (options.json === true) terminal.out(response.text.trimEnd());
+    const page = readPage(response.json);
+    items.push(...page.items);
+    cursor = page.nextCursor ?? undefined;
+  } while (cursor !== undefined && items.length < wanted && !terminal.stdoutClosed.aborted);
+  if (options.json === true) return EXIT_CODES.done;
+  const rows = items.map((item) => [
+    ...['from', 'through', 'nominal_at', 'reason'].map(
+      (field) => escapeControlCharacters(getStringField(item, field)) || '-',
+    ),
+    formatTaskReference(getJsonField(item, 'task'), client.namespace),
+  ]);
+  if (rows.length === 0) terminal.err('no missed runs');
+  else for (const line of formatTable(['FROM', 'THROUGH', 'NOMINAL', 'REASON', 'TASK'], rows)) terminal.out(line);
+  if (cursor !== undefined) terminal.err(`showing the newest ${rows.length}; for more, give --limit N or --all`);
+  return EXIT_CODES.done;
+}

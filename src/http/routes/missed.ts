@@ -1,0 +1,85 @@
+import { Type } from 'typebox';
+import type { MissedTimesWithTask } from '../../node/api.ts';
+import { matchesTagFilter } from '../../tasks/notification.ts';
+import type { TaskRecord } from '../../tasks/task.ts';
+import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
+import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import {
+  buildPageQuerySchema,
+  buildPageResponse,
+  decodeMissedRunsCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeMissedRunsCursor,
+  parsePageQuery,
+} from '../requests/pagination.ts';
+import { parseConsistency } from '../requests/shared-parameters.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, toUtcMs } from '../requests/time-bound.ts';
+import { fieldError, unavailableError } from '../responses/api-error.ts';
+import { missedRunsSchema, pageSchema } from '../responses/schemas.ts';
+import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
+
+/** /v1/missed: the due times of all tasks that were skipped, so that a user can backfill some of them. */
+
+const optionalText = (maxLength: number, description: string) =>
+  Type.Optional(Type.String({ minLength: 1, maxLength, description }));
+
+export const listMissedRoute: ApiRoute = {
+  id: 'listMissed',
+  method: 'GET',
+  path: '/v1/missed',
+  summary:
+    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task)',
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
+    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks with this key.'),
+    tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
+    reason: optionalText(40, 'Due times that were skipped for this reason, such as `no_sender`.'),
+    since: optionalText(
+      TIME_BOUND_CHARS_MAX,
+      'Due times that were skipped since then: a duration such as `7d`, a date in UTC, or a timestamp.',
+    ),
+  }),
+  success: {
+    status: 200,
+    description: 'One page. With a filter, a page can be shorter than `limit` even if more pages follow.',
+    schema: pageSchema(missedRunsSchema),
+  },
+  errors: ['cursor_refused'],
+  async handle({ query }, { node, clock }) {
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
+    if (!page.ok) return page.error;
+    const { limit, after } = page.value;
+    const { key, tag, reason } = query;
+    const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
+    if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
+    const scanned = (key ?? tag ?? reason) === undefined ? limit : EXECUTION_PAGE_ITEMS_MAX;
+    const read = await node.listMissed(after, scanned + 1, parseConsistency(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { rows, through } = read.value;
+    const recent = rows.filter(({ missed }) => since === undefined || missed.atMs >= toUtcMs(since));
+    const matching = recent.filter(
+      (row) =>
+        (key === undefined || row.task.definition.key === key) &&
+        (tag === undefined || matchesTagFilter(tag, row.task.definition.tags)) &&
+        (reason === undefined || findRecord(row)?.reason === reason),
+    );
+    const resumeCursor = through === null || recent.length < rows.length ? null : encodeMissedRunsCursor(through);
+    return buildPageResponse(matching, limit, missedJson, ({ missed }) => encodeMissedRunsCursor(missed), resumeCursor);
+  },
+};
+
+const findRecord = ({ task, missed }: MissedTimesWithTask): TaskRecord | undefined =>
+  task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
+
+function missedJson(row: MissedTimesWithTask): string {
+  const { task, missed } = row;
+  const { reason, nominalMs } = findRecord(row) ?? {};
+  return JSON.stringify({
+    task: toTaskReference(task),
+    at: toTimestamp(missed.atMs),
+    from: toTimestamp(missed.fromMs),
+    through: toTimestamp(missed.throughMs),
+    nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
+    reason,
+  });
+}

@@ -1,0 +1,199 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { Type } from 'typebox';
+import type { TaskFilter, TaskOccurrences } from '../../node/api.ts';
+import { getScheduleTimeZone } from '../../tasks/decide.ts';
+import { OUTCOME_CATEGORIES } from '../../tasks/ledger-history.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../tasks/report.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
+import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import {
+  buildPageQuerySchema,
+  decodeReportCursor,
+  encodeReportCursor,
+  parsePageQuery,
+  TASK_PAGE_LIMITS,
+} from '../requests/pagination.ts';
+import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../requests/report-period.ts';
+import { parseConsistency } from '../requests/shared-parameters.ts';
+import { enumSchema } from '../requests/task-schema.ts';
+import { backpressureError, unavailableError } from '../responses/api-error.ts';
+import { pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
+import { serializePage, toTaskReference, toTimestamp } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
+
+/** /v1/report: the outcomes of all occurrences in a period, for each task and day. */
+
+const closed = { additionalProperties: false } as const;
+const count = (description: string) => Type.Integer({ minimum: 0, description });
+const timestamp = (description: string) => Type.String({ format: 'date-time', description });
+const countsOnly = Type.Boolean({
+  description:
+    'True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days, are approximate.',
+});
+
+export const occurrenceCountsSchema = Type.Object(
+  {
+    due: count('The number of occurrences: the sum of the next five fields.'),
+    succeeded: count('Occurrences whose run succeeded.'),
+    failed: count('Occurrences whose run failed permanently or has an unknown result.'),
+    skipped: count('Occurrences that a user or a rule of the task skipped.'),
+    missed: count('Occurrences that should have run, but did not.'),
+    pending: count('Occurrences that are waiting or in flight.'),
+    outcomes: Type.Unsafe<Record<string, number>>({
+      type: 'object',
+      additionalProperties: { type: 'integer' },
+      description: 'The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added.',
+    }),
+    counts_only: countsOnly,
+  },
+  closed,
+);
+
+const exceptionSchema = Type.Object(
+  {
+    category: enumSchema(['failed', 'missed'], 'The count that includes these occurrences.'),
+    outcome: Type.String({ description: 'The outcome, such as `failed` or `no_sender`.' }),
+    from: timestamp('The first nominal time.'),
+    through: timestamp('The last nominal time.'),
+    count: count('The number of occurrences.'),
+    counts_only: countsOnly,
+  },
+  closed,
+);
+
+const taskReportSchema = Type.Object(
+  {
+    task: taskReferenceSchema,
+    timezone: Type.String({ description: 'The time zone of the days.' }),
+    from: timestamp('The start of the period.'),
+    to: timestamp('The end of the period (exclusive).'),
+    unknown_period: Type.Unsafe({
+      ...Type.Object({ from: timestamp('Its start.'), to: timestamp('Its end (exclusive).') }, closed),
+      type: ['object', 'null'],
+      description:
+        'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
+    }),
+    total: occurrenceCountsSchema,
+    days: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
+            ...occurrenceCountsSchema.properties,
+          },
+          closed,
+        ),
+        { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
+      ),
+    ),
+    exceptions: Type.Array(exceptionSchema, {
+      description: `The newest ${REPORT_EXCEPTIONS_MAX} ranges of failed and missed occurrences, newest first.`,
+    }),
+    more_exceptions: count('The number of ranges that are not listed.'),
+  },
+  closed,
+);
+
+export const occurrenceReportRoute: ApiRoute = {
+  id: 'readReport',
+  method: 'GET',
+  path: '/v1/report',
+  summary: 'Count the outcomes of all occurrences for each task and day; tasks that were removed are not covered',
+  query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
+    ...REPORT_PERIOD_PARAMETERS,
+    key: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: TASK_KEY_CHARS_MAX,
+        description: 'Tasks that have this key, or had it when they finished.',
+      }),
+    ),
+    tag: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: TAG_CHARS_MAX,
+        description: `Tasks with this tag. Notifications are only included with the tag \`${NOTIFICATION_TAG}\`.`,
+      }),
+    ),
+    days: Type.Optional(enumSchema(['true', 'false'], '`false` omits the days.')),
+  }),
+  success: {
+    status: 200,
+    description: 'One page, with one item per task. A page can be shorter than `limit` even if more tasks follow.',
+    schema: pageSchema(taskReportSchema),
+  },
+  errors: ['cursor_refused', 'timezone_refused'],
+  async handle({ query }, { node, clock, defaults, responseBudget }) {
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeReportCursor);
+    if (!page.ok) return page.error;
+    const { limit } = page.value;
+    const nowMs = Math.min(clock.nowMs(), page.value.after?.nowMs ?? Number.POSITIVE_INFINITY);
+    const period = parseReportPeriod(query, nowMs);
+    if (!period.ok) return period.error;
+    const filter: TaskFilter = {
+      ...(query.key === undefined ? {} : { key: { key: query.key } }),
+      ...(query.tag === undefined ? {} : { tag: query.tag }),
+      ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
+    };
+    const items: string[] = [];
+    let [chars, spans] = [0, 0];
+    let after: TaskId | null = page.value.after?.taskId ?? null;
+    try {
+      for (;;) {
+        // Read one extra task to detect whether another page follows.
+        const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
+        const tasks = await node.listTasks(filter, after, batchSize, parseConsistency(query));
+        if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
+        for (const { taskId } of tasks.value) {
+          if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
+            return { status: 200, body: serializePage(items, encodeReportCursor({ nowMs, taskId: after })) };
+          // The task was just read on this node, so a stale read of its ledger is current enough.
+          const read = await node.readOccurrences(taskId, 'stale');
+          if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+          after = taskId;
+          if (read.value === undefined) continue;
+          const timezone = getScheduleTimeZone(read.value.task.definition.schedule) ?? defaults.timezone;
+          const zoned = period.value(timezone);
+          const text = taskReportJson(read.value, zoned, query.days !== 'false');
+          items.push(text);
+          chars += text.length;
+          spans += read.value.history.spans.length + zoned.dates.length;
+          responseBudget.add(text.length);
+          await yieldToEventLoop();
+        }
+        if (tasks.value.length < batchSize) return { status: 200, body: serializePage(items, null) };
+        if (responseBudget.isFull) return backpressureError();
+      }
+    } finally {
+      responseBudget.add(-chars);
+    }
+  },
+};
+
+function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: ZonedPeriod, withDays: boolean): string {
+  const { total, days, exceptions, moreExceptions, unknown } = buildTaskReport(task, history, period, nowMs);
+  return JSON.stringify({
+    task: toTaskReference(task),
+    timezone: period.timezone,
+    from: toTimestamp(period.fromMs),
+    to: toTimestamp(period.toMs),
+    unknown_period: unknown && { from: toTimestamp(unknown.fromMs), to: toTimestamp(unknown.toMs) },
+    total: countsJson(total),
+    days: withDays
+      ? days.map(({ index, counts }) => ({ date: period.dates[index], ...countsJson(counts) }))
+      : undefined,
+    exceptions: exceptions.map(({ outcome, fromMs, throughMs, count, isApproximate = false }) => ({
+      category: OUTCOME_CATEGORIES[outcome],
+      outcome,
+      from: toTimestamp(fromMs),
+      through: toTimestamp(throughMs),
+      count,
+      counts_only: isApproximate,
+    })),
+    more_exceptions: moreExceptions,
+  });
+}
+
+const countsJson = ({ isApproximate, ...counts }: OccurrenceCounts) => ({ ...counts, counts_only: isApproximate });
