@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { buildRequestHeaders } from '../../src/delivery/http/callback-headers.ts';
+import { createRandom } from '../../src/sim/random.ts';
 import { jsonBodyOf } from '../http/test-server.ts';
 import { type ServedCluster, serveCluster } from '../support/served-cluster.ts';
 
@@ -55,8 +56,15 @@ function createSteps(served: ServedCluster, hasFailover: boolean) {
     async visit(...times: readonly string[]): Promise<void> {
       for (const time of times) await served.advanceTo(utc(time));
     },
-    /** The due time of every request to the job, so a run that was sent twice appears twice. */
-    runs: () => requestsTo(JOB_URL).map(({ request }) => new Date(request.scheduledAtMs).toISOString()),
+    /** The due time of each run that reached the job. A retry after a failover is not a second run. */
+    runs: () =>
+      requestsTo(JOB_URL)
+        .map(({ request }) => request)
+        .filter(
+          ({ executionId, attempt }, at, all) =>
+            attempt === 1 || all.findIndex((other) => other.executionId === executionId) === at,
+        )
+        .map(({ scheduledAtMs }) => new Date(scheduledAtMs).toISOString()),
     /** The reason of each notification. Attempts of the same notification count once. */
     alerts: () =>
       [...new Map(requestsTo(ALERT_URL).map(({ request }) => [request.executionId, request.body])).values()].map(
@@ -77,6 +85,9 @@ function scenario(title: string, start: string, run: (steps: Steps) => Promise<v
   for (const names of [['n1'], ['n1', 'n2', 'n3']]) {
     const hasFailover = names.length > 1;
     test(`${title} (${hasFailover ? 'three nodes with failovers' : 'one node'})`, async (t) => {
+      // Election timeouts are random, and determine the task ids and thereby the jitter.
+      const random = createRandom(1, title);
+      t.mock.method(Math, 'random', () => random.next());
       const served = await serveCluster(names, utc(start));
       t.after(() => served.stop());
       await run(createSteps(served, hasFailover));
@@ -253,7 +264,7 @@ describe('a backfill', () => {
     await steps.visit('2027-06-10T04:00');
     await steps.failover();
     await steps.visit('2027-06-10T04:30', '2027-06-10T05:01');
-    assert.deepEqual([new Set(steps.runs()).size, steps.alerts()], [93, []]);
+    assert.deepEqual([steps.runs().length, steps.alerts()], [93, []]);
   });
 
   scenario('of ten days that ran matches none after jitter is added', '2027-01-11T08:00', async (steps) => {
@@ -264,4 +275,56 @@ describe('a backfill', () => {
     const { matched, ran_already } = await steps.backfill('2027-01-11T00:00', '2027-01-20T12:00');
     assert.deepEqual([matched, ran_already, steps.runs()], [0, 10, days.map(iso)]);
   });
+});
+
+describe('an every-minute task', () => {
+  scenario('reports the outcome of a run two hours later, and a year later', '2027-01-04T09:59:30', async (steps) => {
+    const { clock, cluster } = steps.served;
+    const failedAtMs = utc('2027-01-04T10:06');
+    cluster.setTargetStatus(({ url, scheduledAtMs }) => (url === JOB_URL && scheduledAtMs === failedAtMs ? 400 : 200));
+    await steps.create({ schedule: '* * * * *' });
+    for (let minute = 0; minute <= 125; minute += 1) {
+      await clock.jump(utc('2027-01-04T10:00') + minute * 60_000 - clock.nowMs());
+      while (steps.runs().length <= minute) await clock.advance(100);
+      await clock.advance(500);
+      if (minute === 60) await steps.failover();
+    }
+    await steps.change('POST', `${TASK}/pause`);
+
+    async function outcomesOf(from: string, to: string): Promise<unknown> {
+      const { items } = await steps.send('GET', `/v1/report?key=job&since=${iso(from)}&until=${iso(to)}`);
+      return (items as readonly { readonly total: Json }[]).map(({ total }) => total.outcomes);
+    }
+    for (const now of ['2027-01-04T12:06', '2028-01-04T10:00']) {
+      await steps.visit(now);
+      const { items } = await steps.send('GET', `${TASK}/executions?limit=100`);
+      const retained = (items as readonly Json[]).map(({ scheduled_at }) => scheduled_at);
+      assert.deepEqual([retained[0], retained.includes(iso('2027-01-04T10:05'))], [iso('2027-01-04T12:05'), false]);
+      assert.deepEqual(await outcomesOf('2027-01-04T10:05', '2027-01-04T10:06'), [{ succeeded: 1 }]);
+      assert.deepEqual(await outcomesOf('2027-01-04T10:06', '2027-01-04T10:07'), [{ failed: 1 }]);
+      assert.deepEqual(await outcomesOf('2027-01-04T10:00', '2027-01-04T12:06'), [{ succeeded: 125, failed: 1 }]);
+      await steps.failover();
+    }
+  });
+});
+
+describe('a holiday that is added when its previous workday has passed', () => {
+  for (const source of ['calendar', 'except'] as const) {
+    scenario(`drops the run, records it and alerts, if added to ${source}`, '2027-01-14T12:00', async (steps) => {
+      await steps.send('PUT', CALENDAR, ['2027-12-24']);
+      const move = { except: ['office'], otherwise: 'previous_workday' };
+      await steps.create({ schedule: '0 9 15 * *', ...move, expect: { within: '2h' } });
+      const { dropped_runs } =
+        source === 'calendar'
+          ? await steps.change('PUT', CALENDAR, ['2027-01-15'])
+          : await steps.change('PATCH', TASK, { except: ['2027-01-15'] });
+      const dropped = (dropped_runs as { readonly items: readonly Json[] }).items.map(({ nominal_at }) => nominal_at);
+      await steps.visit('2027-01-15T09:00');
+      await steps.failover();
+      await steps.visit('2027-01-15T11:01');
+      const missed = (await steps.missed()).map(({ nominal_at }) => nominal_at);
+      const nominal = [iso('2027-01-15T09:00')];
+      assert.deepEqual([dropped, missed, steps.runs(), steps.alerts()], [nominal, nominal, [], ['not_in_time']]);
+    });
+  }
 });
