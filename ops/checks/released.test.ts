@@ -10,6 +10,7 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
 import { checkMixedClusterState } from './released/mixed-cluster.ts';
+import { checkOccurrencesAcrossUpgrade, LEAD_TIMES_MS } from './released/occurrences.ts';
 import { upgradeUnderLoad } from './released/rolling-upgrade.ts';
 
 const CURRENT = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
@@ -50,6 +51,19 @@ describe('compatibility with released versions', { skip: missingHistoryReason() 
       const directory = mkdtempSync(join(folder, 'shared-'));
       const released = programs.get(commit) ?? '';
       assert.deepEqual(await checkMixedClusterState({ directory, released, current: CURRENT, entryVersion }), []);
+    });
+  }
+
+  for (const { commit, entryVersion } of RELEASED_VERSIONS.filter(
+    (release) => release.entryVersion >= FEATURE_LEVELS.calendars,
+  )) {
+    test(`pending runs and success deadlines of ${commit} survive a rolling upgrade`, async () => {
+      const options = { released: programs.get(commit) ?? '', current: CURRENT, entryVersion };
+      for (const leadMs of LEAD_TIMES_MS) {
+        const directory = mkdtempSync(join(folder, 'occurrences-'));
+        if (await checkOccurrencesAcrossUpgrade({ ...options, directory }, leadMs)) return;
+      }
+      assert.fail('the upgrade did not finish before the pending run was due');
     });
   }
 });
