@@ -251,6 +251,10 @@ func TestSignedCallbackIsVerifiedAndJobIsReported(t *testing.T) {
 	must(nodes.Run(ctx, task.ID))
 	run := <-runs
 	equal(t, string(run.Body), "Zoë")
+	equal(t, run.NominalAt, run.ScheduledAt)
+	moved := run.Header.Clone()
+	moved.Set("xcron-nominal-at", "2027-01-31T17:00:00.000Z")
+	equal(t, must(Verify(moved, run.Body, secret)).NominalAt.Format(time.RFC3339), "2027-01-31T17:00:00Z")
 	waitForLastRun(t, task, "running")
 	equal(t, nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "running", Progress: 40}), nil)
 	equal(t, nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "succeeded"}), nil)

@@ -225,6 +225,9 @@ class Callbacks(unittest.TestCase):
             until(lambda: last_state(task) == "running")
         [run] = runs
         self.assertEqual((run.body.decode(), len(rejected)), ("Zoë", 2))
+        self.assertEqual(run.nominal_at, run.scheduled_at)
+        moved = xcron.verify({**run.headers, "xcron-nominal-at": "2027-01-31T17:00:00.000Z"}, run.body, [SECRET])
+        self.assertEqual(moved.nominal_at.isoformat(), "2027-01-31T17:00:00+00:00")
         nodes.report(run.id, run.report_token, "running", progress=40)
         nodes.report(run.id, run.report_token, "succeeded", message="copied 5 files")
         self.assertEqual(last_state(task), "succeeded")
