@@ -68,7 +68,9 @@ export const consumeClaimed = (task: Task, claimed: ExecutionClaimed, atMs: numb
 export function rewindOccurrences(task: Task, takenThroughMs: number): Task {
   if (Math.max(task.lastScheduledAtMs ?? 0, task.records.at(-1)?.atMs ?? 0) <= takenThroughMs) return task;
   const { consumed: _consumed, carried: _carried, succeededDueMs: _succeeded, ...rest } = task;
-  return rest;
+  const { ledger } = task;
+  if (ledger?.changedAtMs === undefined) return rest;
+  return { ...rest, ledger: { ...ledger, changedAtMs: Math.min(ledger.changedAtMs, takenThroughMs) } };
 }
 
 /** Applies the result of a schedule or calendar change (schedule-change.ts). */

@@ -70,7 +70,8 @@ export function buildOccurrenceHistory(
   executions: readonly Execution[],
   { nowMs, planner }: { readonly nowMs: number; readonly planner: SchedulePlanner },
 ): OccurrenceHistory {
-  const isOnce = task.definition.schedule.kind === 'once';
+  const { schedule } = task.definition;
+  const hasLedger = schedule.kind !== 'once' || task.ledger !== undefined;
   const single = (outcome: Outcome, atMs: number): OutcomeSpan => ({
     outcome,
     fromMs: atMs,
@@ -81,19 +82,22 @@ export function buildOccurrenceHistory(
   for (const execution of executions) {
     const { trigger, scheduledAtMs, attempts, isRepeat } = execution;
     if (trigger === 'manual' || scheduledAtMs > nowMs || attempts.length === 0) continue;
-    if (isEnded(execution) && (!isOnce || execution.state === 'skipped' || wasWithdrawnUnsent(execution))) continue;
+    if (isEnded(execution) && (hasLedger || execution.state === 'skipped' || wasWithdrawnUnsent(execution))) continue;
     const span = single(isEnded(execution) ? outcomeOfRun(execution) : 'in_flight', nominalMsOf(execution));
     spans.push(trigger === 'backfill' || isRepeat ? { ...span, isRepeat: true } : span);
   }
-  for (const { fromMs, reason, by } of isOnce && task.ledger === undefined ? task.records : [])
-    if (fromMs !== undefined) spans.push(single(reason ?? (by === 'schedule' ? 'no_sender' : 'manual'), fromMs));
+  for (const { fromMs, reason, by } of schedule.kind === 'once' ? task.records : [])
+    if (fromMs !== undefined && (!hasLedger || (schedule.kind === 'once' && fromMs === schedule.atMs)))
+      spans.push(single(reason ?? (by === 'schedule' ? 'no_sender' : 'manual'), fromMs));
   const { nextAtMs } = task;
   const next = nextAtMs === null ? null : occurrenceAt(task, nextAtMs, planner);
   if (next !== null && next.dueAtMs <= nowMs) {
     const outcome = task.state === 'paused' ? 'paused' : 'waiting';
     for (const span of listDueOccurrences(task, next.dueAtMs, nowMs, planner)) spans.push({ ...span, outcome });
   } else if (next !== null && next.nominalMs <= nowMs) spans.push(single('waiting', next.nominalMs));
-  const sinceMs = isOnce && task.ledger === undefined ? 0 : (openLedger(task, next?.nominalMs).sinceMs ?? 0);
+  // Without a ledger, the outcome is lost when retention deletes the run.
+  const isPruned = spans.length === 0 && executions.length < task.runCount;
+  const sinceMs = hasLedger || isPruned ? (openLedger(task, next?.nominalMs).sinceMs ?? 0) : 0;
   return { sinceMs: Math.max(sinceMs, nowMs - LEDGER_RETENTION_MS), spans };
 }
 
@@ -117,7 +121,10 @@ export function createSentCheck({ sinceMs, spans }: OccurrenceHistory): (nominal
     const fromMs = nominalMs - (nominalMs % DAY_MS);
     if (day.fromMs !== fromMs)
       day = { fromMs, spans: sent.filter((span) => span.throughMs >= fromMs && span.fromMs < fromMs + DAY_MS) };
-    return day.spans.some((span) => contains(span, nominalMs)) || (nominalMs < sinceMs ? null : false);
+    const found = day.spans.filter((span) => contains(span, nominalMs));
+    if (found.some(({ isApproximate, isRepeat }) => isApproximate !== true || isRepeat)) return true;
+    // A day with counts only does not show which of its occurrences were sent.
+    return found.length > 0 || nominalMs < sinceMs ? null : false;
   };
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
 import { type LedgerSpan, listLedgerPageKeys, recordOutcomes } from '../../src/tasks/ledger.ts';
 import { buildOccurrenceHistory, createSentCheck, resolveOutcomes } from '../../src/tasks/ledger-history.ts';
 import { createSeededRandom } from '../store/log-image.ts';
@@ -12,10 +13,17 @@ const DAY = 24 * HOUR;
 
 function readHistory(scenario: Scenario) {
   const pages = [...listLedgerPageKeys(scenario.task)].flatMap((key) => scenario.state.key(key) ?? []);
-  return buildOccurrenceHistory(scenario.task, pages, scenario.openRuns, {
-    nowMs: scenario.nowMs,
-    planner: schedulePlanner,
-  });
+  const { definition, runCount } = scenario.task;
+  const retained = () => Array.from({ length: runCount }, (_, at) => scenario.executionsOfRun(at + 1)).flat();
+  return buildOccurrenceHistory(
+    scenario.task,
+    pages,
+    definition.schedule.kind === 'once' ? retained() : scenario.openRuns,
+    {
+      nowMs: scenario.nowMs,
+      planner: schedulePlanner,
+    },
+  );
 }
 
 /** Counts the outcomes of each of the first days. */
@@ -132,4 +140,69 @@ test('the pages of a ledger are deleted with their task', () => {
     keys.flatMap((key) => scenario.state.key(key) ?? []),
     [],
   );
+});
+
+/** After two hours of this schedule, the ledger has only counts for the day. */
+function createCountedOnly(): Scenario {
+  const scenario = new Scenario().create({ schedule: '*/7 * * * * *' });
+  scenario.fireUntil(START_MS + 2 * HOUR);
+  assert.ok(readHistory(scenario).spans.some(({ isApproximate }) => isApproximate));
+  return scenario;
+}
+
+const moveToInstant = (scenario: Scenario, atMs: number): void =>
+  assert.equal(
+    scenario.when({ type: 'UpdateTask', version: null, changes: { schedule: new Date(atMs).toISOString() } }),
+    null,
+  );
+
+test('a backfill finds a pause on a day that has only counts', () => {
+  const scenario = createCountedOnly();
+  scenario.when({ type: 'PauseTask', version: null });
+  scenario.after(MINUTE).when({ type: 'ResumeTask', version: null });
+  scenario.fireUntil(START_MS + 3 * HOUR);
+  const context = { nowMs: scenario.nowMs, planner: schedulePlanner, limit: 10_000, history: readHistory(scenario) };
+  const request = { fromMs: START_MS + 1, toMs: scenario.nowMs, again: false };
+  assert.equal(scanBackfillDueTimes(scenario.task, [], request, context).count, 9);
+});
+
+test('runs are counted once after a recurring task becomes a one-time task', () => {
+  const scenario = createCountedOnly();
+  const before = countByDay(scenario, 1);
+  moveToInstant(scenario, START_MS + 5 * HOUR);
+  assert.deepEqual(countByDay(scenario, 1), before);
+});
+
+test('a missed instant is counted for a task that was recurring', () => {
+  const scenario = new Scenario().create({ misfire: 'skip' });
+  scenario.fireUntil(START_MS + 3 * MINUTE);
+  moveToInstant(scenario, START_MS + HOUR);
+  scenario.at(START_MS + 5 * HOUR).skipDueTimes();
+  assert.deepEqual(countByDay(scenario, 1), [{ succeeded: 3, no_sender: 1 }]);
+});
+
+test('the outcome of a one-time task is unknown after retention deletes its run', () => {
+  const scenario = new Scenario().create({ schedule: new Date(START_MS + HOUR).toISOString() });
+  scenario.fireUntil(START_MS + HOUR);
+  assert.ok(readHistory(scenario).sinceMs < START_MS);
+  const pruned = { type: 'HistoryPruned', taskId: scenario.taskId, throughRun: 1, runs: [1] } as const;
+  scenario.apply({ requires: [], events: [pruned], by: 'retention' });
+  assert.equal(readHistory(scenario).sinceMs, START_MS + HOUR + 1);
+});
+
+test('a clock correction also corrects the time at which the expression changed', () => {
+  const scenario = new Scenario().create({ schedule: '0 * * * *' });
+  scenario.fireUntil(START_MS + HOUR);
+  scenario.at(START_MS + 300 * DAY).when({ type: 'UpdateTask', version: null, changes: { schedule: '30 * * * *' } });
+  const nowMs = START_MS + 2 * HOUR;
+  scenario.state.putMeta({ ...scenario.state.meta(), logTimeMs: nowMs });
+  const setRight = { takenThroughMs: nowMs, sentEarly: [], runs: [], byMs: 300 * DAY };
+  const replanned = {
+    type: 'TaskReplanned',
+    taskId: scenario.taskId,
+    nextAtMs: nowMs + 30 * MINUTE,
+    setRight,
+  } as const;
+  scenario.at(nowMs).apply({ requires: [], events: [replanned], by: 'schedule' });
+  assert.equal(scenario.task.ledger?.changedAtMs, nowMs);
 });
