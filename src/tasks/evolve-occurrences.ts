@@ -2,8 +2,9 @@ import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import type { EntityStore } from './entities.ts';
 import type { DueTimesSkipped, ExecutionClaimed, OccurrencePlan } from './event.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
-import { openLedger, recordOutcomes, type StoredOutcome } from './ledger.ts';
-import { CONSUMED_AHEAD_MAX } from './limits.ts';
+import { clipSpan, type LedgerSpan, openLedger, recordOutcomes, rewindLedger, type StoredOutcome } from './ledger.ts';
+import { CONSUMED_AHEAD_MAX, MISFIRE_AFTER_MS } from './limits.ts';
+import { lastPausedAtMs } from './preclaim.ts';
 import { hasSameOccurrences, shiftsRuns } from './same-schedule.ts';
 import type { ConsumedOccurrences, Task } from './task.ts';
 
@@ -68,9 +69,7 @@ export const consumeClaimed = (task: Task, claimed: ExecutionClaimed, atMs: numb
 export function rewindOccurrences(task: Task, takenThroughMs: number): Task {
   if (Math.max(task.lastScheduledAtMs ?? 0, task.records.at(-1)?.atMs ?? 0) <= takenThroughMs) return task;
   const { consumed: _consumed, carried: _carried, succeededDueMs: _succeeded, ...rest } = task;
-  const { ledger } = task;
-  if (ledger?.changedAtMs === undefined) return rest;
-  return { ...rest, ledger: { ...ledger, changedAtMs: Math.min(ledger.changedAtMs, takenThroughMs) } };
+  return task.ledger === undefined ? rest : { ...rest, ledger: rewindLedger(task.ledger, takenThroughMs) };
 }
 
 /** Applies the result of a schedule or calendar change (schedule-change.ts). */
@@ -93,16 +92,25 @@ export function recordExpressionChange(task: Task, before: Schedule, atMs: numbe
 }
 
 /** Records occurrences that got no run. */
-export function recordUnsent(
-  state: EntityStore,
-  task: Task,
-  outcome: StoredOutcome,
-  spans: readonly OccurrenceSpan[],
-  atMs: number,
-): Task {
-  const opened = task.ledger === undefined ? { ...task, ledger: openLedger(task, spans[0]?.fromMs) } : task;
-  const outcomes = spans.map((span) => ({ ...span, outcome }));
-  return spans.length === 0 ? task : recordOutcomes(state, opened, outcomes, atMs);
+export function recordUnsent(state: EntityStore, task: Task, spans: readonly LedgerSpan[], atMs: number): Task {
+  const [first] = spans;
+  return first === undefined
+    ? task
+    : recordOutcomes(state, { ...task, ledger: openLedger(task, first.fromMs) }, spans, atMs);
+}
+
+/**
+ * Gives an outcome to the overdue occurrences of a task that is paused or is being cancelled. Those that were already
+ * waiting before the pause are missed, so that a pause does not hide an incident.
+ */
+export function labelOverdue(task: Task, spans: readonly OccurrenceSpan[]): readonly LedgerSpan[] {
+  if (task.state !== 'paused') return spans.map((span) => ({ ...span, outcome: 'cancelled' }));
+  const waitedUntilMs = (lastPausedAtMs(task) ?? 0) - MISFIRE_AFTER_MS;
+  const hasWaited = (task.nextAtMs ?? Infinity) < waitedUntilMs;
+  return spans.flatMap((span) => [
+    ...clipSpan<LedgerSpan>({ ...span, outcome: 'changed' }, 0, hasWaited ? waitedUntilMs : 0),
+    ...clipSpan<LedgerSpan>({ ...span, outcome: 'paused' }, hasWaited ? waitedUntilMs : 0, Infinity),
+  ]);
 }
 
 export const outcomeOfSkip = ({ reason, dropped }: DueTimesSkipped, by: string): StoredOutcome =>

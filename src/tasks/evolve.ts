@@ -5,21 +5,18 @@ import type { Schedule } from '../schedule/types.ts';
 import { addBackfill, recordBackfilledSpan, removeBackfill } from './backfill.ts';
 import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from './callback-history.ts';
 import { recordClockJump } from './clock-jumps.ts';
-import type { ClusterRecord } from './cluster-history.ts';
 import { type CommandId, formatCommandResultKey } from './command.ts';
 import { pruneSentEarlySpans } from './due-times.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from './entities.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
-import type {
-  DueTimesSkipped,
-  ExecutionSucceeded,
-  MembersRecorded,
-  OperationEnded,
-  OperationRequested,
-  TaskEvent,
-  TaskReplanned,
-  TaskUpdated,
-} from './event.ts';
+import type { DueTimesSkipped, ExecutionSucceeded, TaskEvent, TaskReplanned, TaskUpdated } from './event.ts';
+import {
+  appendClusterRecord,
+  recordMembers,
+  recordNodeStart,
+  recordOperationEnd,
+  recordOperationRequest,
+} from './evolve-cluster.ts';
 import {
   beginExecution,
   claimAttempt,
@@ -37,6 +34,7 @@ import {
   applyOccurrencePlan,
   consumeClaimed,
   consumeOccurrences,
+  labelOverdue,
   outcomeOfRun,
   outcomeOfSkip,
   pruneCarried,
@@ -48,13 +46,7 @@ import {
 import { type Execution, nominalMsOf } from './execution.ts';
 import { deleteLedgerPages, openLedger, type StoredOutcome } from './ledger.ts';
 import { canTransitionTask, transitionTask } from './lifecycle.ts';
-import {
-  AUDIT_LOG_RECORDS_MAX,
-  CLUSTER_HISTORY_RECORDS_MAX,
-  COMMAND_RESULT_RETENTION_MS,
-  IDEMPOTENCY_KEY_RETENTION_MS,
-  TASK_HISTORY_RECORDS_MAX,
-} from './limits.ts';
+import { COMMAND_RESULT_RETENTION_MS, IDEMPOTENCY_KEY_RETENTION_MS, TASK_HISTORY_RECORDS_MAX } from './limits.ts';
 import { storeSuccessDeadline } from './monitored-tasks.ts';
 import {
   markCalendarReplanned,
@@ -65,7 +57,6 @@ import {
 } from './named-limits.ts';
 import { getNamespacedKey } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
-import type { OperationRecord } from './operation.ts';
 import { applyTargetChanges, findOutageSkipRecord, recordBacklogNotified } from './recorded-outages.ts';
 import { mergeRetention } from './retention-policy.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
@@ -121,14 +112,15 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       return;
     case 'TaskResumed': {
       const { nextAtMs, unsent = [] } = event;
-      const task = applyTaskCommand(requireTask(state, event.taskId), 'RESUME', {
+      const paused = requireTask(state, event.taskId);
+      const task = applyTaskCommand(paused, 'RESUME', {
         type: event.type,
         by,
         atMs,
         nextAtMs,
       });
       const consumed = unsent.length === 0 ? task : pruneCarried(consumeOccurrences(task, unsent, atMs));
-      state.putTask(hasOccurrences ? recordUnsent(state, consumed, 'paused', unsent, atMs) : task);
+      state.putTask(hasOccurrences ? recordUnsent(state, consumed, labelOverdue(paused, unsent), atMs) : task);
       return;
     }
     case 'TaskCancelled': {
@@ -138,8 +130,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
         state.putExecution(execution);
         if (hasOccurrences) task = recordRunEnd(state, task, execution, 'cancelled', atMs);
       }
-      const outcome = task.state === 'paused' ? 'paused' : 'cancelled';
-      if (hasOccurrences) task = recordUnsent(state, task, outcome, event.unsent ?? [], atMs);
+      if (hasOccurrences) task = recordUnsent(state, task, labelOverdue(task, event.unsent ?? []), atMs);
       state.putTask(pruneCarried(applyTaskCommand(task, 'CANCEL', { type: event.type, by, atMs })));
       return;
     }
@@ -196,7 +187,13 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
         state.putTask(recordSkip(task, plain, by, atMs));
         return;
       }
-      const recorded = recordUnsent(state, task, outcomeOfSkip(event, by), occurrences, atMs);
+      const outcome = outcomeOfSkip(event, by);
+      const recorded = recordUnsent(
+        state,
+        task,
+        occurrences.map((span) => ({ ...span, outcome })),
+        atMs,
+      );
       // Runs that an edit skips are missed runs, unlike those that the client asked to skip.
       const skipped = recordSkip(recorded, event, event.reason === undefined ? by : 'schedule', atMs);
       const isConsumed = dropped === undefined && occurrences.length > 0;
@@ -492,7 +489,7 @@ function applyUpdateToOccurrences(
   event: TaskUpdated,
   atMs: number,
 ): Task {
-  const recorded = recordUnsent(state, task, 'paused', event.unsent ?? [], atMs);
+  const recorded = recordUnsent(state, task, labelOverdue(before, event.unsent ?? []), atMs);
   const planned = event.plan === undefined ? recorded : applyOccurrencePlan(recorded, event.plan);
   return recordExpressionChange(pruneCarried(planned), before.definition.schedule, atMs);
 }
@@ -737,69 +734,4 @@ function pruneRuns(task: Task, throughRun: number): Task {
   return produce(task, (draft) => {
     draft.prunedThroughRun = Math.max(task.prunedThroughRun, throughRun);
   });
-}
-
-const appendClusterRecord = (meta: StateMeta, record: ClusterRecord): StateMeta => ({
-  ...meta,
-  history: trimClusterHistory([...(meta.history ?? []), record]),
-});
-
-const recordMembers = (meta: StateMeta, { members, changes }: MembersRecorded, atMs: number): StateMeta =>
-  changes.reduce<StateMeta>((before, change) => appendClusterRecord(before, { type: 'member', atMs, ...change }), {
-    ...meta,
-    members,
-  });
-
-/** Records a node start. The start implies that the node is responsive again, so that needs no separate record. */
-function recordNodeStart(meta: StateMeta, nodeId: string, atMs: number): StateMeta {
-  const members = meta.members?.map((member) => {
-    const { away: _, ...present } = member;
-    return member.nodeId === nodeId ? present : member;
-  });
-  const recorded = appendClusterRecord(meta, { type: 'start', atMs, nodeId });
-  return members === undefined ? recorded : { ...recorded, members };
-}
-
-/**
- * Limits the size of the cluster history. A crash-looping node must not evict the records of other nodes, so the
- * evicted record comes from the largest group of records with the same node and type. The group's first record is
- * retained, because it shows when the problem began.
- */
-function trimClusterHistory(records: readonly ClusterRecord[]): readonly ClusterRecord[] {
-  if (records.length <= CLUSTER_HISTORY_RECORDS_MAX) return records;
-  const groups = Map.groupBy(records, ({ type, nodeId }) => `${type} ${nodeId}`);
-  const largestGroup = [...groups.values()].reduce((longest, group) =>
-    group.length > longest.length ? group : longest,
-  );
-  const evicted = largestGroup[1] ?? records[0];
-  return records.filter((record) => record !== evicted);
-}
-
-/** The audit log in the state: requested admin operations and their outcomes. */
-
-/** Returns the newest record with this request id, because an id can be reused after some time. */
-export const findOperationRecord = (meta: StateMeta, requestId: CommandId): OperationRecord | undefined =>
-  meta.operations?.findLast((record) => record.requestId === requestId);
-
-/** The operation with this id, if its outcome is not recorded yet. */
-export function findOpenOperation(meta: StateMeta, requestId: CommandId): OperationRecord | undefined {
-  const record = findOperationRecord(meta, requestId);
-  return record?.ended === undefined ? record : undefined;
-}
-
-function recordOperationRequest(
-  meta: StateMeta,
-  { requestId, operation }: OperationRequested,
-  by: string,
-  atMs: number,
-): StateMeta {
-  const operations = [...(meta.operations ?? []), { requestId, operation, by, atMs }].slice(-AUDIT_LOG_RECORDS_MAX);
-  return { ...meta, operations };
-}
-
-function recordOperationEnd(meta: StateMeta, { requestId, end }: OperationEnded, atMs: number): StateMeta {
-  const open = findOpenOperation(meta, requestId);
-  invariant(open !== undefined, 'I5', `operation ${requestId} has ended, but it was not open`);
-  const operations = (meta.operations ?? []).map((one) => (one === open ? { ...one, ended: { end, atMs } } : one));
-  return { ...meta, operations };
 }

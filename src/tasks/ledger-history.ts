@@ -2,9 +2,9 @@ import type { OccurrenceSpan } from '../schedule/types.ts';
 import { listDueOccurrences, occurrenceAt, type SchedulePlanner } from './due-times.ts';
 import type { IdempotencyRecord } from './entities.ts';
 import { isEnded } from './evolve-execution.ts';
-import { outcomeOfRun } from './evolve-occurrences.ts';
+import { labelOverdue, outcomeOfRun, toSingleSpan } from './evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
-import { LEDGER_RETENTION_MS, openLedger, readLedgerSpans, type StoredOutcome } from './ledger.ts';
+import { clipSpan, LEDGER_RETENTION_MS, openLedger, readLedger, type StoredOutcome } from './ledger.ts';
 import { wasWithdrawnUnsent } from './preclaim.ts';
 import type { Task } from './task.ts';
 
@@ -72,13 +72,9 @@ export function buildOccurrenceHistory(
 ): OccurrenceHistory {
   const { schedule } = task.definition;
   const hasLedger = schedule.kind !== 'once' || task.ledger !== undefined;
-  const single = (outcome: Outcome, atMs: number): OutcomeSpan => ({
-    outcome,
-    fromMs: atMs,
-    throughMs: atMs,
-    count: 1,
-  });
-  const spans: OutcomeSpan[] = [...readLedgerSpans(task, pages)];
+  const single = (outcome: Outcome, atMs: number): OutcomeSpan => ({ ...toSingleSpan(atMs), outcome });
+  const { spans: recorded, lostThroughMs } = readLedger(task, pages);
+  const spans: OutcomeSpan[] = [...recorded];
   for (const execution of executions) {
     const { trigger, scheduledAtMs, attempts, isRepeat } = execution;
     if (trigger === 'manual' || scheduledAtMs > nowMs || attempts.length === 0) continue;
@@ -92,13 +88,14 @@ export function buildOccurrenceHistory(
   const { nextAtMs } = task;
   const next = nextAtMs === null ? null : occurrenceAt(task, nextAtMs, planner);
   if (next !== null && next.dueAtMs <= nowMs) {
-    const outcome = task.state === 'paused' ? 'paused' : 'waiting';
-    for (const span of listDueOccurrences(task, next.dueAtMs, nowMs, planner)) spans.push({ ...span, outcome });
+    const overdue = listDueOccurrences(task, next.dueAtMs, nowMs, planner);
+    if (task.state === 'paused') spans.push(...labelOverdue(task, overdue));
+    else for (const span of overdue) spans.push({ ...span, outcome: 'waiting' });
   } else if (next !== null && next.nominalMs <= nowMs) spans.push(single('waiting', next.nominalMs));
   // Without a ledger, the outcome is lost when retention deletes the run.
   const isPruned = spans.length === 0 && executions.length < task.runCount;
   const sinceMs = hasLedger || isPruned ? (openLedger(task, next?.nominalMs).sinceMs ?? 0) : 0;
-  return { sinceMs: Math.max(sinceMs, nowMs - LEDGER_RETENTION_MS), spans };
+  return { sinceMs: Math.max(sinceMs, lostThroughMs, nowMs - LEDGER_RETENTION_MS), spans };
 }
 
 const DAY_MS = 86_400_000;
@@ -128,12 +125,6 @@ export function createSentCheck({ sinceMs, spans }: OccurrenceHistory): (nominal
   };
 }
 
-/** Returns the times at positions `first` through `last` of a span. An approximate span is spread evenly. */
-function slice(span: OutcomeSpan, first: number, last: number): OutcomeSpan {
-  const at = (position: number): number => Math.floor(span.fromMs + position * stepOf(span));
-  return { ...span, fromMs: at(first), throughMs: at(last), count: last - first + 1 };
-}
-
 /**
  * Returns the outcomes in each interval between ascending boundaries, such as midnights. In the result, each occurrence
  * has exactly one outcome. Totals are exact, but an approximate span that crosses a boundary is divided in proportion.
@@ -144,17 +135,12 @@ export function resolveOutcomes(
 ): readonly (readonly OutcomeSpan[])[] {
   const intervals = boundariesMs.slice(1).map((): OutcomeSpan[] => []);
   for (const span of spans) {
-    const countBefore = (atMs: number): number => {
-      if (atMs <= span.fromMs) return 0;
-      return atMs > span.throughMs ? span.count : Math.ceil((atMs - span.fromMs) / stepOf(span));
-    };
     let at = Math.max(
       0,
       boundariesMs.findLastIndex((atMs) => atMs <= span.fromMs),
     );
     for (; at < intervals.length && (boundariesMs[at] ?? 0) <= span.throughMs; at += 1) {
-      const [first, end] = [countBefore(boundariesMs[at] ?? 0), countBefore(boundariesMs[at + 1] ?? 0)];
-      if (first < end) intervals[at]?.push(slice(span, first, end - 1));
+      intervals[at]?.push(...clipSpan(span, boundariesMs[at] ?? 0, boundariesMs[at + 1] ?? 0));
     }
   }
   return intervals.map((found) => (found.length < 2 ? found : removeDuplicates(found)));
@@ -173,14 +159,14 @@ function subtract(span: OutcomeSpan, others: readonly OutcomeSpan[]): readonly O
   const overlapping = others.filter((one) => one.fromMs <= span.throughMs && span.fromMs <= one.throughMs);
   if (overlapping.length === 0) return [span];
   const parts: OutcomeSpan[] = [];
-  let first = 0;
-  for (let position = 0; position <= span.count; position += 1) {
+  let fromMs = span.fromMs;
+  for (let position = 0; position < span.count; position += 1) {
     const atMs = span.fromMs + position * stepOf(span);
-    if (position < span.count && !overlapping.some((one) => contains(one, atMs))) continue;
-    if (first < position) parts.push(slice(span, first, position - 1));
-    first = position + 1;
+    if (!overlapping.some((one) => contains(one, atMs))) continue;
+    parts.push(...clipSpan(span, fromMs, atMs));
+    fromMs = atMs + 1;
   }
-  return parts;
+  return [...parts, ...clipSpan(span, fromMs, Infinity)];
 }
 
 /**

@@ -56,6 +56,8 @@ const PAGE_SPANS_MIN = 12;
 const ROW_SPANS_MAX = 64;
 /** The number of pages that are deleted with a task. Older ones expire. */
 const DELETED_PAGES_MAX = 400;
+/** The number of clock corrections that a ledger applies to its pages. */
+const REWINDS_MAX = 8;
 
 /** Pages share the table of the idempotency keys, which is hashed, copied and expired. */
 const encodePageKey = (taskId: TaskId, page: number): string => `ledger\n${taskId}\n${page}`;
@@ -71,21 +73,83 @@ export function deleteLedgerPages(state: EntityStore, task: Task): void {
     state.removeKey(encodePageKey(task.taskId, page));
 }
 
-/** Returns the spans in the task's row and in these pages. */
-export function readLedgerSpans({ ledger }: Task, pages: readonly IdempotencyRecord[]): readonly LedgerSpan[] {
-  return [...pages.flatMap(({ fingerprint }) => decodePage(fingerprint)), ...(ledger?.spans ?? [])].map(unpack);
+/** A page stores the start of each span relative to the previous one. */
+interface Page {
+  /** When the previous page was written. */
+  readonly afterMs?: number;
+  readonly spans: readonly PackedSpan[];
 }
 
-/** A page stores each start relative to the previous one. */
-const encodePage = (spans: readonly PackedSpan[]): string =>
-  JSON.stringify(spans.map(([kind, fromMs, ...rest], at) => [kind, fromMs - (spans[at - 1]?.[1] ?? 0), ...rest]));
+function encodePage(spans: readonly PackedSpan[], afterMs: number | undefined): string {
+  const relative = spans.map(([kind, fromMs, ...rest], at) => [kind, fromMs - (spans[at - 1]?.[1] ?? 0), ...rest]);
+  return JSON.stringify({ afterMs, spans: relative });
+}
 
-function decodePage(text: string): readonly PackedSpan[] {
-  let fromMs = 0;
-  return (JSON.parse(text) as PackedSpan[]).map(([kind, deltaMs, lengthMs, count]) => {
-    fromMs += deltaMs;
-    return [kind, fromMs, lengthMs, count];
-  });
+/**
+ * Returns the spans in the task's row and in its pages. Outcomes up to `lostThroughMs` may be missing, because a page has
+ * expired or was not salvaged.
+ */
+export function readLedger(
+  task: Task,
+  rows: readonly IdempotencyRecord[],
+): { readonly spans: readonly LedgerSpan[]; readonly lostThroughMs: number } {
+  const { spans: open = [], pages = 0, rewinds = [] } = task.ledger ?? {};
+  const texts = new Map(rows.map(({ key, fingerprint }) => [key, fingerprint]));
+  const spans = open.map(unpack);
+  let lostThroughMs = task.ledger?.pagedAtMs ?? 0;
+  for (let number = pages - 1; number >= 0; number -= 1) {
+    const text = texts.get(encodePageKey(task.taskId, number));
+    if (text === undefined) break;
+    const page = JSON.parse(text) as Page;
+    const validThroughMs = Math.min(...rewinds.flatMap(([written, throughMs]) => (number < written ? throughMs : [])));
+    let fromMs = 0;
+    for (const [kind, deltaMs, lengthMs, count] of page.spans) {
+      fromMs += deltaMs;
+      spans.push(...trimUnsent(unpack([kind, fromMs, lengthMs, count]), validThroughMs));
+    }
+    lostThroughMs = page.afterMs ?? 0;
+  }
+  return { spans, lostThroughMs };
+}
+
+/** Returns the part of a span from `fromMs` until before `untilMs`. An approximate span is spread evenly. */
+export function clipSpan<Span extends OccurrenceSpan>(span: Span, fromMs: number, untilMs: number): readonly Span[] {
+  const stepMs = span.count === 1 ? 0 : (span.throughMs - span.fromMs) / (span.count - 1);
+  const countBefore = (atMs: number): number => {
+    if (atMs <= span.fromMs) return 0;
+    return atMs > span.throughMs ? span.count : Math.ceil((atMs - span.fromMs) / stepMs);
+  };
+  const [first, end] = [countBefore(fromMs), countBefore(untilMs)];
+  if (end - first === span.count) return [span];
+  const timeAt = (position: number): number => Math.floor(span.fromMs + position * stepMs);
+  return first < end ? [{ ...span, fromMs: timeAt(first), throughMs: timeAt(end - 1), count: end - first }] : [];
+}
+
+/** The outcomes that a clock correction does not undo: those of runs, and skips that a client requested. */
+const FINAL_OUTCOMES: readonly StoredOutcome[] = [
+  'succeeded',
+  'failed',
+  'unknown',
+  'expired',
+  'cancelled',
+  'replaced',
+  'manual',
+];
+
+const trimUnsent = (span: LedgerSpan, throughMs: number): readonly LedgerSpan[] =>
+  FINAL_OUTCOMES.includes(span.outcome) ? [span] : clipSpan(span, 0, throughMs + 1);
+
+/** Undoes the skips after `throughMs`, which a wrong clock caused. Pages are immutable, so their readers trim them. */
+export function rewindLedger(ledger: Ledger, throughMs: number): Ledger {
+  const { spans, pages, pagedAtMs = 0, rewinds = [], sinceMs, changedAtMs } = ledger;
+  const rewind = [pages ?? 0, throughMs] as const;
+  return {
+    ...ledger,
+    spans: spans.flatMap((span) => trimUnsent(unpack(span), throughMs).map(pack)),
+    ...(pagedAtMs > throughMs ? { pagedAtMs: throughMs, rewinds: [...rewinds, rewind].slice(-REWINDS_MAX) } : {}),
+    ...(sinceMs === undefined ? {} : { sinceMs: Math.min(sinceMs, throughMs) }),
+    ...(changedAtMs === undefined ? {} : { changedAtMs: Math.min(changedAtMs, throughMs) }),
+  };
 }
 
 function pack({ outcome, isRepeat, isApproximate, fromMs, throughMs, count }: LedgerSpan): PackedSpan {
@@ -127,8 +191,13 @@ export function recordOutcomes(state: EntityStore, task: Task, outcomes: readonl
     const { taskId } = task;
     const { pages = 0 } = ledger;
     const expiresAtMs = atMs + LEDGER_RETENTION_MS + DAY_MS;
-    state.putKey({ key: encodePageKey(taskId, pages), fingerprint: encodePage(closed), taskId, expiresAtMs });
-    ledger = { ...ledger, spans: spans.filter((span) => !closed.includes(span)), pages: pages + 1 };
+    state.putKey({
+      key: encodePageKey(taskId, pages),
+      fingerprint: encodePage(closed, ledger.pagedAtMs),
+      taskId,
+      expiresAtMs,
+    });
+    ledger = { ...ledger, spans: spans.filter((span) => !closed.includes(span)), pages: pages + 1, pagedAtMs: atMs };
   }
   return { ...task, ledger };
 }

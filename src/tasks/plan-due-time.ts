@@ -11,7 +11,7 @@ import {
   type ChangeContext,
   type ChangePlan,
   findConsumed,
-  listPausedOccurrences,
+  listOverdueOccurrences,
   planScheduleChange,
 } from './schedule-change.ts';
 import type { Task } from './task.ts';
@@ -79,7 +79,7 @@ export function planUpdatedSchedule(
   const effectiveMs = effectiveNowMs(context);
   const lastTakenAtMs = withdrawn.length > 0 ? effectiveMs : task.lastScheduledAtMs;
   const waitingMs = waitingDueMs(task, context);
-  const paused = task.state === 'paused' && waitingMs === null ? listPausedOccurrences(task, context) : [];
+  const paused = task.state === 'paused' && waitingMs === null ? listOverdueOccurrences(task, context) : [];
   const isOverdue = task.nextAtMs !== null && task.nextAtMs <= nowMs;
   if (schedule.kind === 'once') {
     // An execution is identified by its task and its scheduled time, so an instant never fires twice.

@@ -229,8 +229,8 @@ function dropRestOfDay(
   return toSkipEvent(task, run, planner.listOccurrences(removeRestrictions(old), nominalMs, throughMs));
 }
 
-/** Returns the occurrences that became due while the task was paused. */
-export const listPausedOccurrences = (task: Task, { nowMs, planner }: ChangeContext): readonly OccurrenceSpan[] =>
+/** Returns the occurrences that are due and not claimed, for example because the task is paused. */
+export const listOverdueOccurrences = (task: Task, { nowMs, planner }: ChangeContext): readonly OccurrenceSpan[] =>
   task.nextAtMs === null || task.definition.schedule.kind === 'once'
     ? []
     : listDueOccurrences(task, task.nextAtMs, nowMs, planner);

@@ -80,12 +80,12 @@ function firstExpectedRun(
   const started = newest
     .filter((run) => run.trigger === 'schedule' && !wasWithdrawnUnsent(run) && !isExcused(task, run.scheduledAtMs))
     .map((run) => ({ nominalMs: nominalMsOf(run), dueAtMs: run.scheduledAtMs }));
-  const candidates: ExpectedRun[] = [...started, ...listDroppedRuns(task)].filter(({ dueAtMs }) => dueAtMs > afterMs);
+  const candidates: ExpectedRun[] = [...started, ...listExpectedDrops(task)].filter(({ dueAtMs }) => dueAtMs > afterMs);
   const scheduled = firstScheduledRun(task, Math.max(afterMs, resumesAtMs - 1), planner);
   return candidates.reduce((first, one) => (first === null || one.dueAtMs < first.dueAtMs ? one : first), scheduled);
 }
 
-const listDroppedRuns = ({ records }: Task): readonly ExpectedRun[] =>
+const listExpectedDrops = ({ records }: Task): readonly ExpectedRun[] =>
   records.flatMap(({ nominalMs, isExcluded, atMs }) =>
     nominalMs === undefined || isExcluded ? [] : [{ nominalMs, dueAtMs: atMs, isDropped: true }],
   );
@@ -178,7 +178,7 @@ export function checkSuccessDeadline(
   const { nowMs, planner, newest } = context;
   const { expect, schedule } = task.definition;
   const { resumesAtMs = 0 } = current;
-  const dropped = listDroppedRuns(task).find(({ nominalMs }) => nominalMs === current.expected?.nominalMs);
+  const dropped = listExpectedDrops(task).find(({ nominalMs }) => nominalMs === current.expected?.nominalMs);
   const next = (fromMs: number): DeadlineWatch | null => {
     const sinceMs = Math.max(fromMs, current.expected?.isDropped ? (dropped?.dueAtMs ?? 0) : 0);
     const watch = createWatch(task, sinceMs, firstExpectedRun(task, sinceMs, resumesAtMs, context), planner);

@@ -4,6 +4,7 @@ import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
 import { type LedgerSpan, listLedgerPageKeys, recordOutcomes } from '../../src/tasks/ledger.ts';
 import { buildOccurrenceHistory, createSentCheck, resolveOutcomes } from '../../src/tasks/ledger-history.ts';
+import { replanAfterBackwardStep } from '../../src/tasks/replan.ts';
 import { createSeededRandom } from '../store/log-image.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
@@ -205,4 +206,37 @@ test('a clock correction also corrects the time at which the expression changed'
   } as const;
   scenario.at(nowMs).apply({ requires: [], events: [replanned], by: 'schedule' });
   assert.equal(scenario.task.ledger?.changedAtMs, nowMs);
+});
+
+test('a pause does not hide the runs that were overdue before it', () => {
+  const scenario = new Scenario().create({ schedule: '0 * * * *' });
+  scenario.at(START_MS + 10 * HOUR + MINUTE).when({ type: 'PauseTask', version: null });
+  assert.deepEqual(countByDay(scenario.after(HOUR), 1), [{ changed: 10, paused: 1 }]);
+  scenario.when({ type: 'ResumeTask', version: null });
+  assert.deepEqual(countByDay(scenario, 1), [{ changed: 10, paused: 1 }]);
+});
+
+test('the time that a lost page covers is unknown, so a backfill does not repeat it', () => {
+  const scenario = createIdle();
+  const times = Array.from({ length: 60 }, (_, day) => START_MS + day * DAY + day * day * MINUTE);
+  for (const atMs of times) record(scenario, 'succeeded', atMs);
+  scenario.at(START_MS + 70 * DAY).state.removeKey([...listLedgerPageKeys(scenario.task)][1] ?? '');
+  const wasSent = times.map(createSentCheck(readHistory(scenario)));
+  assert.deepEqual([...new Set(wasSent)], [null, true]);
+});
+
+test('a clock correction undoes the misses of the wrong clock, also in pages', () => {
+  const scenario = new Scenario().create({ schedule: '0 9,12,17 * * *', misfire: 'skip' });
+  const stepClock = (toMs: number) => {
+    scenario.apply({ requires: [], events: [{ type: 'ClockJumped', fromMs: scenario.nowMs, toMs }], by: 'clock' });
+    scenario.at(toMs);
+  };
+  stepClock(START_MS + 100 * DAY);
+  scenario.skipDueTimes();
+  assert.ok((scenario.task.ledger?.pages ?? 0) > 0);
+  stepClock(START_MS + HOUR);
+  const { setBack } = scenario.state.meta();
+  scenario.apply(replanAfterBackwardStep(scenario.task, [], setBack, scenario.nowMs, schedulePlanner));
+  scenario.fireUntil(START_MS + 100 * DAY);
+  assert.deepEqual(countByDay(scenario, 100), Array(100).fill({ succeeded: 3 }));
 });

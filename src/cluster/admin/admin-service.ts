@@ -21,7 +21,7 @@ import { type CommandId, formatCommandResultKey } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
-import { findOperationRecord } from '../../tasks/evolve.ts';
+import { findOperationRecord } from '../../tasks/evolve-cluster.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import {
   type AdminOperationOutcome,

@@ -9,7 +9,7 @@ import type { LeaderForwarder } from '../../rpc/leader-rpc.ts';
 import type { RpcRequest } from '../../rpc/messages.ts';
 import type { CommandId } from '../../tasks/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { findOpenOperation } from '../../tasks/evolve.ts';
+import { findOpenOperation } from '../../tasks/evolve-cluster.ts';
 import { OPERATION_REASON_CHARS_MAX } from '../../tasks/limits.ts';
 import {
   type AdminOperationOutcome,
