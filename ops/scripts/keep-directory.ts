@@ -28,6 +28,7 @@ const NODES = ['n1', 'n2'];
 const LOOK_AHEAD_MS = 3_000;
 /** Enough failures to open the circuit breaker of a target. */
 const WAITING_RUNS = 12;
+const HOUR_MS = 3_600_000;
 const OUTAGE_TIMEOUT_MS = 120_000;
 
 const target = createServer((request, response) => {
@@ -123,6 +124,22 @@ async function recordOutage(): Promise<void> {
   throw new Error('the event stream ended before the outage was recorded');
 }
 
+/** Stores a nominal time, a ledger, a success deadline, and a moved run that has outlived its holiday. */
+async function recordOccurrences(): Promise<void> {
+  const expect = { within: '2h' };
+  const jittered = await create('jittered', '*/3 * * * * *', '/ok', { key: 'jittered', jitter: '2s', expect });
+  await waitForState(jittered, 'succeeded');
+  await request('PATCH', `/v1/tasks/${jittered}`, '{"except":["2099-12-24"]}');
+  await request('POST', `/v1/tasks/${jittered}/pause`);
+
+  const nominal = new Date(Date.now() - HOUR_MS);
+  const schedule = `${nominal.getUTCMinutes()} ${nominal.getUTCHours()} ${nominal.getUTCDate()} ${nominal.getUTCMonth() + 1} *`;
+  await request('PUT', '/v1/calendars/office', JSON.stringify([nominal.toISOString().slice(0, 10)]));
+  const move = { timezone: 'UTC', except: ['office'], otherwise: 'next_workday', workdays: 'sun-sat' };
+  await create('moved', schedule, '/ok', { key: 'moved', ...move, expect });
+  await request('PUT', '/v1/calendars/office', '["2099-12-31"]');
+}
+
 async function xcron(...args: readonly string[]): Promise<void> {
   const { code, err } = await runCliInProcess(args);
   if (code !== 0) throw new Error(err);
@@ -152,6 +169,7 @@ try {
   await request('PUT', '/v1/calendars/holidays', '["2099-12-24/2099-12-26"]');
   const namespaced = { name: 'namespaced', schedule: YEARLY, except: ['holidays'], callback: { url: `${origin}/ok` } };
   await request('PUT', '/v1/namespaces/shop/tasks/key:report', JSON.stringify(namespaced));
+  await recordOccurrences();
   await recordOutage();
   await request('POST', `/v1/tasks/${await create('paused', '* * * * *')}/pause`);
   await request('DELETE', `/v1/tasks/${await create('cancelled', '* * * * *')}`);

@@ -89,7 +89,7 @@ describe('upgrading the data of an earlier version', () => {
         if (version >= FEATURE_LEVELS.namespaces) {
           const namespaced = await read<{ readonly except: unknown }>('/v1/namespaces/shop/tasks/key:report');
           assert.deepEqual(namespaced.except, ['holidays']);
-          assert.deepEqual(node.calendars().days, { holidays: '2099-12-24/2099-12-26' });
+          assert.equal(node.calendars().days.holidays, '2099-12-24/2099-12-26');
           const targets = await read<TargetList>('/v1/targets');
           assert.equal(targets.items.find(({ target }) => target === 'https://api.example')?.concurrency, 400);
         }
