@@ -6,6 +6,7 @@ import { benchLateness } from './lateness.ts';
 import { benchMillion } from './million.ts';
 import { benchPeers } from './peers.ts';
 import { benchRecovery } from './recovery.ts';
+import { benchLedger, benchReport } from './report.ts';
 import { benchRetries, TOPOLOGY_FLAGS } from './retries.ts';
 import { benchSchedule } from './schedule.ts';
 import { benchTracing } from './tracing.ts';
@@ -31,6 +32,8 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   retries: () => benchRetries(args),
   peers: () => benchPeers(process.argv.includes(ONLY_BULK_FLAG)),
   recovery: benchRecovery,
+  report: benchReport,
+  ledger: benchLedger,
   tracing: benchTracing,
   workers: benchWorkers,
 };
