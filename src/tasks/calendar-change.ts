@@ -23,7 +23,7 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
   const { nextAtMs, plan, skipped } = planScheduleChange(task, change);
   const isSameCarried = JSON.stringify(plan.carried) === JSON.stringify(task.carried);
-  if (nextAtMs === firstDueMs && isSameCarried && skipped.length === 0) return null;
+  if (nextAtMs === firstDueMs && isSameCarried && skipped.length === 0 && plan.restored === undefined) return null;
   const finishedAtMs = nextAtMs === null ? task.finishedAtMs : null;
   const replanned = { ...applyOccurrencePlan(task, plan), nextAtMs, finishedAtMs };
   return {

@@ -2,7 +2,15 @@ import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import type { EntityStore } from './entities.ts';
 import type { DueTimesSkipped, ExecutionClaimed, OccurrencePlan } from './event.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
-import { clipSpan, type LedgerSpan, openLedger, recordOutcomes, rewindLedger, type StoredOutcome } from './ledger.ts';
+import {
+  clipSpan,
+  type LedgerSpan,
+  openLedger,
+  recordOutcomes,
+  removeDroppedOutcome,
+  rewindLedger,
+  type StoredOutcome,
+} from './ledger.ts';
 import { CONSUMED_AHEAD_MAX, MISFIRE_AFTER_MS } from './limits.ts';
 import { lastPausedAtMs } from './preclaim.ts';
 import { hasSameOccurrences, shiftsRuns } from './same-schedule.ts';
@@ -65,6 +73,15 @@ export function pruneCarried(task: Task): Task {
 export const consumeClaimed = (task: Task, claimed: ExecutionClaimed, atMs: number): Task =>
   pruneCarried(consumeOccurrences(task, [toSingleSpan(nominalMsOf(claimed))], atMs));
 
+/** Marks a backfilled occurrence as consumed, because a later change may move it into the future. */
+export function consumeBackfilled(task: Task, execution: Execution, atMs: number): Task {
+  // A task that ran before entry version 10 derives its consumed occurrences until its next run.
+  if (task.consumed === undefined && task.lastScheduledAtMs !== null) return task;
+  // Earlier occurrences that are carried stay pending.
+  const passedMs = Math.min(atMs, (task.carried?.[0]?.nominalMs ?? Infinity) - 1);
+  return consumeOccurrences(task, [toSingleSpan(nominalMsOf(execution))], passedMs);
+}
+
 /** Due times after `takenThroughMs` were consumed under a wrong clock. `sentEarly` then lists those that were sent. */
 export function rewindOccurrences(task: Task, takenThroughMs: number): Task {
   if (Math.max(task.lastScheduledAtMs ?? 0, task.records.at(-1)?.atMs ?? 0) <= takenThroughMs) return task;
@@ -80,6 +97,7 @@ export function applyOccurrencePlan(task: Task, { consumed, carried, restored = 
     ...rest,
     ...(consumed === undefined ? {} : { consumed }),
     ...(carried === undefined ? {} : { carried }),
+    ...(task.ledger === undefined ? {} : { ledger: restored.reduce(removeDroppedOutcome, task.ledger) }),
     records: restored.length === 0 ? task.records : task.records.filter((record) => !isRestored(record)),
   };
 }

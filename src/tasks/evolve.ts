@@ -32,6 +32,7 @@ import {
 } from './evolve-execution.ts';
 import {
   applyOccurrencePlan,
+  consumeBackfilled,
   consumeClaimed,
   consumeOccurrences,
   labelOverdue,
@@ -222,7 +223,9 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       if (execution.backfill === undefined) return;
       const ran = { fromMs: execution.backfill.sinceMs, throughMs: execution.scheduledAtMs };
       const opened =
-        hasOccurrences && task.definition.schedule.kind !== 'once' ? { ...task, ledger: openLedger(task) } : task;
+        hasOccurrences && task.definition.schedule.kind !== 'once'
+          ? { ...consumeBackfilled(task, execution, atMs), ledger: openLedger(task) }
+          : task;
       state.putTask(recordBackfilledSpan(removeBackfill(opened, event.run), ran));
       return;
     }

@@ -5,7 +5,7 @@ import { isEnded } from './evolve-execution.ts';
 import { labelOverdue, outcomeOfRun, toSingleSpan } from './evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
 import { clipSpan, LEDGER_RETENTION_MS, openLedger, readLedger, type StoredOutcome } from './ledger.ts';
-import { wasWithdrawnUnsent } from './preclaim.ts';
+import { becameDueWhilePaused, findUnsentReason, wasWithdrawnUnsent } from './preclaim.ts';
 import type { Task } from './task.ts';
 
 /** Reads the ledger: what became of each occurrence of a task. */
@@ -79,7 +79,10 @@ export function buildOccurrenceHistory(
     const { trigger, scheduledAtMs, attempts, isRepeat } = execution;
     if (trigger === 'manual' || scheduledAtMs > nowMs || attempts.length === 0) continue;
     if (isEnded(execution) && (hasLedger || execution.state === 'skipped' || wasWithdrawnUnsent(execution))) continue;
-    const span = single(isEnded(execution) ? outcomeOfRun(execution) : 'in_flight', nominalMsOf(execution));
+    const span = single(
+      isEnded(execution) ? outcomeOfRun(execution) : outcomeOfOpenRun(task, execution, nowMs),
+      nominalMsOf(execution),
+    );
     spans.push(trigger === 'backfill' || isRepeat ? { ...span, isRepeat: true } : span);
   }
   for (const { fromMs, reason, by } of schedule.kind === 'once' ? task.records : [])
@@ -96,6 +99,11 @@ export function buildOccurrenceHistory(
   const isPruned = spans.length === 0 && executions.length < task.runCount;
   const sinceMs = hasLedger || isPruned ? (openLedger(task, next?.nominalMs).sinceMs ?? 0) : 0;
   return { sinceMs: Math.max(sinceMs, lostThroughMs, nowMs - LEDGER_RETENTION_MS), spans };
+}
+
+function outcomeOfOpenRun(task: Task, execution: Execution, nowMs: number): Outcome {
+  if (task.state === 'paused' && becameDueWhilePaused(task, execution, nowMs)) return 'paused';
+  return findUnsentReason(execution) === 'given_back' ? 'waiting' : 'in_flight';
 }
 
 const DAY_MS = 86_400_000;

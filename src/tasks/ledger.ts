@@ -202,6 +202,26 @@ export function recordOutcomes(state: EntityStore, task: Task, outcomes: readonl
   return { ...task, ledger };
 }
 
+const DROPPED_OUTCOMES: readonly StoredOutcome[] = ['excluded', 'changed', 'calendar_changed'];
+
+/**
+ * Removes the outcome of a dropped run that a change has restored. Pages are immutable, so an outcome in a page stays
+ * until a better one takes precedence.
+ */
+export function removeDroppedOutcome(ledger: Ledger, nominalMs: number): Ledger {
+  const spans = ledger.spans.flatMap((span): readonly PackedSpan[] => {
+    const [kind, fromMs, , count] = span;
+    const stepMs = stepOf(span);
+    const before = nominalMs === fromMs ? 0 : (nominalMs - fromMs) / stepMs;
+    const isDropped = DROPPED_OUTCOMES.some((outcome) => STORED_OUTCOMES[kind] === outcome);
+    if (!isDropped || !Number.isInteger(before) || before < 0 || before >= count) return [span];
+    const part = (startMs: number, size: number): PackedSpan[] =>
+      size === 0 ? [] : [[kind, startMs, (size - 1) * stepMs, size]];
+    return [...part(fromMs, before), ...part(nominalMs + stepMs, count - before - 1)];
+  });
+  return { ...ledger, spans };
+}
+
 const dayOf = (atMs: number): number => Math.floor(atMs / DAY_MS);
 const endOf = ([, fromMs, lengthMs]: PackedSpan): number => fromMs + lengthMs;
 const stepOf = ([, , lengthMs, count]: PackedSpan): number => (count === 1 ? 0 : lengthMs / (count - 1));

@@ -2,6 +2,7 @@ import { ok, type Result, refused } from '../result.ts';
 import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import { createRefusal, type Refusal } from './command.ts';
 import { latestDueMs, nextDueMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import { consumeOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
@@ -21,6 +22,8 @@ import type { Task } from './task.ts';
 interface PlanContext extends ChangeContext {
   /** The log time of the newest entry. */
   readonly logTimeMs: number;
+  /** The feature level: the newest entry version that every member can read. */
+  readonly level: number;
 }
 
 /** After the clock steps back, due times that fired at the old time still count as fired. */
@@ -97,9 +100,9 @@ export function planUpdatedSchedule(
   };
   // If the schedule is unchanged, all overdue times stay due.
   if (isOverdue && isSameSchedule(before, schedule)) return unmoved(task.nextAtMs);
-  // If only the jitter changed, the next run moves, even into the past.
+  // If only the jitter changed, the next run moves. Older members cannot carry it over, so it may move into the past.
   const firstUntakenMs = withdrawn[0]?.scheduledAtMs ?? task.nextAtMs;
-  if (firstUntakenMs !== null && task.carried === undefined && differsInJitterOnly(before, schedule)) {
+  if (context.level < FEATURE_LEVELS.occurrences && firstUntakenMs !== null && differsInJitterOnly(before, schedule)) {
     const isRegular = planner.nextFireMs(before, firstUntakenMs - 1) === firstUntakenMs;
     const movedMs = isRegular ? planner.movedFireMs(before, schedule, firstUntakenMs) : null;
     if (movedMs !== null) return unmoved(movedMs);

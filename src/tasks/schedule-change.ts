@@ -12,7 +12,7 @@ import type { DueTimesSkipped, OccurrencePlan } from './event.ts';
 import { addConsumed, toSingleSpan } from './evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
 import { CARRIED_OCCURRENCES_MAX, DROPPED_RECORDS_MAX } from './limits.ts';
-import { removeRestrictions, shiftsRuns } from './same-schedule.ts';
+import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-schedule.ts';
 import type { ConsumedOccurrences, Occurrence, Task } from './task.ts';
 
 /**
@@ -24,7 +24,7 @@ import type { ConsumedOccurrences, Occurrence, Task } from './task.ts';
  * - A run that is already due stays due.
  * - A pending run that the new definition puts in the future moves there.
  * - A pending run that it puts in the past is carried over. It keeps its due time, or moves on to the next workday if
- *   that day is off. It is due at once if a later run or `ends_at` would come first.
+ *   that day is off. It is due at once if a later run or `ends_at` would come first, or if only the jitter changed.
  * - A pending run that `previous_workday` puts in the past is dropped as missed, because it may only move earlier.
  * - A pending run whose nominal time has passed is dropped as excluded if the new definition does not contain it.
  * - A dropped run is restored if a later change puts it in the future.
@@ -91,7 +91,7 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
   const changed = { ...task, definition: { ...task.definition, schedule }, consumed, carried: kept, lastScheduledAtMs };
   const afterMs = Math.min(Math.max(change.newAfterMs, lastScheduledAtMs ?? 0), ...upcomingMs.map((ms) => ms - 1));
   const regularMs = nextRegularDueMs(changed, afterMs, planner);
-  const carried = planCarried(kept, regularMs, change);
+  const carried = planCarried(task, kept, regularMs, change);
   const skipped = dropped.map((run) => toSkipEvent(task, run, [toSingleSpan(run.nominalMs)]));
   if (firstUnplannedMs !== null) skipped.push(dropRestOfDay(task, firstUnplannedMs, regularMs, change));
   const isTracked = shiftsRuns(schedule) || shiftsRuns(task.definition.schedule) || task.consumed !== undefined;
@@ -135,7 +135,8 @@ function deriveConsumed(task: Task, planner: SchedulePlanner): ConsumedOccurrenc
   const ahead = sentEarly.flatMap(({ fromMs, throughMs }) =>
     fromMs === throughMs && fromMs > changedAtMs ? [nominalOf(fromMs)] : [],
   );
-  if (!shiftsRuns(definition.schedule)) return { throughMs: lastMs, ahead };
+  if (!shiftsRuns(definition.schedule))
+    return { throughMs: Math.max(lastMs, task.backfilled?.at(-1)?.throughMs ?? 0), ahead };
   // After a skipped range or an edit, `lastScheduledAtMs` is not a due time of this schedule.
   const isDueTime = lastMs > changedAtMs && !records.some(({ throughMs }) => throughMs === lastMs);
   const beforeMs = nextAtMs === null ? Infinity : nominalOf(nextAtMs);
@@ -151,7 +152,7 @@ function* listPending(
   consumed: ConsumedOccurrences,
   { firstDueMs, nowMs, planner, withdrawn = [] }: ScheduleChange,
 ): Generator<Occurrence, void> {
-  const { schedule, maxRuns = Infinity } = task.definition;
+  const { schedule } = task.definition;
   for (const run of withdrawn) yield { nominalMs: nominalMsOf(run), dueAtMs: run.scheduledAtMs };
   if (firstDueMs === null || schedule.kind === 'once') return;
   const carried = (task.carried ?? []).filter(({ dueAtMs }) => dueAtMs >= firstDueMs);
@@ -172,8 +173,7 @@ function* listPending(
   );
   const expression = removeRestrictions(schedule);
   yield first;
-  let left = maxRuns - (task.scheduledRuns ?? 0) - 1;
-  for (let ms = planner.nextFireMs(expression, first.nominalMs); ms !== null && ms <= lastMs && left > 0; left -= 1) {
+  for (let ms = planner.nextFireMs(expression, first.nominalMs); ms !== null && ms <= lastMs; ) {
     if (!isConsumed(consumed, ms)) yield { nominalMs: ms, dueAtMs: ms + shiftMs };
     ms = planner.nextFireMs(expression, ms);
   }
@@ -181,6 +181,7 @@ function* listPending(
 
 /** Returns the carried occurrences with their new due times, which are all before `regularMs`. */
 function planCarried(
+  task: Task,
   kept: readonly Occurrence[],
   regularMs: number | null,
   { schedule, nowMs, effectiveMs, planner }: ScheduleChange,
@@ -194,7 +195,9 @@ function planCarried(
     ({ dueAtMs }, at) =>
       dueAtMs > (later[at - 1]?.dueAtMs ?? 0) && dueAtMs < (regularMs ?? Infinity) && dueAtMs <= endsAtMs,
   );
-  if (fits) return [...overdue, ...later];
+  // Less jitter must not leave a run at its later time.
+  const isHurried = task.carried === undefined && differsInJitterOnly(task.definition.schedule, schedule);
+  if (fits && !isHurried) return [...overdue, ...later];
   // A run's id contains its due time, so each of them needs its own.
   const soonestMs = planner.offUntilMs(schedule, effectiveMs) ?? effectiveMs + 1;
   const firstMs = Math.min(soonestMs, (regularMs ?? Infinity) - later.length);

@@ -63,7 +63,9 @@ function firstScheduledRun(task: Task, afterMs: number, planner: SchedulePlanner
   // Occurrences that a pause has consumed are expected too.
   const lastScheduledAtMs = Math.max(task.lastScheduledAtMs ?? 0, task.updatedAtMs);
   const planned = { ...task, lastScheduledAtMs, scheduledRuns: 0, sentEarly: listExcusedSpans(task) };
-  const dueAtMs = nextDueMs(planned, afterMs, planner);
+  const fireMs = nextDueMs(planned, afterMs, planner);
+  // A change plans no run for a new occurrence whose nominal time has passed, even if jitter puts it in the future.
+  const dueAtMs = fireMs !== null && fireMs > lastScheduledAtMs ? Math.max(fireMs, task.nextAtMs ?? 0) : fireMs;
   return dueAtMs === null || isExcused(task, dueAtMs) ? null : occurrenceAt(task, dueAtMs, planner);
 }
 
@@ -193,6 +195,10 @@ export function checkSuccessDeadline(
   if (expected === undefined || untilMs > nowMs) return { missing: null, watch: next(current.sinceMs) };
   const { dueAtMs, nominalMs, isDropped } = expected;
   if (isDropped ? dropped === undefined : isExcused(task, dueAtMs)) return { missing: null, watch: next(dueAtMs) };
+  // A run that was restored and dropped again is expected from the last change.
+  const renewed = isDropped && dropped !== undefined ? createWatch(task, dropped.dueAtMs, dropped, planner) : null;
+  if (renewed !== null && renewed.checkAtMs > nowMs && renewed.sinceMs <= nowMs)
+    return { missing: null, watch: { ...current, ...renewed } };
   // The clock may have been ahead, in which case runs of later days were already sent.
   const isInWindow = (ms: number): boolean => dueAtMs <= ms && ms < untilMs;
   const due = newest.filter((run) => isInWindow(run.scheduledAtMs) || nominalMsOf(run) === nominalMs);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import { nominalMsOf } from '../../src/tasks/execution.ts';
 import { eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
@@ -190,7 +191,8 @@ describe('jitter updates', () => {
     const delayedMs = (given.task.nextAtMs ?? 0) - START_MS - HOUR_MS;
     assert.ok(delayedMs > 0 && delayedMs <= 30 * MINUTE_MS, 'a due time before the task was created does not count');
     change(given.at(START_MS + HOUR_MS + 1_000), null);
-    assert.deepEqual(fireAll(given), [60]);
+    assert.deepEqual(given.fireUntil(given.nowMs + 1), [START_MS + HOUR_MS + 1_001]);
+    assert.equal(nominalMsOf(given.run(1)), START_MS + HOUR_MS);
   });
 });
 

@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import type { TaskChanges } from '../../src/tasks/command.ts';
+import { buildOccurrenceHistory } from '../../src/tasks/ledger-history.ts';
+import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
+import { checkSuccessDeadline } from '../../src/tasks/success-deadline.ts';
+import { responseOutcome, Scenario } from './scenario.ts';
+
+/** Regression tests for faults that `npm run sim -- --edits` found. 4 January 2027 is a Monday. */
+
+const HOUR_MS = 3_600_000;
+const january = (day: number, hour = 0): number => Date.UTC(2027, 0, day, hour);
+const off = (day: number) => [{ fromDay: january(day) / (24 * HOUR_MS), throughDay: january(day) / (24 * HOUR_MS) }];
+
+const update = (given: Scenario, changes: TaskChanges): void =>
+  assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
+
+function listOutcomes({ task, openRuns, nowMs }: Scenario): readonly string[] {
+  const { spans } = buildOccurrenceHistory(task, [], openRuns, { nowMs, planner });
+  return spans.flatMap(({ outcome, count }) => Array<string>(count).fill(outcome));
+}
+
+function readWatch({ state, taskId }: Scenario) {
+  const row = state.key(encodeDeadlineRowKey(taskId));
+  assert.ok(row, 'the task expects no run');
+  return decodeDeadlineWatch(row);
+}
+
+/** A task for Tuesdays, on Monday evening. If Tuesday is off, its runs move into the past. */
+const onMondayEvening = (changes: TaskChanges = {}): Scenario =>
+  new Scenario().create({ schedule: '0 9 * * 2', otherwise: 'previous_workday', ...changes }).at(january(4, 20));
+
+test('a run whose jitter is removed is due at once, and its deadline counts from then', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 1', jitterMs: 10 * HOUR_MS, expect: { withinMs: 60_000 } });
+  given.at((given.task.nextAtMs ?? 0) - 1_000);
+  update(given, { jitterMs: null });
+  assert.deepEqual(readWatch(given).expected, { nominalMs: january(4, 9), dueAtMs: given.nowMs + 1 });
+  assert.equal(given.task.nextAtMs, given.nowMs + 1);
+});
+
+test('a run is not expected if an edit adds it after its nominal time', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 2', jitterMs: 10 * HOUR_MS }).at(january(4, 9) + 1_000);
+  update(given, { schedule: '0 9 * * 1', expect: { withinMs: HOUR_MS } });
+  assert.equal(readWatch(given).expected?.nominalMs, january(11, 9));
+});
+
+test('restored runs are no longer missed, even if a later edit removes them', () => {
+  const given = onMondayEvening({ schedule: '0 8,9,10 * * 2' });
+  update(given, { except: off(5) });
+  assert.deepEqual(listOutcomes(given), ['changed', 'changed', 'changed']);
+  update(given, { schedule: '0 9 * * 2', except: null });
+  update(given, { schedule: '0 9 * * 3' });
+  assert.deepEqual(listOutcomes(given), ['changed', 'changed']);
+});
+
+test('dropped runs do not count toward max_runs, so all of them are recorded', () => {
+  const given = onMondayEvening({ schedule: '0 9,17 * * 2', maxRuns: 1 });
+  update(given, { except: off(5) });
+  assert.deepEqual(listOutcomes(given), ['changed', 'changed']);
+});
+
+test('a run stays expected if one edit drops it and changes the deadline', () => {
+  const given = onMondayEvening();
+  update(given, { except: off(5), expect: { withinMs: HOUR_MS } });
+  assert.equal(readWatch(given).checkAtMs, january(4, 21));
+});
+
+test('a run that is dropped twice is expected from the second change', () => {
+  const given = onMondayEvening({ expect: { withinMs: 2 * HOUR_MS } });
+  update(given, { except: off(5) });
+  update(given.at(january(4, 21)), { except: null });
+  update(given, { except: off(5) });
+  const check = (watch = readWatch(given)) =>
+    checkSuccessDeadline(given.task, watch, { nowMs: watch.checkAtMs, planner, newest: [] });
+  const { missing, watch } = check();
+  assert.equal(missing, null);
+  assert.equal(watch?.checkAtMs, january(4, 23));
+  assert.notEqual(check(watch).missing, null);
+});
+
+for (const [name, before, after] of [
+  ['previous_workday', { schedule: '0 9 * * 2', otherwise: 'previous_workday', except: off(5) }, { except: null }],
+  ['no workday shift', { schedule: '0 9 * * 1' }, { otherwise: 'next_workday', except: off(4) }],
+] as const)
+  test(`a backfilled run is not sent again when an edit moves it into the future (${name})`, () => {
+    const given = new Scenario().at(january(4, 20)).create(before);
+    const spans = [{ fromMs: january(4, 9), throughMs: january(4, 9) }];
+    const backfill = { version: null, sinceMs: january(4), spans, replannedAtMs: null, again: false };
+    assert.equal(given.when({ type: 'BackfillTask', ...backfill }), null);
+    assert.ok(given.claimAttempt(1));
+    given.outcome(1, responseOutcome(200));
+    update(given, after);
+    assert.deepEqual(given.fireUntil(january(9)), []);
+  });
+
+test('a preclaimed run that becomes due during a pause is reported as paused', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 1' }).at(january(4, 9) - 400);
+  assert.ok(given.claim(500));
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  assert.deepEqual(listOutcomes(given.after(500)), ['paused']);
+});
