@@ -5,6 +5,7 @@ import { hashText, mix } from '../../src/sim/hash.ts';
 import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
 import { MUTANTS } from '../../test/sim/mutants.ts';
 import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.ts';
+import { SIMULATED_DAYS, simulateEdits } from '../../test/sim/owners/simulate-edits.ts';
 import { OWNER_COUNT, simulateOwners } from '../../test/sim/owners/simulate-owners.ts';
 import { runSeeds } from '../../test/sim/seed-runner.ts';
 import { runSimulation } from '../../test/sim/seed-worker.ts';
@@ -94,16 +95,37 @@ function formatDetection(found: MutantDetection): string {
   }
 }
 
-async function runOwners({ seed, seeds, minutes }: SimFlags): Promise<number> {
+/** Yields the seeds that the flags select: one, the first few, or random ones for some minutes. */
+function* selectSeeds({ seed, seeds, minutes }: SimFlags): Generator<number> {
+  if (seed !== null) yield seed;
+  else if (minutes === null) for (let next = 1; next <= (seeds ?? SEEDS); next += 1) yield next;
+  else for (const untilMs = performance.now() + minutes * 60_000; performance.now() < untilMs; ) yield randomSeed();
+}
+
+async function runEdits(flags: SimFlags): Promise<number> {
+  const totals = new Map<string, number>();
+  let seeds = 0;
+  let failed = 0;
+  for (const seed of selectSeeds(flags)) {
+    const { violations, counts } = await simulateEdits(seed);
+    seeds += 1;
+    for (const [name, count] of Object.entries(counts)) totals.set(name, (totals.get(name) ?? 0) + count);
+    if (violations.length === 0) continue;
+    failed += 1;
+    console.log(`npm run sim -- --edits --seed ${seed}\n  ${violations.join('\n  ')}`);
+  }
+  const years = ((seeds * SIMULATED_DAYS) / 365).toFixed(1);
+  const counted = [...totals].map(([name, count]) => `${count} ${name}`).join(', ');
+  console.log(`${seeds} seeds, ${years} simulated years, ${counted}; ${failed} seeds failed`);
+  return failed === 0 ? 0 : EXIT_FAILED;
+}
+
+async function runOwners(flags: SimFlags): Promise<number> {
   const startedAtMs = performance.now();
-  const untilMs = minutes === null ? null : startedAtMs + minutes * 60_000;
   let scenarios = 0;
   let calls = 0;
   let wrong = 0;
-  for (let run = 1; ; run += 1) {
-    const isDone = untilMs === null ? run > (seed === null ? (seeds ?? SEEDS) : 1) : performance.now() > untilMs;
-    if (isDone) break;
-    const drawn = seed ?? (untilMs === null ? run : randomSeed());
+  for (const drawn of selectSeeds(flags)) {
     const report = await simulateOwners(drawn);
     scenarios += OWNER_COUNT;
     calls += report.calls;
@@ -166,6 +188,8 @@ if (typeof flags === 'string') {
   process.exitCode = EXIT_USAGE;
 } else if (flags.mutants) {
   process.exitCode = await runMutants(flags);
+} else if (flags.edits) {
+  process.exitCode = await runEdits(flags);
 } else if (flags.owners) {
   process.exitCode = await runOwners(flags);
 } else if (flags.seed !== null) {

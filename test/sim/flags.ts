@@ -15,6 +15,8 @@ export interface SimFlags {
   readonly nodes: boolean;
   /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
   readonly owners: boolean;
+  /** Simulate weeks of schedule edits and calendar uploads, and account for every occurrence. */
+  readonly edits: boolean;
 }
 
 export const USAGE = `npm run sim -- [flags]
@@ -25,6 +27,7 @@ export const USAGE = `npm run sim -- [flags]
   --minutes M      fresh seeds for M minutes
   --nodes          run whole production nodes: tasks, claims and callbacks; without it, the consensus core alone
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
+  --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --mutants        put known bugs of consensus in, one by one: each must be caught.
                    --seeds N tries each with seeds 1 to N (600)`;
 
@@ -60,10 +63,11 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     mutants: given.has('--mutants'),
     nodes: given.has('--nodes'),
     owners: given.has('--owners'),
+    edits: given.has('--edits'),
   };
 }
 
-const SWITCHES = ['--mutants', '--nodes', '--owners'];
+const SWITCHES = ['--mutants', '--nodes', '--owners', '--edits'];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {

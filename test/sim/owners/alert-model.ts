@@ -1,0 +1,81 @@
+/** A model of `expect`: it decides which `not_in_time` alerts a task must send, may send and must not send. */
+
+export interface Expectation {
+  readonly nominalMs: number;
+  readonly dueMs: number;
+  readonly deadlineMs: number;
+  /** Runs that are due from this time until the deadline meet the expectation. */
+  readonly sinceMs: number;
+  /** False if the rules allow both an alert and none. */
+  readonly isRequired: boolean;
+}
+
+interface Success {
+  readonly nominalMs: number;
+  readonly dueMs: number;
+  readonly endsAtMs: number;
+}
+
+export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(5, 23).replace('.000', '');
+
+export class AlertModel {
+  #open: Expectation[] = [];
+  #successes: Success[] = [];
+  /** The time of the last alert. It suppresses further alerts until a success or an update. */
+  #alertedAtMs: number | null = null;
+
+  /** The times at which a deadline passes or a slow run ends. */
+  listEventTimes(): readonly number[] {
+    return [...this.#open.map(({ deadlineMs }) => deadlineMs), ...this.#successes.map(({ endsAtMs }) => endsAtMs)];
+  }
+
+  add(expectation: Expectation): void {
+    this.#open.push(expectation);
+  }
+
+  remove(matches: (expectation: Expectation) => boolean): void {
+    this.#open = this.#open.filter((expectation) => !matches(expectation));
+  }
+
+  makeOptional(matches: (expectation: Expectation) => boolean): void {
+    this.#open = this.#open.map((open) => (matches(open) ? { ...open, isRequired: false } : open));
+  }
+
+  recordSuccess(success: Success): void {
+    this.#successes.push(success);
+  }
+
+  /** The responses to the requests in flight are lost with the node. */
+  recordCrash(nowMs: number): void {
+    this.#successes = this.#successes.filter(({ endsAtMs }) => endsAtMs <= nowMs);
+  }
+
+  recordUpdate(): void {
+    this.#alertedAtMs = null;
+  }
+
+  /** Compares the alerts of a short step, which ends at `nowMs`, with the deadlines that have passed. */
+  check(alerts: readonly { readonly atMs: number; readonly reason: string }[], fromMs: number, nowMs: number) {
+    const unmet = this.#open.filter((open) => open.deadlineMs <= nowMs && !this.#isMet(open));
+    this.remove(({ deadlineMs }) => deadlineMs <= nowMs);
+    const isSuppressed = (atMs: number): boolean =>
+      this.#alertedAtMs !== null &&
+      !this.#successes.some(({ endsAtMs }) => endsAtMs >= (this.#alertedAtMs ?? 0) && endsAtMs <= atMs);
+    const violations: string[] = [];
+    const required = unmet.find(({ isRequired }) => isRequired);
+    if (required !== undefined && alerts.length === 0 && !isSuppressed(fromMs))
+      violations.push(`missing alert for ${formatTime(required.nominalMs)}`);
+    for (const { atMs, reason } of alerts) {
+      if (reason === 'not_in_time' && unmet.length === 0) violations.push(`false alert at ${formatTime(atMs)}`);
+      else if (isSuppressed(atMs)) violations.push(`duplicate alert at ${formatTime(atMs)}`);
+      this.#alertedAtMs = atMs;
+    }
+    return violations;
+  }
+
+  #isMet({ nominalMs, sinceMs, deadlineMs }: Expectation): boolean {
+    return this.#successes.some(
+      (run) => run.endsAtMs <= deadlineMs && (run.nominalMs === nominalMs || run.dueMs >= sinceMs),
+    );
+  }
+}

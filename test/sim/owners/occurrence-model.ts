@@ -1,0 +1,315 @@
+import { AlertModel, formatTime } from './alert-model.ts';
+import {
+  type Calendars,
+  computeDeadlineMs,
+  createDayOffCheck,
+  DAY_MS,
+  type Definition,
+  listOccurrences,
+  type Occurrence,
+  toInstantMs,
+  toLocalDay,
+  toLocalMs,
+} from './naive-occurrences.ts';
+
+/** A model of one task across edits and calendar uploads: it tracks what must happen to each occurrence. */
+
+/** How far the model lists occurrences before and after a change. */
+const MARGIN_MS = 45 * DAY_MS;
+
+export type OccurrenceState =
+  | 'pending'
+  /** It became due while the node was down, so it must be sent late or be listed as missed. */
+  | 'overdue'
+  | 'succeeded'
+  | 'failed'
+  | 'missed'
+  /** It was overdue and revised, and was not sent. The report must show a cause. */
+  | 'unsent'
+  /** `previous_workday` moved it into the past. */
+  | 'calendar_changed'
+  | 'excluded'
+  | 'paused'
+  | 'skipped';
+
+export interface TrackedOccurrence extends Occurrence {
+  state: OccurrenceState;
+  /** A change added it after its nominal time, so it may or may not run. */
+  isOptional: boolean;
+  /** It was found in /v1/missed, which retains only the newest events of a task. */
+  isListed?: boolean;
+  /** It was overdue during a pause or an upload, so it may be recorded with another cause or due time. */
+  isRevised?: boolean;
+  executionId?: string;
+}
+
+/** A callback request, and how the target responds to it. */
+export interface ObservedRun {
+  readonly executionId: string;
+  readonly nominalMs: number;
+  readonly dueMs: number;
+  readonly atMs: number;
+  /** When the target responds with success. Null if it responds with an error. */
+  readonly succeedsAtMs: number | null;
+}
+
+export interface MissedSpan {
+  readonly fromMs: number;
+  readonly throughMs: number;
+  readonly reason: string;
+}
+
+const wasSent = ({ state }: TrackedOccurrence): boolean => state === 'succeeded' || state === 'failed';
+
+export class OccurrenceModel {
+  readonly alerts = new AlertModel();
+  readonly violations: string[] = [];
+  readonly occurrences = new Map<number, TrackedOccurrence>();
+  definition: Definition;
+  isPaused = false;
+  /** The runs that count toward `max_runs`. */
+  countedRuns = 0;
+  readonly #jitterFraction: number;
+  readonly #endMs: number;
+  readonly #skippedDueMs = new Set<number>();
+  #calendars: Calendars;
+  /** The start of the pause, or the last edit of the schedule in it. */
+  #pausedSinceMs = 0;
+  /** The occurrences of the current definition, by nominal time. */
+  #defined = new Map<number, Occurrence>();
+
+  constructor(definition: Definition, calendars: Calendars, jitterFraction: number, nowMs: number, endMs: number) {
+    this.definition = definition;
+    this.#calendars = calendars;
+    this.#jitterFraction = jitterFraction;
+    this.#endMs = endMs;
+    this.change(definition, calendars, nowMs);
+  }
+
+  /** Lists the occurrences in the given states, in the order of their due times. */
+  list(...states: readonly OccurrenceState[]): readonly TrackedOccurrence[] {
+    const matching = [...this.occurrences.values()].filter(({ state }) => states.includes(state));
+    return matching.sort((one, other) => one.dueMs - other.dueMs);
+  }
+
+  get hasReachedMaxRuns(): boolean {
+    return this.countedRuns >= (this.definition.max_runs ?? Infinity);
+  }
+
+  /** Applies an edit or a calendar upload. An upload does not affect a run that is preclaimed for `heldDueMs`. */
+  change(definition: Definition, calendars: Calendars, nowMs: number, heldDueMs: number | null = null): void {
+    const before = this.definition;
+    const isJitterOnly = before.jitter !== definition.jitter && hasSameDays(before, definition);
+    const backlog = this.#listBacklog();
+    this.definition = definition;
+    if (JSON.stringify(before.expect) !== JSON.stringify(definition.expect)) {
+      this.alerts.remove(() => true);
+      // The new deadline may apply to runs that are due and have not started.
+      for (const one of backlog) this.#expect({ ...one, isOptional: true }, one.dueMs);
+    }
+    this.#calendars = calendars;
+    const all = listOccurrences(
+      definition,
+      calendars,
+      this.#jitterFraction,
+      nowMs - MARGIN_MS,
+      this.#endMs + MARGIN_MS,
+    );
+    this.#defined = new Map(all.map((occurrence) => [occurrence.nominalMs, occurrence]));
+    if (this.hasReachedMaxRuns) return;
+    if (definition === before) this.#reviseBacklog(backlog, all, nowMs);
+    else if (!hasSameDays(before, definition) || isJitterOnly) this.#pausedSinceMs = nowMs;
+    const carried: TrackedOccurrence[] = [];
+    for (const old of this.list('pending').filter(({ dueMs }) => dueMs !== heldDueMs)) {
+      const next = this.#defined.get(old.nominalMs);
+      if (next === undefined) {
+        if (old.nominalMs <= nowMs) old.state = 'excluded';
+        else this.occurrences.delete(old.nominalMs);
+      } else if (next.dueMs > nowMs) Object.assign(old, next);
+      else if (isJitterOnly && next.plannedMs === old.plannedMs) Object.assign(old, { dueMs: nowMs });
+      else if (definition.otherwise === 'previous_workday' && next.plannedMs < Math.min(old.plannedMs, old.nominalMs)) {
+        Object.assign(old, { ...next, state: 'calendar_changed' });
+        this.#expect(old, nowMs);
+      } else carried.push(Object.assign(old, { dueMs: this.#moveToWorkday(old.dueMs) }));
+    }
+    for (const next of all.filter(({ dueMs }) => dueMs > nowMs)) {
+      const old = this.occurrences.get(next.nominalMs);
+      const isRestored = old?.state === 'calendar_changed';
+      const isUncertain = old?.isOptional === true && ['paused', 'overdue', 'unsent'].includes(old.state);
+      if (old !== undefined && !isRestored && !isUncertain && old.state !== 'excluded') continue;
+      const isOptional = isRestored ? old.isOptional : isUncertain || Math.min(next.nominalMs, next.plannedMs) <= nowMs;
+      this.occurrences.set(next.nominalMs, { ...next, state: 'pending', isOptional });
+      if (isRestored) this.alerts.remove(({ nominalMs }) => nominalMs === next.nominalMs);
+    }
+    const regular = this.list('pending').find((one) => !carried.includes(one) && one.dueMs !== heldDueMs);
+    const limitMs = Math.min(regular?.dueMs ?? Infinity, Date.parse(definition.ends_at ?? '9999') + 1);
+    // Runs that would be overtaken are due at once, but never on a day off.
+    if (carried.some(({ dueMs }) => dueMs >= limitMs))
+      for (const one of carried) Object.assign(one, { dueMs: this.#findWorkdayStartMs(nowMs) });
+    // A manual skip also covers its due time, whichever occurrence a change puts there.
+    for (const one of this.list('pending')) one.isOptional ||= this.#skippedDueMs.has(one.dueMs);
+  }
+
+  /** Lists the occurrences that are due and have no record yet, because the task is paused or waits for a workday. */
+  #listBacklog(): readonly TrackedOccurrence[] {
+    const isInPause = ({ dueMs }: TrackedOccurrence): boolean => this.isPaused && dueMs > this.#pausedSinceMs;
+    return this.list('overdue', 'paused').filter((one) => one.state === 'overdue' || isInPause(one));
+  }
+
+  /**
+   * The node evaluates a backlog with the newest calendar. An occurrence that both calendars contain must still run or
+   * be recorded, but either of its due times may apply. One that only one of them contains is optional.
+   */
+  #reviseBacklog(backlog: readonly TrackedOccurrence[], all: readonly Occurrence[], nowMs: number): void {
+    if (backlog.length === 0) return;
+    const sinceMs = Math.min(...backlog.map(({ dueMs, nominalMs }) => Math.min(dueMs, nominalMs))) - DAY_MS;
+    const revise = (one: TrackedOccurrence, next: Occurrence | undefined): void => {
+      this.alerts.makeOptional(({ nominalMs }) => nominalMs === one.nominalMs);
+      if (next !== undefined) this.#expect({ ...one, isOptional: true }, next.dueMs);
+      const isOptional = one.isOptional || next === undefined;
+      const dueMs = Math.max(next?.dueMs ?? 0, one.state === 'pending' ? 0 : one.dueMs);
+      this.occurrences.set(one.nominalMs, { ...one, state: 'overdue', isRevised: true, isOptional, dueMs });
+    };
+    for (const one of backlog) {
+      const next = this.#defined.get(one.nominalMs);
+      if (next?.dueMs !== one.dueMs) revise(one, next);
+    }
+    for (const next of all.filter(({ dueMs }) => sinceMs <= dueMs && dueMs <= nowMs)) {
+      const old = this.occurrences.get(next.nominalMs);
+      if (old === undefined) revise({ ...next, state: 'pending', isOptional: true }, next);
+      else if (old.state === 'pending') revise(old, next);
+    }
+    for (const one of this.list('pending'))
+      if (one.nominalMs <= nowMs && !this.#defined.has(one.nominalMs)) one.isOptional = true;
+  }
+
+  setPaused(isPaused: boolean, nowMs: number): void {
+    this.isPaused = isPaused;
+    this.#pausedSinceMs = nowMs;
+    for (const one of this.list('overdue')) one.isRevised = true;
+  }
+
+  /** Returns `nowMs`, or the start of the next workday if today is off. */
+  #findWorkdayStartMs(nowMs: number): number {
+    const { timezone } = this.definition;
+    const movedMs = this.#moveToWorkday(nowMs);
+    return movedMs === nowMs ? nowMs : toInstantMs(timezone, toLocalDay(timezone, movedMs) * DAY_MS);
+  }
+
+  #moveToWorkday(dueMs: number): number {
+    const { timezone } = this.definition;
+    const isOff = createDayOffCheck(this.definition, this.#calendars);
+    let days = 0;
+    while (isOff(toLocalDay(timezone, dueMs) + days)) days += 1;
+    return days === 0 ? dueMs : toInstantMs(timezone, toLocalMs(timezone, dueMs) + days * DAY_MS);
+  }
+
+  #expect({ nominalMs, isOptional }: TrackedOccurrence, dueMs: number): void {
+    const deadlineMs = computeDeadlineMs(this.definition, dueMs);
+    if (deadlineMs === null) return;
+    const isDaily = 'succeeded_by' in (this.definition.expect ?? {});
+    // With `succeeded_by`, any run since the previous day's deadline is enough.
+    const sinceMs = isDaily ? (computeDeadlineMs(this.definition, deadlineMs - 1.5 * DAY_MS) ?? dueMs) : dueMs;
+    this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs, isRequired: !isOptional });
+  }
+
+  /** Applies a manual skip of the run at `dueMs`. */
+  skip(dueMs: number): void {
+    const next = this.list('pending').find((one) => !one.isOptional || one.dueMs === dueMs);
+    this.#skippedDueMs.add(dueMs);
+    if (next?.dueMs === dueMs) next.state = 'skipped';
+    else this.violations.push(`skipped ${formatTime(dueMs)}, which is not the next run`);
+  }
+
+  /** Marks the occurrences that became due while the node was down. */
+  recordOutage(untilMs: number): void {
+    for (const due of this.#takeDue(untilMs)) due.state = this.isPaused ? 'paused' : 'overdue';
+  }
+
+  #takeDue(nowMs: number): readonly TrackedOccurrence[] {
+    const due = this.hasReachedMaxRuns ? [] : this.list('pending').filter(({ dueMs }) => dueMs <= nowMs);
+    for (const one of due) this.#expect(one, one.dueMs);
+    return due;
+  }
+
+  /** Compares the requests of a short step, which ends at `nowMs`, with the occurrences that became due. */
+  checkRuns(runs: readonly ObservedRun[], nowMs: number, isBackfill: boolean): void {
+    // Runs that are due at once get consecutive milliseconds, which the model cannot predict.
+    for (const { nominalMs, dueMs } of runs) {
+      const known = this.occurrences.get(nominalMs);
+      if (known?.state === 'pending' && Math.abs(known.dueMs - dueMs) < 100) Object.assign(known, { dueMs });
+    }
+    const due = this.#takeDue(nowMs);
+    for (const run of runs) this.#checkRun(run, isBackfill);
+    for (const one of due.filter(({ state }) => state === 'pending')) {
+      if (this.isPaused) one.state = 'paused';
+      else if (one.isOptional || this.hasReachedMaxRuns) this.#abandon(one);
+      else this.violations.push(`lost ${formatTime(one.nominalMs)}, due at ${formatTime(one.dueMs)}`);
+    }
+    if (!this.hasReachedMaxRuns) return;
+    for (const one of this.list('overdue')) this.#abandon(one);
+    for (const { nominalMs } of this.list('pending')) this.occurrences.delete(nominalMs);
+  }
+
+  /** Gives up an occurrence that did not have to run. */
+  #abandon(one: TrackedOccurrence): void {
+    Object.assign(one, { state: 'excluded', isOptional: true });
+    this.alerts.makeOptional(({ nominalMs }) => nominalMs === one.nominalMs);
+    if (!this.hasReachedMaxRuns) this.alerts.remove(({ nominalMs }) => nominalMs === one.nominalMs);
+  }
+
+  #checkRun({ executionId, nominalMs, dueMs, atMs, succeedsAtMs }: ObservedRun, isBackfill: boolean): void {
+    if (succeedsAtMs !== null) this.alerts.recordSuccess({ nominalMs, dueMs, endsAtMs: succeedsAtMs });
+    const known = this.occurrences.get(nominalMs);
+    const state = succeedsAtMs === null ? 'failed' : 'succeeded';
+    const fail = (what: string) =>
+      this.violations.push(`${what}: ${formatTime(nominalMs)} sent at ${formatTime(atMs)}`);
+    if (known !== undefined && wasSent(known)) {
+      // A request that was in flight during a crash is redelivered with the same id.
+      if (known.executionId !== executionId || isBackfill) fail('doubled');
+      return;
+    }
+    const planned = isBackfill ? this.#defined.get(nominalMs) : known;
+    if (planned === undefined) return void fail('no such occurrence');
+    if (!isBackfill) {
+      if (this.isPaused || this.hasReachedMaxRuns) fail('the task is paused or has reached max_runs');
+      else if (known?.state === 'pending' && Math.abs(atMs - known.dueMs) > 1_000)
+        fail(`not at its due time ${formatTime(known.dueMs)}`);
+      else if (known?.state !== 'pending' && known?.state !== 'overdue') fail(`already recorded as ${known?.state}`);
+      if (this.definition.max_runs !== null) this.countedRuns += 1;
+    }
+    const sent = { ...planned, dueMs, state, isOptional: false, executionId } as const;
+    this.occurrences.set(nominalMs, Object.assign(known ?? sent, sent));
+  }
+
+  /** Checks that a finished backfill has sent every occurrence in its range that was recorded as not sent. */
+  checkBackfill(fromMs: number, toMs: number): void {
+    for (const { nominalMs, state } of this.list('missed', 'calendar_changed', 'paused', 'skipped')) {
+      const dueMs = this.#defined.get(nominalMs)?.dueMs ?? Infinity;
+      if (fromMs <= dueMs && dueMs < toMs) this.violations.push(`backfill omitted ${formatTime(nominalMs)} (${state})`);
+    }
+  }
+
+  /** Compares the task's new entries in /v1/missed with the occurrences that were not sent. */
+  checkMissed(spans: readonly MissedSpan[], nowMs: number): void {
+    const find = (dueMs: number) => spans.find(({ fromMs, throughMs }) => fromMs <= dueMs && dueMs <= throughMs);
+    const lastSentMs = this.list('succeeded', 'failed').at(-1)?.dueMs ?? 0;
+    for (const one of this.list('calendar_changed'))
+      if (!one.isOptional && !this.isPaused && !one.isListed) {
+        one.isListed = find(one.dueMs) !== undefined;
+        if (!one.isListed) this.violations.push(`/v1/missed omits ${formatTime(one.nominalMs)}`);
+      }
+    for (const one of this.list('overdue')) {
+      // A missed run waits for the end of the days off, but never beyond a later run.
+      const isOver = one.dueMs < lastSentMs || (nowMs >= this.#endMs && one.dueMs < nowMs - 7 * DAY_MS);
+      if (one.isRevised || one.isOptional) one.state = isOver ? 'unsent' : 'overdue';
+      else if (find(one.dueMs) !== undefined) one.state = 'missed';
+      else if (isOver) this.violations.push(`lost ${formatTime(one.nominalMs)} in an outage`);
+    }
+  }
+}
+
+const hasSameDays = (one: Definition, other: Definition): boolean =>
+  (['schedule', 'timezone', 'dst', 'except', 'otherwise', 'workdays', 'starts_at', 'ends_at'] as const).every(
+    (field) => JSON.stringify(one[field]) === JSON.stringify(other[field]),
+  );
