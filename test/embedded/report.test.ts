@@ -231,6 +231,9 @@ test('xcron task missed lists and filters missed due times', async (t) => {
   assert.deepEqual(await listKeys('--key', 'other'), ['key:other']);
   assert.deepEqual(await listKeys('--tag', 'billing', '--reason', 'no_sender', '--since', '3d'), ['key:export']);
   assert.equal(await listKeys('--reason', 'overlap'), null);
+  assert.match((await cli('task', 'missed', '--reason', 'downtime')).err, /the known reasons are no_sender, /);
+  assert.match((await cli('task', 'missed', '--key', 'key:export')).err, /without the prefix "key:"/);
+  assert.match((await cli('task', 'missed', '--key', 'exprot')).err, /or no task matches the filter/);
   assert.deepEqual(await cli('task', 'missed', '--since', '2027-03-06'), { code: 0, out: '', err: 'no missed runs' });
   assert.match((await cli('task', 'missed', '--limit', '1')).err, /showing the newest 1;/);
   assert.equal(JSON.parse((await cli('task', 'missed', '--json')).out).items.length, 2);

@@ -1,5 +1,6 @@
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
+import type { SkipReason } from '../../tasks/task.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
@@ -14,6 +15,24 @@ export interface MissedOptions extends ShowOptions {
   readonly since?: string;
   readonly limit: number;
   readonly all?: true;
+}
+
+const REASONS: readonly string[] = Object.keys({
+  no_sender: true,
+  overlap: true,
+  no_room: true,
+  target_down: true,
+  node_lost: true,
+  changed: true,
+  calendar_changed: true,
+} satisfies Record<SkipReason, true>);
+
+/** Describes an empty list. A mistyped filter must not read as proof that no run was missed. */
+function describeEmptyList({ key, tag, reason }: MissedOptions): string {
+  if (reason !== undefined && !REASONS.includes(reason))
+    return `no entry matches --reason; the known reasons are ${REASONS.join(', ')}`;
+  if (key?.startsWith('key:') === true) return 'no entry matches --key; give the key without the prefix "key:"';
+  return (key ?? tag) === undefined ? 'no missed runs' : 'no missed runs, or no task matches the filter';
 }
 
 /** `xcron task missed`: lists the missed due times of all tasks, most recent first. */
@@ -46,7 +65,7 @@ export async function listMissed(options: MissedOptions, context: CommandContext
     ),
     formatTaskReference(getJsonField(item, 'task'), client.namespace),
   ]);
-  if (rows.length === 0) terminal.err('no missed runs');
+  if (rows.length === 0) terminal.err(describeEmptyList(options));
   else for (const line of formatTable(['FROM', 'THROUGH', 'NOMINAL', 'REASON', 'TASK'], rows)) terminal.out(line);
   if (cursor !== undefined) terminal.err(`showing the newest ${rows.length}; for more, give --limit N or --all`);
   return EXIT_CODES.done;
