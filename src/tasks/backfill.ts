@@ -135,7 +135,7 @@ export function scanBackfillDueTimes(
   const scan = scanRange(task, newest, request, context, before);
   const { changedAtMs } = task.ledger ?? {};
   if (request.again || changedAtMs === undefined) return scan;
-  const crosses = scan.spans.some(({ fromMs, throughMs }) => fromMs <= changedAtMs && throughMs >= task.createdAtMs);
+  const crosses = scan.spans.some(({ fromMs }) => fromMs <= changedAtMs);
   return crosses ? { ...scan, crossesChangeAtMs: changedAtMs } : scan;
 }
 

@@ -105,8 +105,11 @@ export function applyOccurrencePlan(task: Task, { consumed, carried, restored = 
 /** Records in the ledger that an update has changed the nominal times of a task that already had due times. */
 export function recordExpressionChange(task: Task, before: Schedule, atMs: number): Task {
   const { schedule } = task.definition;
-  if (schedule.kind === 'once' || task.lastScheduledAtMs === null || hasSameOccurrences(before, schedule)) return task;
-  return { ...task, ledger: { ...openLedger(task), changedAtMs: atMs } };
+  // The backfilled ranges only cover the times of the previous expression.
+  const { backfilled, ...rest } = task;
+  const hasRun = task.lastScheduledAtMs !== null || backfilled !== undefined;
+  if (schedule.kind === 'once' || !hasRun || hasSameOccurrences(before, schedule)) return task;
+  return { ...rest, ledger: { ...openLedger(task), changedAtMs: atMs } };
 }
 
 /** Records occurrences that got no run. */

@@ -240,3 +240,21 @@ test('a clock correction undoes the misses of the wrong clock, also in pages', (
   scenario.fireUntil(START_MS + 100 * DAY);
   assert.deepEqual(countByDay(scenario, 100), Array(100).fill({ succeeded: 3 }));
 });
+
+test('a range that was backfilled with another expression is not reported as complete', () => {
+  const scenario = new Scenario().create({ schedule: '0 6 * * *' });
+  const range = { fromMs: START_MS - 2 * DAY, toMs: START_MS, again: false };
+  const scan = () => {
+    const context = { nowMs: scenario.nowMs, planner: schedulePlanner, limit: 100, history: readHistory(scenario) };
+    return scanBackfillDueTimes(scenario.task, [], range, context);
+  };
+  const backfill = { spans: scan().spans, sinceMs: range.fromMs, again: false, replannedAtMs: null };
+  assert.equal(scenario.when({ type: 'BackfillTask', version: null, ...backfill }), null);
+  for (const run of [1, 2]) {
+    scenario.claimAttempt(run);
+    scenario.outcome(run, responseOutcome(200));
+  }
+  scenario.when({ type: 'UpdateTask', version: null, changes: { schedule: '0 6,18 * * *' } });
+  const { count, ranAlready, crossesChangeAtMs } = scan();
+  assert.deepEqual({ count, ranAlready, crossesChangeAtMs }, { count: 2, ranAlready: 2, crossesChangeAtMs: START_MS });
+});
