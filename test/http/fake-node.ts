@@ -74,6 +74,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     clock,
     lease: { renewIfNeeded: () => true, acquire: async () => true },
     confirm: async () => true,
+    leadership: { timeoutReason: 'no_leader' },
   });
   let forced: SubmitOutcome | null = null;
   let hook: (() => void) | null = null;
@@ -137,6 +138,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       return created.outcome === 'committed' ? { ...created, put: { result: 'created', changed: [] } } : created;
     }
     if (decision.value.kind === 'unchanged') return unchangedOutcome(task);
+    if (decision.value.kind === 'over') return unchangedOutcome(decision.value.task);
     const { changes, changed } = decision.value;
     const done = decide({ type: 'UpdateTask', taskId: task.taskId, version: null, changes }, by);
     return done.outcome === 'committed' ? { ...done, put: { result: 'changed', changed } } : done;
@@ -176,6 +178,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     submitted,
     targetHealth,
     queues,
+    waitUntilIdle: async () => null,
     stubOutcome(outcome) {
       forced = outcome;
     },
