@@ -58,7 +58,14 @@ export function nominalTimeMs(schedule: Schedule, fireMs: number): number {
   if (compiled === null) return plannedMs;
   const day = toLocalEpochDay(compiled.zone, plannedMs);
   const originalDay = findOriginalRunDay(compiled.line, schedule.within, day) ?? day;
-  return addLocalDays(compiled.zone, plannedMs, originalDay - day);
+  const { line, zone, dst } = compiled;
+  const nominalMs = addLocalDays(zone, plannedMs, originalDay - day);
+  // A run that moves into a DST gap fires at the end of the gap, which may not be a time of the expression.
+  const plannedSec = Math.floor(plannedMs / 1_000);
+  const gapMs = (zone.offsetSecAt(plannedSec) - zone.offsetSecAt(plannedSec - 1)) * 1_000;
+  if (gapMs <= 0 || originalDay === day || computeNextFireMs(line, zone, nominalMs - 1, dst) === nominalMs)
+    return nominalMs;
+  return computeNextFireMs(line, zone, nominalMs - gapMs - 1, dst) ?? nominalMs;
 }
 
 function unjitteredMs(schedule: Recurring, fireMs: number): number {

@@ -18,7 +18,7 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   const { schedule, expect } = task.definition;
   if (schedule.kind === 'once' || task.state === 'cancelled' || hasReachedMaxRuns(task)) return null;
   // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
-  if (firstDueMs !== null && firstDueMs <= nowMs && (task.state === 'paused' || !isStale(task, planner)))
+  if (firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner))
     return putOff === undefined ? null : createReplanDecision(task, firstDueMs);
   const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
   const { nextAtMs, plan, skipped } = planScheduleChange(task, change);
@@ -31,7 +31,7 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
     events: [
       { type: 'TaskReplanned', taskId, nextAtMs, plan },
       ...skipped.map((event) => ({ ...event, reason: 'calendar_changed' as const })),
-      ...(expect === undefined ? [] : [expectAfterChange(replanned, skipped, nowMs, planner)]),
+      ...(expect === undefined ? [] : [expectAfterChange(replanned, skipped, nowMs, planner, task)]),
     ],
   };
 }

@@ -188,6 +188,8 @@ export interface SuccessExpected {
   readonly watch: DeadlineWatch | null;
   /** Set by a change: a run that is expected and was due by this time stays expected. Since entry version 10. */
   readonly keepsDueThroughMs?: number;
+  /** Set by a change: due runs that were not sent, and whose deadlines have not passed. Since entry version 10. */
+  readonly unsent?: readonly Occurrence[];
 }
 export interface DeadlineWatch {
   readonly sinceMs: number;
@@ -196,6 +198,8 @@ export interface DeadlineWatch {
   readonly expected?: Occurrence & { readonly isDropped?: true };
   /** The schedule has changed since the run was due. It only says which runs to expect from this time on. */
   readonly resumesAtMs?: number;
+  /** The runs after `expected` that were due before that change, and were not sent. */
+  readonly unsent?: readonly Occurrence[];
 }
 /**
  * No run succeeded before the success deadline. The event names the run that should have succeeded, which may be in

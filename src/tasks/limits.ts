@@ -51,6 +51,8 @@ export const CARRIED_OCCURRENCES_MAX = 100;
 export const DROPPED_RECORDS_MAX = 10;
 /** The maximum number of consumed future nominal times that a task lists. Earlier ones are merged into a range. */
 export const CONSUMED_AHEAD_MAX = 100;
+/** The number of due runs that were not sent and stay expected across a change. */
+export const UNSENT_EXPECTED_MAX = 10;
 /** Up to this many surplus executions accumulate before they are deleted, so that one log entry deletes several. */
 export const EXECUTIONS_PRUNE_MARGIN = 10;
 /** The default. */

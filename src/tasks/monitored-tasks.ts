@@ -1,6 +1,7 @@
 import type { EntityStore, IdempotencyRecord } from './entities.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type { DeadlineWatch, SuccessExpected } from './event.ts';
+import { UNSENT_EXPECTED_MAX } from './limits.ts';
 import type { TaskId } from './task.ts';
 
 /**
@@ -23,10 +24,16 @@ export function decodeDeadlineWatch({ fingerprint, expiresAtMs }: IdempotencyRec
   return typeof stored === 'number' ? { sinceMs: stored, checkAtMs } : { ...stored, checkAtMs };
 }
 
-function encodeDeadlineWatch({ sinceMs, expected, resumesAtMs }: DeadlineWatch, version: number): string {
+function encodeDeadlineWatch({ sinceMs, expected, resumesAtMs, unsent = [] }: DeadlineWatch, version: number): string {
   if (version < FEATURE_LEVELS.occurrences || expected === undefined) return String(sinceMs);
   const { nominalMs, dueAtMs, isDropped } = expected;
-  return JSON.stringify({ sinceMs, expected: { nominalMs, dueAtMs, isDropped }, resumesAtMs });
+  const later = unsent.filter((run) => run.dueAtMs > dueAtMs).slice(0, UNSENT_EXPECTED_MAX);
+  return JSON.stringify({
+    sinceMs,
+    expected: { nominalMs, dueAtMs, isDropped },
+    resumesAtMs,
+    unsent: later.length === 0 ? undefined : later.map((run) => ({ nominalMs: run.nominalMs, dueAtMs: run.dueAtMs })),
+  });
 }
 
 export function storeSuccessDeadline(state: EntityStore, event: SuccessExpected, version: number): void {
@@ -34,9 +41,11 @@ export function storeSuccessDeadline(state: EntityStore, event: SuccessExpected,
   const key = encodeDeadlineRowKey(taskId);
   const row = version < FEATURE_LEVELS.occurrences || keepsDueThroughMs === undefined ? undefined : state.key(key);
   const open = row === undefined ? undefined : decodeDeadlineWatch(row);
+  // An earlier change has already listed the runs before `resumesAtMs`, with their due times of then.
+  const added = (event.unsent ?? []).filter(({ dueAtMs }) => dueAtMs >= (open?.resumesAtMs ?? 0));
   const watch =
     open !== undefined && (open.expected?.dueAtMs ?? Infinity) <= (keepsDueThroughMs ?? 0)
-      ? { ...open, resumesAtMs: resumesAtMsOf(event.watch) }
+      ? { ...open, resumesAtMs: resumesAtMsOf(event.watch), unsent: [...(open.unsent ?? []), ...added] }
       : event.watch;
   if (watch === null) state.removeKey(key);
   else {

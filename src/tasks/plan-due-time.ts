@@ -3,6 +3,7 @@ import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import { createRefusal, type Refusal } from './command.ts';
 import { latestDueMs, nextDueMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
+import type { OccurrencePlan } from './event.ts';
 import { consumeOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
@@ -120,7 +121,20 @@ export function planUpdatedSchedule(
     withdrawn,
     paused,
   });
-  return planned.nextAtMs === null ? NO_DUE_TIME : ok({ ...planned, unsent: paused });
+  if (planned.nextAtMs === null) return NO_DUE_TIME;
+  const plan = waitingMs === null ? planned.plan : consumePast(planned.plan, task, schedule, context);
+  return ok({ ...planned, plan, unsent: paused });
+}
+
+/** Consumes the past occurrences of a new schedule, so that they cannot follow or supersede an overdue run. */
+function consumePast(plan: OccurrencePlan, task: Task, schedule: Schedule, { nowMs, planner }: PlanContext) {
+  const { throughMs, ...ahead } = plan.consumed ?? findConsumed(task, [], planner);
+  const nextMs = planner.nextFireMs(schedule, nowMs);
+  const firstUpcomingMs = Math.min(
+    nextMs === null ? Infinity : planner.nominalMs(schedule, nextMs),
+    plan.carried?.find(({ dueAtMs }) => dueAtMs > nowMs)?.nominalMs ?? Infinity,
+  );
+  return { ...plan, consumed: { throughMs: Math.max(throughMs, Math.min(nowMs, firstUpcomingMs - 1)), ...ahead } };
 }
 
 /**

@@ -67,17 +67,21 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
   const dropped: DroppedRun[] = [];
   const upcomingMs: number[] = [];
   let firstUnplannedMs: number | null = null;
+  const horizonMs = findHorizonMs(change);
+  let upcoming = 0;
   for (const pending of listPending(task, consumed, change)) {
     const { nominalMs, dueAtMs } = pending;
     const movedMs = findDueMs(schedule, nominalMs, planner);
     const isUpcoming = (movedMs ?? nominalMs) > effectiveMs;
     if (dueAtMs > nowMs && isUpcoming) {
       if (movedMs !== null) upcomingMs.push(movedMs);
-      if (nominalMs > effectiveMs || upcomingMs.length > CARRIED_OCCURRENCES_MAX) break;
+      upcoming += 1;
+      if (nominalMs > horizonMs || upcoming > CARRIED_OCCURRENCES_MAX) break;
     } else if (kept.length === CARRIED_OCCURRENCES_MAX || dropped.length === DROPPED_RECORDS_MAX) {
       firstUnplannedMs = nominalMs;
       break;
-    } else if (dueAtMs <= nowMs || (movedMs !== null && movedMs >= nominalMs)) kept.push(pending);
+    } else if (dueAtMs <= nowMs || (movedMs !== null && !isMovedEarlier(task, pending, movedMs, change)))
+      kept.push(pending);
     else dropped.push({ nominalMs, dueAtMs: movedMs ?? dueAtMs, cause: movedMs === null ? 'excluded' : 'moved' });
   }
   const restored = task.records.flatMap(({ nominalMs }) => {
@@ -104,6 +108,24 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
     },
     skipped,
   };
+}
+
+/** Returns the nominal time after which the new definition has no occurrence that was planned before the change. */
+function findHorizonMs({ schedule, effectiveMs, newAfterMs, planner }: ScheduleChange): number {
+  if (schedule.kind === 'once' || schedule.within?.otherwise !== 'previous_workday') return effectiveMs;
+  const nextMs = planner.nextFireMs(schedule, newAfterMs);
+  return nextMs === null ? Infinity : Math.max(effectiveMs, planner.nominalMs(schedule, nextMs) - 1);
+}
+
+/** Whether `previous_workday` moves a pending run to an earlier day. Less jitter does not count. */
+function isMovedEarlier(
+  { definition: { schedule: before } }: Task,
+  { nominalMs, dueAtMs }: Occurrence,
+  movedMs: number,
+  { schedule, planner }: Pick<ScheduleChange, 'schedule' | 'planner'>,
+): boolean {
+  const jitterMs = before.kind === 'once' ? 0 : (before.within?.jitter?.ms ?? 0);
+  return movedMs < nominalMs && (dueAtMs - movedMs > jitterMs || planner.offUntilMs(schedule, dueAtMs) !== null);
 }
 
 /** Returns the due time of an occurrence, or null if the schedule does not contain it. */
@@ -144,8 +166,8 @@ function deriveConsumed(task: Task, planner: SchedulePlanner): ConsumedOccurrenc
 }
 
 /**
- * Yields the pending occurrences of the old definition, through the end of the first regular one's nominal day. A whole
- * day moves together, so they follow from the expression alone. The old days of a calendar are not needed.
+ * Yields the pending occurrences of the old definition, without end. A whole day moves together, so those of the first
+ * nominal day follow from the expression alone. The old days of a calendar are not needed.
  */
 function* listPending(
   task: Task,
@@ -177,6 +199,9 @@ function* listPending(
     if (!isConsumed(consumed, ms)) yield { nominalMs: ms, dueAtMs: ms + shiftMs };
     ms = planner.nextFireMs(expression, ms);
   }
+  const laterMs = planner.firstFireFromNominalMs(schedule, Math.max(lastMs, first.nominalMs) + 1);
+  let atMs = laterMs === null ? null : nextRegularDueMs(current, Math.max(laterMs - 1, nowMs), planner);
+  for (; atMs !== null; atMs = nextRegularDueMs(current, atMs, planner)) yield occurrenceAt(task, atMs, planner);
 }
 
 /** Returns the carried occurrences with their new due times, which are all before `regularMs`. */
@@ -257,7 +282,11 @@ export function listDroppedRuns(
     const movedMs = findDueMs(schedule, pending.nominalMs, newPlanner);
     const isNamed = pending.nominalMs <= nowMs || pending.dueAtMs === firstDueMs;
     if (movedMs === null && isNamed) dropped.push({ ...pending, cause: 'excluded' });
-    else if (movedMs !== null && movedMs <= nowMs && movedMs < pending.nominalMs)
+    else if (
+      movedMs !== null &&
+      movedMs <= nowMs &&
+      isMovedEarlier(task, pending, movedMs, { schedule, planner: newPlanner })
+    )
       dropped.push({ ...pending, cause: 'moved' });
     else if (pending.nominalMs > nowMs || (movedMs ?? 0) > nowMs) break;
     if (dropped.length > DROPPED_RECORDS_MAX) break;

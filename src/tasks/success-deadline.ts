@@ -6,10 +6,12 @@ import type { LogDecision, Precondition } from './entry.ts';
 import type { DeadlineWatch, DueTimesSkipped, SuccessExpected } from './event.ts';
 import { type Execution, formatScheduledExecutionId, nominalMsOf } from './execution.ts';
 import type { SuccessDeadline } from './fields/field-codecs.ts';
+import { readLedger, type StoredOutcome } from './ledger.ts';
+import { MISFIRE_AFTER_MS, UNSENT_EXPECTED_MAX } from './limits.ts';
 import { DEADLINE_CHECK_MAX_MS, resumesAtMsOf } from './monitored-tasks.ts';
 import { wasWithdrawnUnsent } from './preclaim.ts';
 import { listManuallySkippedSpans } from './replan.ts';
-import type { DueSpan, Task, TaskDefinition, TaskId } from './task.ts';
+import type { DueSpan, Occurrence, Task, TaskDefinition, TaskId } from './task.ts';
 
 /**
  * Success deadlines (a dead man's switch): detects that a task has not succeeded in time for any reason. Its runs may
@@ -76,13 +78,15 @@ function firstScheduledRun(task: Task, afterMs: number, planner: SchedulePlanner
 function firstExpectedRun(
   task: Task,
   afterMs: number,
-  resumesAtMs: number,
+  { resumesAtMs = 0, unsent = [] }: DeadlineWatch,
   { planner, newest }: DeadlineCheckContext,
 ): ExpectedRun | null {
   const started = newest
     .filter((run) => run.trigger === 'schedule' && !wasWithdrawnUnsent(run) && !isExcused(task, run.scheduledAtMs))
     .map((run) => ({ nominalMs: nominalMsOf(run), dueAtMs: run.scheduledAtMs }));
-  const candidates: ExpectedRun[] = [...started, ...listExpectedDrops(task)].filter(({ dueAtMs }) => dueAtMs > afterMs);
+  const candidates: ExpectedRun[] = [...started, ...unsent, ...listExpectedDrops(task)].filter(
+    ({ dueAtMs }) => dueAtMs > afterMs,
+  );
   const scheduled = firstScheduledRun(task, Math.max(afterMs, resumesAtMs - 1), planner);
   return candidates.reduce((first, one) => (first === null || one.dueAtMs < first.dueAtMs ? one : first), scheduled);
 }
@@ -109,15 +113,36 @@ export const nextDeadlineWatch = (task: Task, sinceMs: number, planner: Schedule
     ? null
     : createWatch(task, sinceMs, firstScheduledRun(task, sinceMs, planner), planner);
 
+/** Lists the due runs of a task that were paused, missed or are overdue, and whose deadlines may not have passed. */
+function listUnsentRuns(task: Task, nowMs: number, planner: SchedulePlanner): readonly Occurrence[] {
+  const { expect } = task.definition;
+  if (expect === undefined) return [];
+  const recorded = readLedger(task, []).spans.filter(({ outcome }) => UNSENT_OUTCOMES.includes(outcome));
+  const windowMs = 'withinMs' in expect ? expect.withinMs : LONGEST_DAY_MS;
+  const unsent: Occurrence[] = [];
+  let run = firstScheduledRun(task, nowMs - windowMs, planner);
+  for (let seen = 0; run !== null && run.dueAtMs <= nowMs && seen < UNSENT_EXPECTED_MAX; seen += 1) {
+    const { nominalMs, dueAtMs } = run;
+    const isRecorded = recorded.some(({ fromMs, throughMs }) => fromMs <= nominalMs && nominalMs <= throughMs);
+    if (isRecorded || dueAtMs >= (task.nextAtMs ?? Infinity)) unsent.push(run);
+    run = firstScheduledRun(task, dueAtMs, planner);
+  }
+  return unsent;
+}
+
+const LONGEST_DAY_MS = 25 * 3_600_000;
+const UNSENT_OUTCOMES: readonly StoredOutcome[] = ['paused', 'overlap', 'no_sender', 'no_room', 'target_down'];
+
 /**
  * Creates the event that moves the success deadline after a change of the due times. `task` is the task after the
- * change, and `skipped` are the runs that the change dropped.
+ * change, `skipped` are the runs that the change dropped, and `before` is the task before the change.
  */
 export function expectAfterChange(
   task: Task,
   skipped: readonly DueTimesSkipped[],
   nowMs: number,
   planner: SchedulePlanner,
+  before: Task = task,
 ): SuccessExpected {
   const { taskId, nextAtMs, lastScheduledAtMs } = task;
   // `sinceMs` must not be in the future, which is how the monitor detects a clock step.
@@ -127,7 +152,9 @@ export function expectAfterChange(
   const dropped =
     nominalMs === undefined ? null : createWatch(task, nowMs, { nominalMs, dueAtMs: nowMs, isDropped: true }, planner);
   const watch = dropped === null ? upcoming : { ...dropped, resumesAtMs: resumesAtMsOf(upcoming) };
-  return { type: 'SuccessExpected', taskId, watch, keepsDueThroughMs: Math.max(nowMs, lastScheduledAtMs ?? 0) };
+  const keepsDueThroughMs = Math.max(nowMs, lastScheduledAtMs ?? 0);
+  const unsent = listUnsentRuns(before, nowMs, planner);
+  return { type: 'SuccessExpected', taskId, watch, keepsDueThroughMs, ...(unsent.length === 0 ? {} : { unsent }) };
 }
 
 /** Recomputes the success deadline after due times have moved. Returns null if it is unchanged. */
@@ -179,12 +206,12 @@ export function checkSuccessDeadline(
 ): DeadlineCheckResult {
   const { nowMs, planner, newest } = context;
   const { expect, schedule } = task.definition;
-  const { resumesAtMs = 0 } = current;
+  const { resumesAtMs = 0, unsent } = current;
   const dropped = listExpectedDrops(task).find(({ nominalMs }) => nominalMs === current.expected?.nominalMs);
   const next = (fromMs: number): DeadlineWatch | null => {
     const sinceMs = Math.max(fromMs, current.expected?.isDropped ? (dropped?.dueAtMs ?? 0) : 0);
-    const watch = createWatch(task, sinceMs, firstExpectedRun(task, sinceMs, resumesAtMs, context), planner);
-    return watch !== null && sinceMs < resumesAtMs ? { ...watch, resumesAtMs } : watch;
+    const watch = createWatch(task, sinceMs, firstExpectedRun(task, sinceMs, current, context), planner);
+    return watch !== null && sinceMs < resumesAtMs ? { ...watch, resumesAtMs, ...(unsent && { unsent }) } : watch;
   };
   if (task.state === 'cancelled' || expect === undefined) return { missing: null, watch: null };
   // A watch from before entry version 10 does not name its run.
@@ -196,7 +223,8 @@ export function checkSuccessDeadline(
   const { dueAtMs, nominalMs, isDropped } = expected;
   if (isDropped ? dropped === undefined : isExcused(task, dueAtMs)) return { missing: null, watch: next(dueAtMs) };
   // A run that was restored and dropped again is expected from the last change.
-  const renewed = isDropped && dropped !== undefined ? createWatch(task, dropped.dueAtMs, dropped, planner) : null;
+  const isDroppedAgain = isDropped && dropped !== undefined && dropped.dueAtMs > dueAtMs + MISFIRE_AFTER_MS;
+  const renewed = isDroppedAgain ? createWatch(task, dropped.dueAtMs, dropped, planner) : null;
   if (renewed !== null && renewed.checkAtMs > nowMs && renewed.sinceMs <= nowMs)
     return { missing: null, watch: { ...current, ...renewed } };
   // The clock may have been ahead, in which case runs of later days were already sent.

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import { replanAfterCalendarChange } from '../../src/tasks/calendar-change.ts';
 import type { TaskChanges } from '../../src/tasks/command.ts';
+import { nominalMsOf } from '../../src/tasks/execution.ts';
 import { buildOccurrenceHistory } from '../../src/tasks/ledger-history.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
 import { checkSuccessDeadline } from '../../src/tasks/success-deadline.ts';
@@ -99,4 +101,60 @@ test('a preclaimed run that becomes due during a pause is reported as paused', (
   assert.ok(given.claim(500));
   assert.equal(given.when({ type: 'PauseTask', version: null }), null);
   assert.deepEqual(listOutcomes(given.after(500)), ['paused']);
+});
+
+test('less jitter does not drop a run that previous_workday has moved to today', () => {
+  const given = new Scenario().create({
+    schedule: '0 9 * * 2',
+    otherwise: 'previous_workday',
+    except: off(5),
+    jitterMs: 10 * HOUR_MS,
+  });
+  update(given.at(january(4, 9) + 1_000), { jitterMs: null });
+  assert.equal(given.fireUntil(january(9)).length, 1);
+});
+
+test('an edit records a dropped run that is not the next one', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 2,4' }).at(january(4, 20));
+  update(given, { schedule: '0 9 * * 4', otherwise: 'previous_workday', except: [5, 6, 7].flatMap(off) });
+  assert.deepEqual(listOutcomes(given), ['changed']);
+});
+
+test('an overdue run is not superseded by a past day that an edit no longer excludes', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * *', except: off(2) }).at(january(2, 12));
+  update(given, { except: null });
+  assert.ok(given.claim());
+  assert.equal(given.run(1).scheduledAtMs, january(1, 9));
+  assert.equal(given.task.nextAtMs, january(3, 9));
+});
+
+test('a run that moves into a DST gap keeps its nominal time', () => {
+  const schedule = { schedule: '30 2 * * 5', timezone: 'America/New_York', workdays: [0, 1, 2, 3, 4] };
+  const given = new Scenario().at(Date.UTC(2027, 2, 11)).create({ ...schedule, otherwise: 'next_workday' });
+  assert.deepEqual(given.fireUntil(Date.UTC(2027, 2, 15)), [Date.UTC(2027, 2, 14, 7)]);
+  assert.equal(nominalMsOf(given.run(1)), Date.UTC(2027, 2, 12, 7, 30));
+});
+
+test('a run that became due in a pause stays expected across an edit, while an earlier deadline is open', () => {
+  const given = new Scenario().create({ schedule: '0 9,17 * * 1', expect: { withinMs: 12 * HOUR_MS } });
+  given.fireUntil(january(4, 10));
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  update(given.at(january(4, 18)), { except: off(20) });
+  const context = { nowMs: january(4, 21), planner, newest: [given.run(1)] };
+  assert.equal(checkSuccessDeadline(given.task, readWatch(given), context).watch?.expected?.dueAtMs, january(4, 17));
+});
+
+test('a calendar change in a pause records the later runs of an overdue day', () => {
+  const given = new Scenario().create({ schedule: '0 9,17 * * 2', otherwise: 'previous_workday' });
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  const { definition } = new Scenario().create({
+    schedule: '0 9,17 * * 2',
+    otherwise: 'previous_workday',
+    except: off(5),
+  }).task;
+  const decision = replanAfterCalendarChange({ ...given.task, definition }, january(5, 12), planner);
+  const dropped = decision?.events.flatMap((event) =>
+    event.type === 'DueTimesSkipped' ? (event.occurrences ?? []) : [],
+  );
+  assert.deepEqual(dropped, [{ fromMs: january(5, 17), throughMs: january(5, 17), count: 1 }]);
 });

@@ -10,7 +10,7 @@ import {
   scanBackfillDueTimes,
 } from '../../tasks/backfill.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
-import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
+import type { Execution } from '../../tasks/execution.ts';
 import { isFutureRun } from '../../tasks/preclaim.ts';
 import type { Task } from '../../tasks/task.ts';
 import {
@@ -195,7 +195,7 @@ async function readRecentExecutions(
 }
 
 function nextDueAtMs(task: Task, newest: readonly Execution[], nowMs: number): number | null {
-  const preclaimed = newest.filter((execution) => hasOpenAttempt(execution) && isFutureRun(execution, nowMs));
+  const preclaimed = newest.filter((execution) => isFutureRun(execution, nowMs));
   const nextAtMs = nextPollAtMs(task);
   const times = [...preclaimed.map(({ scheduledAtMs }) => scheduledAtMs), ...(nextAtMs === null ? [] : [nextAtMs])];
   return times.length === 0 ? null : Math.min(...times);

@@ -55,7 +55,12 @@ export class AlertModel {
   }
 
   /** Compares the alerts of a short step, which ends at `nowMs`, with the deadlines that have passed. */
-  check(alerts: readonly { readonly atMs: number; readonly reason: string }[], fromMs: number, nowMs: number) {
+  check(
+    alerts: readonly { readonly atMs: number; readonly reason: string }[],
+    fromMs: number,
+    nowMs: number,
+    hasUnknownDeadline: boolean,
+  ) {
     const unmet = this.#open.filter((open) => open.deadlineMs <= nowMs && !this.#isMet(open));
     this.remove(({ deadlineMs }) => deadlineMs <= nowMs);
     const isSuppressed = (atMs: number): boolean =>
@@ -66,7 +71,8 @@ export class AlertModel {
     if (required !== undefined && alerts.length === 0 && !isSuppressed(fromMs))
       violations.push(`missing alert for ${formatTime(required.nominalMs)}`);
     for (const { atMs, reason } of alerts) {
-      if (reason === 'not_in_time' && unmet.length === 0) violations.push(`false alert at ${formatTime(atMs)}`);
+      if (reason === 'not_in_time' && unmet.length === 0 && !hasUnknownDeadline)
+        violations.push(`false alert at ${formatTime(atMs)}`);
       else if (isSuppressed(atMs)) violations.push(`duplicate alert at ${formatTime(atMs)}`);
       this.#alertedAtMs = atMs;
     }

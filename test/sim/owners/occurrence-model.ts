@@ -75,6 +75,7 @@ export class OccurrenceModel {
   #calendars: Calendars;
   /** The start of the pause, or the last edit of the schedule in it. */
   #pausedSinceMs = 0;
+  #heldDueMs: number | null = null;
   /** The occurrences of the current definition, by nominal time. */
   #defined = new Map<number, Occurrence>();
 
@@ -97,8 +98,10 @@ export class OccurrenceModel {
   }
 
   /** Applies an edit or a calendar upload. An upload does not affect a run that is preclaimed for `heldDueMs`. */
-  change(definition: Definition, calendars: Calendars, nowMs: number, heldDueMs: number | null = null): void {
+  change(definition: Definition, calendars: Calendars, nowMs: number, heldDueMs?: number): void {
     const before = this.definition;
+    const keepsTimes = hasSameDays(before, definition) && before.jitter === definition.jitter;
+    this.#heldDueMs = keepsTimes ? (heldDueMs ?? this.#heldDueMs) : null;
     const isJitterOnly = before.jitter !== definition.jitter && hasSameDays(before, definition);
     const backlog = this.#listBacklog();
     this.definition = definition;
@@ -120,7 +123,7 @@ export class OccurrenceModel {
     if (definition === before) this.#reviseBacklog(backlog, all, nowMs);
     else if (!hasSameDays(before, definition) || isJitterOnly) this.#pausedSinceMs = nowMs;
     const carried: TrackedOccurrence[] = [];
-    for (const old of this.list('pending').filter(({ dueMs }) => dueMs !== heldDueMs)) {
+    for (const old of this.list('pending').filter(({ dueMs }) => dueMs !== this.#heldDueMs)) {
       const next = this.#defined.get(old.nominalMs);
       if (next === undefined) {
         if (old.nominalMs <= nowMs) old.state = 'excluded';
@@ -134,14 +137,17 @@ export class OccurrenceModel {
     }
     for (const next of all.filter(({ dueMs }) => dueMs > nowMs)) {
       const old = this.occurrences.get(next.nominalMs);
+      if (old?.state === 'overdue' && old.isOptional) {
+        Object.assign(old, { dueMs: next.dueMs, isRevised: true });
+      }
       const isRestored = old?.state === 'calendar_changed';
-      const isUncertain = old?.isOptional === true && ['paused', 'overdue', 'unsent'].includes(old.state);
+      const isUncertain = old?.isOptional === true && (old.state === 'paused' || old.state === 'unsent');
       if (old !== undefined && !isRestored && !isUncertain && old.state !== 'excluded') continue;
       const isOptional = isRestored ? old.isOptional : isUncertain || Math.min(next.nominalMs, next.plannedMs) <= nowMs;
       this.occurrences.set(next.nominalMs, { ...next, state: 'pending', isOptional });
       if (isRestored) this.alerts.remove(({ nominalMs }) => nominalMs === next.nominalMs);
     }
-    const regular = this.list('pending').find((one) => !carried.includes(one) && one.dueMs !== heldDueMs);
+    const regular = this.list('pending').find((one) => !carried.includes(one) && one.dueMs !== this.#heldDueMs);
     const limitMs = Math.min(regular?.dueMs ?? Infinity, Date.parse(definition.ends_at ?? '9999') + 1);
     // Runs that would be overtaken are due at once, but never on a day off.
     if (carried.some(({ dueMs }) => dueMs >= limitMs))
@@ -165,7 +171,6 @@ export class OccurrenceModel {
     const sinceMs = Math.min(...backlog.map(({ dueMs, nominalMs }) => Math.min(dueMs, nominalMs))) - DAY_MS;
     const revise = (one: TrackedOccurrence, next: Occurrence | undefined): void => {
       this.alerts.makeOptional(({ nominalMs }) => nominalMs === one.nominalMs);
-      if (next !== undefined) this.#expect({ ...one, isOptional: true }, next.dueMs);
       const isOptional = one.isOptional || next === undefined;
       const dueMs = Math.max(next?.dueMs ?? 0, one.state === 'pending' ? 0 : one.dueMs);
       this.occurrences.set(one.nominalMs, { ...one, state: 'overdue', isRevised: true, isOptional, dueMs });
@@ -174,13 +179,18 @@ export class OccurrenceModel {
       const next = this.#defined.get(one.nominalMs);
       if (next?.dueMs !== one.dueMs) revise(one, next);
     }
-    for (const next of all.filter(({ dueMs }) => sinceMs <= dueMs && dueMs <= nowMs)) {
+    for (const next of all.filter(({ dueMs }) => dueMs <= nowMs)) {
       const old = this.occurrences.get(next.nominalMs);
-      if (old === undefined) revise({ ...next, state: 'pending', isOptional: true }, next);
-      else if (old.state === 'pending') revise(old, next);
+      if (old === undefined && next.dueMs >= sinceMs) revise({ ...next, state: 'pending', isOptional: true }, next);
+      else if (old?.state === 'pending') revise(old, next);
     }
     for (const one of this.list('pending'))
       if (one.nominalMs <= nowMs && !this.#defined.has(one.nominalMs)) one.isOptional = true;
+  }
+
+  /** Whether a revised occurrence has not run. Its deadline is unknown, so it justifies an alert for some days. */
+  hasUnknownDeadline(nowMs: number): boolean {
+    return this.list('overdue', 'unsent').some(({ isRevised, dueMs }) => isRevised && dueMs > nowMs - 5 * DAY_MS);
   }
 
   setPaused(isPaused: boolean, nowMs: number): void {
@@ -218,7 +228,8 @@ export class OccurrenceModel {
     const next = this.list('pending').find((one) => !one.isOptional || one.dueMs === dueMs);
     this.#skippedDueMs.add(dueMs);
     if (next?.dueMs === dueMs) next.state = 'skipped';
-    else this.violations.push(`skipped ${formatTime(dueMs)}, which is not the next run`);
+    else if (next !== undefined || dueMs < this.#endMs)
+      this.violations.push(`skipped ${formatTime(dueMs)}, which is not the next run`);
   }
 
   /** Marks the occurrences that became due while the node was down. */
@@ -286,7 +297,10 @@ export class OccurrenceModel {
   checkBackfill(fromMs: number, toMs: number): void {
     for (const { nominalMs, state } of this.list('missed', 'calendar_changed', 'paused', 'skipped')) {
       const dueMs = this.#defined.get(nominalMs)?.dueMs ?? Infinity;
-      if (fromMs <= dueMs && dueMs < toMs) this.violations.push(`backfill omitted ${formatTime(nominalMs)} (${state})`);
+      // A run's id contains its due time, so no second occurrence can use that time.
+      const isTaken = this.list('succeeded', 'failed').some((sent) => sent.dueMs === dueMs);
+      if (fromMs <= dueMs && dueMs < toMs && !isTaken)
+        this.violations.push(`backfill omitted ${formatTime(nominalMs)} (${state})`);
     }
   }
 

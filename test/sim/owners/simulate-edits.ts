@@ -199,8 +199,9 @@ class EditSimulation {
         );
       for (const { reason } of alerts) this.#log(owner, `alert: ${reason}`);
       this.#counts.alerts += alerts.filter(({ reason }) => reason === 'not_in_time').length;
+      const hasUnknownDeadline = model.hasUnknownDeadline(nowMs);
       model.checkRuns(runs, nowMs, this.#backfilling === owner);
-      model.violations.push(...model.alerts.check(alerts, this.#checkedAtMs, nowMs));
+      model.violations.push(...model.alerts.check(alerts, this.#checkedAtMs, nowMs, hasUnknownDeadline));
       if (model.list('overdue', 'calendar_changed').some(({ isListed }) => !isListed)) await this.#checkMissed(owner);
       this.#collectViolations(owner);
     }
@@ -374,7 +375,7 @@ class EditSimulation {
       const dueMs = owner.model.list('pending')[0]?.dueMs ?? Infinity;
       const task =
         dueMs - nowMs > LOOK_AHEAD_MS ? null : await this.#request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);
-      const heldDueMs = Date.parse(task?.next_at ?? '') === dueMs ? dueMs : null;
+      const heldDueMs = Date.parse(task?.next_at ?? '') === dueMs ? dueMs : undefined;
       owner.model.change(owner.model.definition, this.#calendars, nowMs, heldDueMs);
     }
   }
