@@ -98,10 +98,10 @@ export class OccurrenceModel {
   }
 
   /** Applies an edit or a calendar upload. An upload does not affect a run that is preclaimed for `heldDueMs`. */
-  change(definition: Definition, calendars: Calendars, nowMs: number, heldDueMs?: number): void {
+  change(definition: Definition, calendars: Calendars, nowMs: number, heldDueMs = this.#heldDueMs): void {
     const before = this.definition;
     const keepsTimes = hasSameDays(before, definition) && before.jitter === definition.jitter;
-    this.#heldDueMs = keepsTimes ? (heldDueMs ?? this.#heldDueMs) : null;
+    this.#heldDueMs = keepsTimes ? heldDueMs : null;
     const isJitterOnly = before.jitter !== definition.jitter && hasSameDays(before, definition);
     const backlog = this.#listBacklog();
     this.definition = definition;

@@ -329,7 +329,10 @@ class EditSimulation {
         ([field, value]) => JSON.stringify(value) !== JSON.stringify(before[field as keyof Definition]),
       ),
     );
-    if (Object.keys(changes).length === 0) return;
+    // A run that is preclaimed before the task gets `max_runs` does not count, and the model cannot see preclaims.
+    const isInLookAhead = (model.list('pending')[0]?.dueMs ?? Infinity) - nowMs <= LOOK_AHEAD_MS;
+    const addsMaxRuns = before.max_runs === null && after.max_runs !== null;
+    if (Object.keys(changes).length === 0 || (isInLookAhead && addsMaxRuns)) return;
     const method = this.#random.pick(['PUT', 'PATCH'] as const);
     const task = await (method === 'PUT'
       ? this.#put(key, after)
@@ -375,7 +378,7 @@ class EditSimulation {
       const dueMs = owner.model.list('pending')[0]?.dueMs ?? Infinity;
       const task =
         dueMs - nowMs > LOOK_AHEAD_MS ? null : await this.#request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);
-      const heldDueMs = Date.parse(task?.next_at ?? '') === dueMs ? dueMs : undefined;
+      const heldDueMs = Date.parse(task?.next_at ?? '') === dueMs ? dueMs : null;
       owner.model.change(owner.model.definition, this.#calendars, nowMs, heldDueMs);
     }
   }
