@@ -80,7 +80,11 @@ function unjitteredMs(schedule: Recurring, fireMs: number): number {
     compiled === null
       ? nextUnrestrictedFireMs(schedule, afterMs)
       : computeNextFireMs(onEveryDay(compiled.line), compiled.zone, afterMs, compiled.dst);
-  return removeJitterMs({ jitter: within.jitter }, fireMs, nextCandidateMs) ?? fireMs;
+  // The full jitter can delay the last run before a day without runs beyond a later candidate.
+  const { jitter } = within;
+  const earliestMs = fireMs - (addJitterMs({ jitter }, fireMs, () => null) - fireMs);
+  if (nextCandidateMs(earliestMs - 1) === earliestMs) return earliestMs;
+  return removeJitterMs({ jitter }, fireMs, nextCandidateMs) ?? fireMs;
 }
 
 /** Returns the first fire whose nominal time is `nominalMs` or later. */

@@ -158,3 +158,13 @@ test('a calendar change in a pause records the later runs of an overdue day', ()
   );
   assert.deepEqual(dropped, [{ fromMs: january(5, 17), throughMs: january(5, 17), count: 1 }]);
 });
+
+test('a run that jitter delays past midnight keeps its nominal time when that day becomes a day off', () => {
+  const fields = { schedule: '0 0,23 * * 0', otherwise: 'next_workday', jitterMs: 20 * HOUR_MS } as const;
+  const given = new Scenario().create(fields);
+  given.fireUntil(january(4, 23));
+  const dueAtMs = given.task.nextAtMs ?? 0;
+  assert.ok(dueAtMs > january(5));
+  const { schedule } = new Scenario().create({ ...fields, except: off(5) }).task.definition;
+  assert.equal(planner.nominalMs(schedule, dueAtMs), january(3, 23));
+});

@@ -30,7 +30,11 @@ export class AlertModel {
   }
 
   add(expectation: Expectation): void {
-    this.#open.push(expectation);
+    // The node checks deadlines in the order of their runs. After a change of the time zone, `succeeded_by` can give a
+    // later run an earlier deadline, and its alert then waits for the open one.
+    const earlier = this.#open.filter(({ dueMs, isRequired }) => isRequired && dueMs < expectation.dueMs);
+    const deadlineMs = Math.max(expectation.deadlineMs, ...earlier.map((open) => open.deadlineMs));
+    this.#open.push({ ...expectation, deadlineMs });
   }
 
   remove(matches: (expectation: Expectation) => boolean): void {

@@ -45,7 +45,7 @@ export const toLocalMs = (timezone: string, atMs: number): number =>
   atMs + (listOffsetPeriods(timezone).findLast(({ startMs }) => startMs <= atMs)?.offsetMs ?? 0);
 export const toLocalDay = (timezone: string, atMs: number): number => Math.floor(toLocalMs(timezone, atMs) / DAY_MS);
 export const formatDay = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
-export const parseMinutesMs = (duration: string | null): number => Number.parseInt(duration ?? '0', 10) * MINUTE_MS;
+const parseMinutesMs = (duration: string | null): number => Number.parseInt(duration ?? '0', 10) * MINUTE_MS;
 
 /** Returns the first instant at which the zone's clock shows the local time, or a later one. */
 export function toInstantMs(timezone: string, localMs: number): number {

@@ -118,6 +118,7 @@ export class OccurrenceModel {
       nowMs - MARGIN_MS,
       this.#endMs + MARGIN_MS,
     );
+    const definedBefore = this.#defined;
     this.#defined = new Map(all.map((occurrence) => [occurrence.nominalMs, occurrence]));
     if (this.hasReachedMaxRuns) return;
     if (definition === before) this.#reviseBacklog(backlog, all, nowMs);
@@ -129,7 +130,8 @@ export class OccurrenceModel {
         if (old.nominalMs <= nowMs) old.state = 'excluded';
         else this.occurrences.delete(old.nominalMs);
       } else if (next.dueMs > nowMs) Object.assign(old, next);
-      else if (isJitterOnly && next.plannedMs === old.plannedMs) Object.assign(old, { dueMs: nowMs });
+      else if (isJitterOnly && definedBefore.get(old.nominalMs)?.dueMs === old.dueMs)
+        Object.assign(old, { dueMs: nowMs });
       else if (definition.otherwise === 'previous_workday' && next.plannedMs < Math.min(old.plannedMs, old.nominalMs)) {
         Object.assign(old, { ...next, state: 'calendar_changed' });
         this.#expect(old, nowMs);
@@ -282,6 +284,7 @@ export class OccurrenceModel {
     }
     const planned = isBackfill ? this.#defined.get(nominalMs) : known;
     if (planned === undefined) return void fail('no such occurrence');
+    if (known?.isRevised) this.#expect({ ...known, isOptional: true }, dueMs);
     if (!isBackfill) {
       if (this.isPaused || this.hasReachedMaxRuns) fail('the task is paused or has reached max_runs');
       else if (known?.state === 'pending' && Math.abs(atMs - known.dueMs) > 1_000)

@@ -68,7 +68,7 @@ class EditSimulation {
   #server: TestServer | null = null;
   #checkedRequests = 0;
   #checkedAtMs = 0;
-  /** When the node has marked the last hanging run as due. Before that, a crash may record it as `node_lost`. */
+  /** When the node has marked the last hanging run as due. Until then, a pause or a crash may record it as `node_lost`. */
   #markedAtMs = 0;
   #backfilling: Owner | null = null;
 
@@ -169,7 +169,10 @@ class EditSimulation {
         ...(model.list('overdue').length > 0 ? [(Math.floor(nowMs / (30 * MINUTE_MS)) + 1) * 30 * MINUTE_MS] : []),
       ]);
       const eventMs = Math.min(...[...times, this.#markedAtMs].filter((atMs) => atMs > nowMs));
-      const stopMs = eventMs <= untilMs ? eventMs + AFTER_MS : untilMs;
+      let stopMs = eventMs <= untilMs ? eventMs + AFTER_MS : untilMs;
+      // The node needs time for every event before the check.
+      for (const atMs of times.toSorted((one, other) => one - other))
+        if (atMs > nowMs && atMs <= stopMs) stopMs = Math.max(stopMs, atMs + AFTER_MS);
       const jumpMs = Math.min(eventMs - BEFORE_MS, stopMs - 100) - nowMs;
       if (jumpMs > 0) await this.#clock.jump(jumpMs);
       this.#checkedAtMs = this.#clock.nowMs() - 1;
@@ -272,8 +275,8 @@ class EditSimulation {
     const nowMs = this.#clock.nowMs();
     for (const owner of this.#owners) {
       const { model } = owner;
-      const lastMs = model.list('succeeded', 'failed', 'missed').at(-1)?.dueMs ?? 0;
-      if (model.list('pending', 'overdue').length === 0 && lastMs < nowMs - 2 * DAY_MS) await this.#retire(owner);
+      const lastMs = model.list('succeeded', 'failed', 'missed', 'overdue').at(-1)?.dueMs ?? 0;
+      if (model.list('pending').length === 0 && lastMs < nowMs - 2 * DAY_MS) await this.#retire(owner);
     }
     while (this.#owners.length < OWNERS) {
       this.#createdTasks += 1;
@@ -319,6 +322,10 @@ class EditSimulation {
     if (random.chance(0.2)) await this.#checkReport(owner);
   }
 
+  #isInLookAhead({ model }: Owner): boolean {
+    return (model.list('pending')[0]?.dueMs ?? Infinity) - this.#clock.nowMs() <= LOOK_AHEAD_MS;
+  }
+
   async #edit(owner: Owner): Promise<void> {
     const { key, taskId, model } = owner;
     const before = model.definition;
@@ -330,9 +337,8 @@ class EditSimulation {
       ),
     );
     // A run that is preclaimed before the task gets `max_runs` does not count, and the model cannot see preclaims.
-    const isInLookAhead = (model.list('pending')[0]?.dueMs ?? Infinity) - nowMs <= LOOK_AHEAD_MS;
     const addsMaxRuns = before.max_runs === null && after.max_runs !== null;
-    if (Object.keys(changes).length === 0 || (isInLookAhead && addsMaxRuns)) return;
+    if (Object.keys(changes).length === 0 || (addsMaxRuns && this.#isInLookAhead(owner))) return;
     const method = this.#random.pick(['PUT', 'PATCH'] as const);
     const task = await (method === 'PUT'
       ? this.#put(key, after)
@@ -357,6 +363,8 @@ class EditSimulation {
 
   /** Changes the days around the task's next or last run, or undoes the previous upload. */
   async #uploadNear({ model }: Owner): Promise<void> {
+    // A paused task does not show whether its next run is preclaimed.
+    if (this.#owners.some((owner) => owner.model.isPaused && this.#isInLookAhead(owner))) return;
     const random = this.#random;
     const { except, timezone } = model.definition;
     const name = CALENDAR_NAMES.find((one) => except?.includes(one)) ?? random.pick(CALENDAR_NAMES);
@@ -384,6 +392,7 @@ class EditSimulation {
   }
 
   async #setPaused(owner: Owner, isPaused: boolean): Promise<void> {
+    if (isPaused && this.#clock.nowMs() < this.#markedAtMs) return;
     const action = isPaused ? 'pause' : 'resume';
     if ((await this.#request('POST', `/v1/tasks/${owner.taskId}/${action}`)) === null) return;
     this.#log(owner, action);
@@ -410,7 +419,7 @@ class EditSimulation {
     this.#counts.backfills += 1;
     await this.#clock.advance(AFTER_MS);
     await this.#check();
-    owner.model.checkBackfill(fromMs, toMs);
+    if (!owner.model.isPaused) owner.model.checkBackfill(fromMs, toMs);
   }
 
   async #crash(): Promise<void> {
