@@ -16,6 +16,9 @@ interface Success {
   readonly endsAtMs: number;
 }
 
+/** How long after a deadline the node may take to send the alert. */
+const ALERT_DELAY_MS = 55;
+
 export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(5, 23).replace('.000', '');
 
 export class AlertModel {
@@ -65,8 +68,9 @@ export class AlertModel {
     nowMs: number,
     hasUnknownDeadline: boolean,
   ) {
-    const unmet = this.#open.filter((open) => open.deadlineMs <= nowMs && !this.#isMet(open));
-    this.remove(({ deadlineMs }) => deadlineMs <= nowMs);
+    const judgedMs = alerts.length > 0 ? nowMs : nowMs - ALERT_DELAY_MS;
+    const unmet = this.#open.filter((open) => open.deadlineMs <= judgedMs && !this.#isMet(open));
+    this.remove(({ deadlineMs }) => deadlineMs <= judgedMs);
     const isSuppressed = (atMs: number): boolean =>
       this.#alertedAtMs !== null &&
       !this.#successes.some(({ endsAtMs }) => endsAtMs >= (this.#alertedAtMs ?? 0) && endsAtMs <= atMs);

@@ -40,6 +40,8 @@ export interface TrackedOccurrence extends Occurrence {
   isListed?: boolean;
   /** It was overdue during a pause or an upload, so it may be recorded with another cause or due time. */
   isRevised?: boolean;
+  /** The node crashed in its look-ahead. */
+  isPreclaimed?: boolean;
   executionId?: string;
 }
 
@@ -235,8 +237,9 @@ export class OccurrenceModel {
   }
 
   /** Marks the occurrences that became due while the node was down. */
-  recordOutage(untilMs: number): void {
-    for (const due of this.#takeDue(untilMs)) due.state = this.isPaused ? 'paused' : 'overdue';
+  recordOutage(fromMs: number, untilMs: number): void {
+    for (const due of this.#takeDue(untilMs))
+      Object.assign(due, { state: this.isPaused ? 'paused' : 'overdue', isPreclaimed: due.dueMs - fromMs < 1_000 });
   }
 
   #takeDue(nowMs: number): readonly TrackedOccurrence[] {
@@ -317,8 +320,9 @@ export class OccurrenceModel {
         if (!one.isListed) this.violations.push(`/v1/missed omits ${formatTime(one.nominalMs)}`);
       }
     for (const one of this.list('overdue')) {
-      // A missed run waits for the end of the days off, but never beyond a later run.
-      const isOver = one.dueMs < lastSentMs || (nowMs >= this.#endMs && one.dueMs < nowMs - 7 * DAY_MS);
+      // A missed run waits for the end of the days off, but only a preclaimed one waits beyond a later run.
+      const isOver =
+        (one.dueMs < lastSentMs && !one.isPreclaimed) || (nowMs >= this.#endMs && one.dueMs < nowMs - 7 * DAY_MS);
       if (one.isRevised || one.isOptional) one.state = isOver ? 'unsent' : 'overdue';
       else if (find(one.dueMs) !== undefined) one.state = 'missed';
       else if (isOver) this.violations.push(`lost ${formatTime(one.nominalMs)} in an outage`);

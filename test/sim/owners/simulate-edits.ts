@@ -424,6 +424,7 @@ class EditSimulation {
 
   async #crash(): Promise<void> {
     this.#counts.outages += 1;
+    const crashedAtMs = this.#clock.nowMs();
     this.#cluster.nodes()[0]?.kill();
     for (const owner of this.#owners) {
       this.#log(owner, 'crash');
@@ -436,7 +437,7 @@ class EditSimulation {
     await this.#clock.advance(2_200 - (this.#clock.nowMs() % 1_000));
     for (const owner of this.#owners) {
       this.#log(owner, 'restart');
-      owner.model.recordOutage(this.#clock.nowMs());
+      owner.model.recordOutage(crashedAtMs, this.#clock.nowMs());
     }
   }
 }
