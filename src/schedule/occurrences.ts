@@ -60,11 +60,15 @@ export function nominalTimeMs(schedule: Schedule, fireMs: number): number {
   const originalDay = findOriginalRunDay(compiled.line, schedule.within, day) ?? day;
   const { line, zone, dst } = compiled;
   const nominalMs = addLocalDays(zone, plannedMs, originalDay - day);
+  if (originalDay === day) return nominalMs;
+  // A run that moves into a repeated hour can fire twice. The second fire gets its own nominal time if one is free.
+  const repeatMs = plannedMs - addLocalDays(zone, addLocalDays(zone, plannedMs, 1), -1);
+  if (repeatMs >= 1_000 && (computeNextFireMs(line, zone, nominalMs, dst) ?? Infinity) > nominalMs + repeatMs)
+    return nominalMs + repeatMs;
   // A run that moves into a DST gap fires at the end of the gap, which may not be a time of the expression.
   const plannedSec = Math.floor(plannedMs / 1_000);
   const gapMs = (zone.offsetSecAt(plannedSec) - zone.offsetSecAt(plannedSec - 1)) * 1_000;
-  if (gapMs <= 0 || originalDay === day || computeNextFireMs(line, zone, nominalMs - 1, dst) === nominalMs)
-    return nominalMs;
+  if (gapMs <= 0 || computeNextFireMs(line, zone, nominalMs - 1, dst) === nominalMs) return nominalMs;
   return computeNextFireMs(line, zone, nominalMs - gapMs - 1, dst) ?? nominalMs;
 }
 

@@ -103,7 +103,7 @@ export function buildOccurrenceHistory(
 
 function outcomeOfOpenRun(task: Task, execution: Execution, nowMs: number): Outcome {
   if (task.state === 'paused' && becameDueWhilePaused(task, execution, nowMs)) return 'paused';
-  return findUnsentReason(execution) === 'given_back' ? 'waiting' : 'in_flight';
+  return findUnsentReason(execution) === null ? 'in_flight' : 'waiting';
 }
 
 const DAY_MS = 86_400_000;

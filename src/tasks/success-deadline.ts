@@ -152,7 +152,8 @@ export function expectAfterChange(
   const dropped =
     nominalMs === undefined ? null : createWatch(task, nowMs, { nominalMs, dueAtMs: nowMs, isDropped: true }, planner);
   const watch = dropped === null ? upcoming : { ...dropped, resumesAtMs: resumesAtMsOf(upcoming) };
-  const keepsDueThroughMs = Math.max(nowMs, lastScheduledAtMs ?? 0);
+  // Due times after the last allowed run were never expected.
+  const keepsDueThroughMs = Math.max(hasReachedMaxRuns(before) ? 0 : nowMs, lastScheduledAtMs ?? 0);
   const unsent = listUnsentRuns(before, nowMs, planner);
   return { type: 'SuccessExpected', taskId, watch, keepsDueThroughMs, ...(unsent.length === 0 ? {} : { unsent }) };
 }

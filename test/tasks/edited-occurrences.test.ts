@@ -168,3 +168,23 @@ test('a run that jitter delays past midnight keeps its nominal time when that da
   const { schedule } = new Scenario().create({ ...fields, except: off(5) }).task.definition;
   assert.equal(planner.nominalMs(schedule, dueAtMs), january(3, 23));
 });
+
+test('the two fires of a run that moves into a repeated hour have different nominal times', () => {
+  const fields = { schedule: '30 2 * * 5', timezone: 'Europe/Berlin', dst: 'both', workdays: [0, 1, 2, 3, 4] };
+  const given = new Scenario().at(Date.UTC(2027, 9, 28)).create({ ...fields, otherwise: 'next_workday' });
+  assert.equal(given.fireUntil(Date.UTC(2027, 10, 1)).length, 2);
+  assert.equal(nominalMsOf(given.run(2)) - nominalMsOf(given.run(1)), HOUR_MS);
+});
+
+test('raising max_runs does not make a past due time expected', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * *', maxRuns: 1, expect: { withinMs: 12 * HOUR_MS } });
+  given.fireUntil(january(2));
+  const watch = {
+    sinceMs: january(1, 9),
+    checkAtMs: january(2, 21),
+    expected: { nominalMs: january(2, 9), dueAtMs: january(2, 9) },
+  };
+  given.apply({ requires: [], events: [{ type: 'SuccessExpected', taskId: given.taskId, watch }], by: 'schedule' });
+  update(given.at(january(2, 10)), { maxRuns: 5 });
+  assert.equal(readWatch(given).expected?.dueAtMs, january(3, 9));
+});

@@ -77,7 +77,9 @@ export class AlertModel {
     const violations: string[] = [];
     const required = unmet.find(({ isRequired }) => isRequired);
     if (required !== undefined && alerts.length === 0 && !isSuppressed(fromMs))
-      violations.push(`missing alert for ${formatTime(required.nominalMs)}`);
+      violations.push(
+        `missing alert for ${formatTime(required.nominalMs)} at ${formatTime(required.deadlineMs)}, checked at ${formatTime(nowMs)}`,
+      );
     for (const { atMs, reason } of alerts) {
       if (reason === 'not_in_time' && unmet.length === 0 && !hasUnknownDeadline)
         violations.push(`false alert at ${formatTime(atMs)}`);
