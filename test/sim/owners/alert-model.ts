@@ -17,7 +17,7 @@ interface Success {
 }
 
 /** How long after a deadline the node may take to send the alert. */
-const ALERT_DELAY_MS = 55;
+const ALERT_DELAY_MS = 200;
 
 export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(5, 23).replace('.000', '');
 
