@@ -187,7 +187,9 @@ function createHasRunCheck(
   const scheduled = contiguous.filter(({ trigger }) => trigger === 'schedule');
   // A run that was replaced by another had already started, so its target may have done the work.
   const started = scheduled.filter((execution) => !wasWithdrawnUnsent(execution) && !endedUndelivered(execution));
-  const ran = new Set(started.flatMap((execution) => [execution.scheduledAtMs, nominalMsOf(execution)]));
+  // A run's id contains its due time, so a due time cannot be used twice either.
+  const usedDueMs = new Set(started.map(({ scheduledAtMs }) => scheduledAtMs));
+  const ran = new Set(started.map(nominalMsOf));
   // While the first run is retained, the executions are a complete record.
   const isHistoryComplete = task.runCount === 0 || contiguous.at(-1)?.run === 1;
   const knownSinceMs = isHistoryComplete
@@ -199,7 +201,7 @@ function createHasRunCheck(
   const pending = new Set(task.carried?.map(({ nominalMs }) => nominalMs));
   return (dueAtMs) => {
     const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
-    if (ran.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
+    if (usedDueMs.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
     return wasSent(nominalMs) ?? (dueAtMs < knownSinceMs && !idle.some(includes(dueAtMs)));
   };
 }

@@ -5,7 +5,7 @@ import type { LogDecision } from './entry.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import { applyOccurrencePlan } from './evolve-occurrences.ts';
 import { createReplanDecision } from './replan.ts';
-import { type ChangeContext, planScheduleChange } from './schedule-change.ts';
+import { type ChangeContext, type ChangePlan, dropMovedBeforeCarried, planScheduleChange } from './schedule-change.ts';
 import { expectAfterChange } from './success-deadline.ts';
 import type { Task } from './task.ts';
 
@@ -18,10 +18,16 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   const { schedule, expect } = task.definition;
   if (schedule.kind === 'once' || task.state === 'cancelled' || hasReachedMaxRuns(task)) return null;
   // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
-  if (firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner))
-    return putOff === undefined ? null : createReplanDecision(task, firstDueMs);
+  const isOverdue = firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner);
+  const passed = dropMovedBeforeCarried(task, { nowMs, planner });
+  if (isOverdue && passed.length === 0) return putOff === undefined ? null : createReplanDecision(task, firstDueMs);
   const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
-  const { nextAtMs, plan, skipped } = planScheduleChange(task, change);
+  const { consumed = { throughMs: 0 }, carried = [] } = task;
+  const planned: ChangePlan = isOverdue
+    ? { nextAtMs: firstDueMs, plan: { consumed, carried }, skipped: [] }
+    : planScheduleChange(task, change);
+  const { nextAtMs, plan } = planned;
+  const skipped = [...planned.skipped, ...passed];
   const isSameCarried = JSON.stringify(plan.carried) === JSON.stringify(task.carried);
   if (nextAtMs === firstDueMs && isSameCarried && skipped.length === 0 && plan.restored === undefined) return null;
   const finishedAtMs = nextAtMs === null ? task.finishedAtMs : null;

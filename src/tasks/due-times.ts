@@ -13,6 +13,7 @@ export type SchedulableTask = Pick<
   'sentEarly' | 'scheduledRuns' | 'consumed' | 'carried' | 'lastScheduledAtMs'
 > & {
   readonly definition: Pick<Task['definition'], 'schedule' | 'maxRuns'>;
+  readonly records?: Task['records'];
 };
 
 /** Whether the schedule has started the maximum number of runs (`maxRuns`). */
@@ -55,13 +56,17 @@ export function nextRegularDueMs(task: SchedulableTask, afterMs: number, planner
 export const isConsumed = ({ throughMs, ahead }: ConsumedOccurrences, nominalMs: number): boolean =>
   nominalMs <= throughMs || ahead?.includes(nominalMs) === true;
 
-/** Whether a future fire is an occurrence that is consumed or carried, and that a change has moved to this time. */
+/** Whether a change has dropped this occurrence, and no later change has restored it. */
+export const isDropped = ({ records }: Pick<SchedulableTask, 'records'>, nominalMs: number): boolean =>
+  records?.some((record) => record.nominalMs === nominalMs) === true;
+
+/** Whether a future fire is an occurrence that is consumed, carried or dropped, and that a change has moved to this time. */
 function isRepeatedFire(task: SchedulableTask, fireMs: number, planner: SchedulePlanner): boolean {
   const { consumed, carried, lastScheduledAtMs: lastMs, definition } = task;
   if ((consumed ?? carried) === undefined || fireMs <= (lastMs ?? 0)) return false;
   const { schedule } = definition;
   const nominalMs = planner.nominalMs(schedule, fireMs);
-  if (carried?.some((one) => one.nominalMs === nominalMs) === true) return true;
+  if (carried?.some((one) => one.nominalMs === nominalMs) === true || isDropped(task, nominalMs)) return true;
   if (consumed === undefined || !isConsumed(consumed, nominalMs)) return false;
   // Runs that move from or to the day of a clock change can share a nominal time. That is no repetition.
   const followsLast = lastMs !== null && planner.nextFireMs(schedule, lastMs - 1) === lastMs;

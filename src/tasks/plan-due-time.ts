@@ -1,10 +1,9 @@
 import { ok, type Result, refused } from '../result.ts';
 import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import { createRefusal, type Refusal } from './command.ts';
-import { latestDueMs, nextDueMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
+import { isDropped, latestDueMs, nextDueMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
-import type { OccurrencePlan } from './event.ts';
-import { consumeOccurrences } from './evolve-occurrences.ts';
+import { addConsumed, consumeOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
 import { lastPausedAtMs } from './preclaim.ts';
@@ -122,19 +121,30 @@ export function planUpdatedSchedule(
     paused,
   });
   if (planned.nextAtMs === null) return NO_DUE_TIME;
-  const plan = waitingMs === null ? planned.plan : consumePast(planned.plan, task, schedule, context);
+  const plan = planned.plan.carried === undefined ? planned.plan : consumePast(planned, task, schedule, context);
   return ok({ ...planned, plan, unsent: paused });
 }
 
-/** Consumes the past occurrences of a new schedule, so that they cannot follow or supersede an overdue run. */
-function consumePast(plan: OccurrencePlan, task: Task, schedule: Schedule, { nowMs, planner }: PlanContext) {
+/** Consumes the past occurrences of a new schedule, so that they cannot follow or supersede a carried run. */
+function consumePast({ plan, skipped }: ChangePlan, task: Task, schedule: Schedule, { nowMs, planner }: PlanContext) {
   const { throughMs, ...ahead } = plan.consumed ?? findConsumed(task, [], planner);
   const nextMs = planner.nextFireMs(schedule, nowMs);
   const firstUpcomingMs = Math.min(
     nextMs === null ? Infinity : planner.nominalMs(schedule, nextMs),
     plan.carried?.find(({ dueAtMs }) => dueAtMs > nowMs)?.nominalMs ?? Infinity,
   );
-  return { ...plan, consumed: { throughMs: Math.max(throughMs, Math.min(nowMs, firstUpcomingMs - 1)), ...ahead } };
+  const consumed = { throughMs: Math.max(throughMs, Math.min(nowMs, firstUpcomingMs - 1)), ...ahead };
+  // `previous_workday` can put future nominal times in the past. Dropped ones are left, so that they can be restored.
+  const movedMs = skipped.length > 0 ? null : planner.firstFireFromNominalMs(schedule, nowMs + 1);
+  const moved = movedMs === null ? [] : planner.listOccurrences(schedule, movedMs, nowMs);
+  return {
+    ...plan,
+    consumed: addConsumed(
+      consumed,
+      moved.filter(({ fromMs }) => !isDropped(task, fromMs)),
+      nowMs,
+    ),
+  };
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import {
   isConsumed,
+  isDropped,
   listDueOccurrences,
   nextDueMs,
   nextRegularDueMs,
@@ -92,7 +93,15 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
     return [nominalMs];
   });
   const lastScheduledAtMs = withdrawn.length > 0 ? effectiveMs : task.lastScheduledAtMs;
-  const changed = { ...task, definition: { ...task.definition, schedule }, consumed, carried: kept, lastScheduledAtMs };
+  const records = task.records.filter(({ nominalMs }) => !restored.some((ms) => ms === nominalMs));
+  const changed = {
+    ...task,
+    definition: { ...task.definition, schedule },
+    records,
+    consumed,
+    carried: kept,
+    lastScheduledAtMs,
+  };
   const afterMs = Math.min(Math.max(change.newAfterMs, lastScheduledAtMs ?? 0), ...upcomingMs.map((ms) => ms - 1));
   const regularMs = nextRegularDueMs(changed, afterMs, planner);
   const carried = planCarried(task, kept, regularMs, change);
@@ -196,7 +205,7 @@ function* listPending(
   const expression = removeRestrictions(schedule);
   yield first;
   for (let ms = planner.nextFireMs(expression, first.nominalMs); ms !== null && ms <= lastMs; ) {
-    if (!isConsumed(consumed, ms)) yield { nominalMs: ms, dueAtMs: ms + shiftMs };
+    if (!isConsumed(consumed, ms) && !isDropped(task, ms)) yield { nominalMs: ms, dueAtMs: ms + shiftMs };
     ms = planner.nextFireMs(expression, ms);
   }
   const laterMs = planner.firstFireFromNominalMs(schedule, Math.max(lastMs, first.nominalMs) + 1);
@@ -255,6 +264,28 @@ function dropRestOfDay(
   const movedMs = findDueMs(schedule, nominalMs, planner);
   const run = { nominalMs, dueAtMs: movedMs ?? nominalMs, cause: movedMs === null ? 'excluded' : 'moved' } as const;
   return toSkipEvent(task, run, planner.listOccurrences(removeRestrictions(old), nominalMs, throughMs));
+}
+
+/**
+ * Drops the occurrences that a calendar change has moved before a carried run. The task's due times continue after that
+ * run, so they would never be reached.
+ */
+export function dropMovedBeforeCarried(task: Task, { nowMs, planner }: ChangeContext): readonly DueTimesSkipped[] {
+  const { schedule } = task.definition;
+  const { carried = [], consumed = { throughMs: 0 }, updatedAtMs, nextAtMs } = task;
+  if (carried.length === 0 || nextAtMs === null) return [];
+  const reachedMs = nextRegularDueMs(restrictToCurrentSchedule(task), nextAtMs, planner) ?? Infinity;
+  const afterMs = Math.max(consumed.throughMs, updatedAtMs, ...carried.map(({ nominalMs }) => nominalMs));
+  const skipped: DueTimesSkipped[] = [];
+  let dueAtMs = planner.firstFireFromNominalMs(schedule, afterMs + 1);
+  for (let seen = 0; dueAtMs !== null && dueAtMs < reachedMs && dueAtMs <= nowMs; seen += 1) {
+    const nominalMs = planner.nominalMs(schedule, dueAtMs);
+    if (seen === DROPPED_RECORDS_MAX || nominalMs <= dueAtMs) break;
+    if (!isConsumed(consumed, nominalMs) && !isDropped(task, nominalMs))
+      skipped.push(toSkipEvent(task, { nominalMs, dueAtMs, cause: 'moved' }, [toSingleSpan(nominalMs)]));
+    dueAtMs = planner.nextFireMs(schedule, dueAtMs);
+  }
+  return skipped;
 }
 
 /** Returns the occurrences that are due and not claimed, for example because the task is paused. */
