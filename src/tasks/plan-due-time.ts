@@ -1,9 +1,15 @@
 import { ok, type Result, refused } from '../result.ts';
 import type { OccurrenceSpan, Schedule } from '../schedule/types.ts';
 import { createRefusal, type Refusal } from './command.ts';
-import { isDropped, latestDueMs, nextDueMs, restrictToCurrentSchedule, type SchedulePlanner } from './due-times.ts';
+import {
+  latestDueMs,
+  listDueOccurrences,
+  nextDueMs,
+  restrictToCurrentSchedule,
+  type SchedulePlanner,
+} from './due-times.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
-import { addConsumed, consumeOccurrences } from './evolve-occurrences.ts';
+import { consumeOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
 import { lastPausedAtMs } from './preclaim.ts';
@@ -118,7 +124,7 @@ export function planUpdatedSchedule(
     newAfterMs: jitterAdjustedStartMs(schedule, Math.max(effectiveMs, lastTakenAtMs ?? 0), planner),
     firstDueMs: waitingMs ?? upcomingMs,
     withdrawn,
-    paused,
+    unsent: waitingMs === null ? paused : listDueOccurrences(task, task.nextAtMs ?? waitingMs, waitingMs - 1, planner),
   });
   if (planned.nextAtMs === null) return NO_DUE_TIME;
   const plan = planned.plan.carried === undefined ? planned.plan : consumePast(planned, task, schedule, context);
@@ -126,25 +132,14 @@ export function planUpdatedSchedule(
 }
 
 /** Consumes the past occurrences of a new schedule, so that they cannot follow or supersede a carried run. */
-function consumePast({ plan, skipped }: ChangePlan, task: Task, schedule: Schedule, { nowMs, planner }: PlanContext) {
+function consumePast({ plan }: ChangePlan, task: Task, schedule: Schedule, { nowMs, planner }: PlanContext) {
   const { throughMs, ...ahead } = plan.consumed ?? findConsumed(task, [], planner);
   const nextMs = planner.nextFireMs(schedule, nowMs);
   const firstUpcomingMs = Math.min(
     nextMs === null ? Infinity : planner.nominalMs(schedule, nextMs),
     plan.carried?.find(({ dueAtMs }) => dueAtMs > nowMs)?.nominalMs ?? Infinity,
   );
-  const consumed = { throughMs: Math.max(throughMs, Math.min(nowMs, firstUpcomingMs - 1)), ...ahead };
-  // `previous_workday` can put future nominal times in the past. Dropped ones are left, so that they can be restored.
-  const movedMs = skipped.length > 0 ? null : planner.firstFireFromNominalMs(schedule, nowMs + 1);
-  const moved = movedMs === null ? [] : planner.listOccurrences(schedule, movedMs, nowMs);
-  return {
-    ...plan,
-    consumed: addConsumed(
-      consumed,
-      moved.filter(({ fromMs }) => !isDropped(task, fromMs)),
-      nowMs,
-    ),
-  };
+  return { ...plan, consumed: { throughMs: Math.max(throughMs, Math.min(nowMs, firstUpcomingMs - 1)), ...ahead } };
 }
 
 /**

@@ -26,6 +26,7 @@ import type { ConsumedOccurrences, Occurrence, Task } from './task.ts';
  * - A pending run that the new definition puts in the future moves there.
  * - A pending run that it puts in the past is carried over. It keeps its due time, or moves on to the next workday if
  *   that day is off. It is due at once if a later run or `ends_at` would come first, or if only the jitter changed.
+ *   The later runs of its day get the same delay.
  * - A pending run that `previous_workday` puts in the past is dropped as missed, because it may only move earlier.
  * - A pending run whose nominal time has passed is dropped as excluded if the new definition does not contain it.
  * - A dropped run is restored if a later change puts it in the future.
@@ -46,8 +47,8 @@ export interface ScheduleChange extends ChangeContext {
   readonly firstDueMs: number | null;
   /** Preclaimed runs that the change withdraws. They are pending again. */
   readonly withdrawn?: readonly Execution[];
-  /** Occurrences that became due during a pause. */
-  readonly paused?: readonly OccurrenceSpan[];
+  /** Overdue occurrences that the caller records as paused or missed. */
+  readonly unsent?: readonly OccurrenceSpan[];
 }
 
 export interface DroppedRun extends Occurrence {
@@ -62,8 +63,8 @@ export interface ChangePlan {
 }
 
 export function planScheduleChange(task: Task, change: ScheduleChange): ChangePlan {
-  const { schedule, nowMs, effectiveMs, planner, withdrawn = [], paused = [] } = change;
-  const consumed = addConsumed(findConsumed(task, withdrawn, planner), paused, nowMs);
+  const { schedule, nowMs, effectiveMs, planner, withdrawn = [], unsent = [] } = change;
+  const consumed = addConsumed(findConsumed(task, withdrawn, planner), unsent, nowMs);
   const kept: Occurrence[] = [];
   const dropped: DroppedRun[] = [];
   const upcomingMs: number[] = [];
@@ -275,13 +276,14 @@ export function dropMovedBeforeCarried(task: Task, { nowMs, planner }: ChangeCon
   const { carried = [], consumed = { throughMs: 0 }, updatedAtMs, nextAtMs } = task;
   if (carried.length === 0 || nextAtMs === null) return [];
   const reachedMs = nextRegularDueMs(restrictToCurrentSchedule(task), nextAtMs, planner) ?? Infinity;
-  const afterMs = Math.max(consumed.throughMs, updatedAtMs, ...carried.map(({ nominalMs }) => nominalMs));
+  const afterMs = Math.max(consumed.throughMs, updatedAtMs);
   const skipped: DueTimesSkipped[] = [];
   let dueAtMs = planner.firstFireFromNominalMs(schedule, afterMs + 1);
   for (let seen = 0; dueAtMs !== null && dueAtMs < reachedMs && dueAtMs <= nowMs; seen += 1) {
     const nominalMs = planner.nominalMs(schedule, dueAtMs);
     if (seen === DROPPED_RECORDS_MAX || nominalMs <= dueAtMs) break;
-    if (!isConsumed(consumed, nominalMs) && !isDropped(task, nominalMs))
+    const isCarried = carried.some((one) => one.nominalMs === nominalMs);
+    if (!isCarried && !isConsumed(consumed, nominalMs) && !isDropped(task, nominalMs))
       skipped.push(toSkipEvent(task, { nominalMs, dueAtMs, cause: 'moved' }, [toSingleSpan(nominalMs)]));
     dueAtMs = planner.nextFireMs(schedule, dueAtMs);
   }

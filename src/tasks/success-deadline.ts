@@ -229,7 +229,11 @@ export function checkSuccessDeadline(
   if (renewed !== null && renewed.checkAtMs > nowMs && renewed.sinceMs <= nowMs)
     return { missing: null, watch: { ...current, ...renewed } };
   // The clock may have been ahead, in which case runs of later days were already sent.
-  const isInWindow = (ms: number): boolean => dueAtMs <= ms && ms < untilMs;
+  const previousMs =
+    'byMinutes' in expect && !isDropped
+      ? planner.nextFireMs(dailyScheduleAt(expect, schedule), untilMs - LONGEST_DAY_MS - 1)
+      : null;
+  const isInWindow = (ms: number): boolean => Math.min(dueAtMs, previousMs ?? dueAtMs) <= ms && ms < untilMs;
   const due = newest.filter((run) => isInWindow(run.scheduledAtMs) || nominalMsOf(run) === nominalMs);
   const succeeded = due.filter(({ state }) => state === 'succeeded');
   // Only the newest runs were loaded. If none of them is a success in the window, the task knows whether there was one.

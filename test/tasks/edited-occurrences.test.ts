@@ -188,3 +188,19 @@ test('raising max_runs does not make a past due time expected', () => {
   update(given.at(january(2, 10)), { maxRuns: 5 });
   assert.equal(readWatch(given).expected?.dueAtMs, january(3, 9));
 });
+
+test('a run that an edit drops behind an overdue run is not sent as well', () => {
+  // The run of Monday 4 January is overdue. On Thursday, the days off move Friday's run to Wednesday.
+  const given = new Scenario().at(january(3)).create({ schedule: '0 9 * * 1,5', otherwise: 'previous_workday' });
+  update(given.at(january(7, 12)), { except: [...off(7), ...off(8)] });
+  assert.deepEqual(given.fireUntil(january(10)), [january(4, 9)]);
+  assert.deepEqual(listOutcomes(given).toSorted(), ['changed', 'succeeded']);
+});
+
+test('with succeeded_by, a success earlier in the same day meets a deadline that was set later', () => {
+  const given = new Scenario().at(january(4, 8)).create({ schedule: '0 9,17 * * *' });
+  given.fireUntil(january(4, 9));
+  update(given, { expect: { byMinutes: 7 * 60 } });
+  const context = { nowMs: january(5, 7), planner, newest: [given.run(1)] };
+  assert.equal(checkSuccessDeadline(given.task, readWatch(given), context).missing, null);
+});

@@ -48,6 +48,16 @@ export class AlertModel {
     this.#open = this.#open.map((open) => (matches(open) ? { ...open, isRequired: false } : open));
   }
 
+  /** After a change of the time zone, only the oldest open deadline is certain. The others may follow either zone. */
+  changeDeadlines(computeDeadlineMs: (dueMs: number) => number | null): void {
+    const oldestMs = Math.min(...this.#open.map(({ dueMs }) => dueMs));
+    this.#open = this.#open.flatMap((open) => {
+      const deadlineMs = computeDeadlineMs(open.dueMs) ?? open.deadlineMs;
+      if (open.dueMs === oldestMs || deadlineMs === open.deadlineMs) return [open];
+      return [open, { ...open, deadlineMs }].map((one) => ({ ...one, isRequired: false }));
+    });
+  }
+
   recordSuccess(success: Success): void {
     this.#successes.push(success);
   }

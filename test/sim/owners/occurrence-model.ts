@@ -42,6 +42,8 @@ export interface TrackedOccurrence extends Occurrence {
   isRevised?: boolean;
   /** The node crashed in its look-ahead. */
   isPreclaimed?: boolean;
+  /** It was preclaimed before the task had `max_runs`, so it does not count. */
+  isUncounted?: boolean;
   executionId?: string;
 }
 
@@ -62,6 +64,10 @@ export interface MissedSpan {
 }
 
 const wasSent = ({ state }: TrackedOccurrence): boolean => state === 'succeeded' || state === 'failed';
+
+/** The model gave up on it without knowing its due time. The report still has to show exactly one outcome. */
+const isPresumedUnsent = (one: TrackedOccurrence | undefined): boolean =>
+  one?.state === 'unsent' || (one?.state === 'excluded' && one.isOptional);
 
 export class OccurrenceModel {
   readonly alerts = new AlertModel();
@@ -107,6 +113,9 @@ export class OccurrenceModel {
     const isJitterOnly = before.jitter !== definition.jitter && hasSameDays(before, definition);
     const backlog = this.#listBacklog();
     this.definition = definition;
+    if (before.max_runs === null) for (const one of backlog) one.isUncounted = one.isPreclaimed === true;
+    if (before.timezone !== definition.timezone)
+      this.alerts.changeDeadlines((dueMs) => computeDeadlineMs(definition, dueMs));
     if (JSON.stringify(before.expect) !== JSON.stringify(definition.expect)) {
       this.alerts.remove(() => true);
       // The new deadline may apply to runs that are due and have not started.
@@ -126,6 +135,7 @@ export class OccurrenceModel {
     if (definition === before) this.#reviseBacklog(backlog, all, nowMs);
     else if (!hasSameDays(before, definition) || isJitterOnly) this.#pausedSinceMs = nowMs;
     const carried: TrackedOccurrence[] = [];
+    let shiftMs: number | undefined;
     for (const old of this.list('pending').filter(({ dueMs }) => dueMs !== this.#heldDueMs)) {
       const next = this.#defined.get(old.nominalMs);
       if (next === undefined) {
@@ -137,7 +147,15 @@ export class OccurrenceModel {
       else if (definition.otherwise === 'previous_workday' && next.plannedMs < Math.min(old.plannedMs, old.nominalMs)) {
         Object.assign(old, { ...next, state: 'calendar_changed' });
         this.#expect(old, nowMs);
-      } else carried.push(Object.assign(old, { dueMs: this.#moveToWorkday(old.dueMs) }));
+      } else {
+        // Runs of one day that are carried together get the delay of the first.
+        const isRegular = definedBefore.get(old.nominalMs)?.dueMs === old.dueMs;
+        if (isRegular) shiftMs ??= old.dueMs - old.nominalMs;
+        const isSameDay = isRegular && Math.abs(old.dueMs - old.nominalMs - (shiftMs ?? 0)) < DAY_MS / 2;
+        carried.push(
+          Object.assign(old, { dueMs: this.#moveToWorkday(isSameDay ? old.nominalMs + (shiftMs ?? 0) : old.dueMs) }),
+        );
+      }
     }
     for (const next of all.filter(({ dueMs }) => dueMs > nowMs)) {
       const old = this.occurrences.get(next.nominalMs);
@@ -218,20 +236,23 @@ export class OccurrenceModel {
     return days === 0 ? dueMs : toInstantMs(timezone, toLocalMs(timezone, dueMs) + days * DAY_MS);
   }
 
-  #expect({ nominalMs, isOptional }: TrackedOccurrence, dueMs: number): void {
+  #expect({ nominalMs, isOptional, state }: TrackedOccurrence, dueMs: number): void {
     const deadlineMs = computeDeadlineMs(this.definition, dueMs);
     if (deadlineMs === null) return;
     const isDaily = 'succeeded_by' in (this.definition.expect ?? {});
     // With `succeeded_by`, any run since the previous day's deadline is enough.
     const sinceMs = isDaily ? (computeDeadlineMs(this.definition, deadlineMs - 1.5 * DAY_MS) ?? dueMs) : dueMs;
     this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs, isRequired: !isOptional });
+    // A dropped run may also cause an alert if only an earlier run of its day has succeeded.
+    if (state === 'calendar_changed')
+      this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs: dueMs, isRequired: false });
   }
 
   /** Applies a manual skip of the run at `dueMs`. */
   skip(dueMs: number): void {
     const next = this.list('pending').find((one) => !one.isOptional || one.dueMs === dueMs);
     this.#skippedDueMs.add(dueMs);
-    if (next?.dueMs === dueMs) next.state = 'skipped';
+    if (next !== undefined && Math.abs(next.dueMs - dueMs) < 100) next.state = 'skipped';
     else if (next !== undefined || dueMs < this.#endMs)
       this.violations.push(`skipped ${formatTime(dueMs)}, which is not the next run`);
   }
@@ -292,8 +313,9 @@ export class OccurrenceModel {
       if (this.isPaused || this.hasReachedMaxRuns) fail('the task is paused or has reached max_runs');
       else if (known?.state === 'pending' && Math.abs(atMs - known.dueMs) > 1_000)
         fail(`not at its due time ${formatTime(known.dueMs)}`);
-      else if (known?.state !== 'pending' && known?.state !== 'overdue') fail(`already recorded as ${known?.state}`);
-      if (this.definition.max_runs !== null) this.countedRuns += 1;
+      else if (known?.state !== 'pending' && known?.state !== 'overdue' && !isPresumedUnsent(known))
+        fail(`already recorded as ${known?.state}`);
+      if (this.definition.max_runs !== null && known?.isUncounted !== true) this.countedRuns += 1;
     }
     const sent = { ...planned, dueMs, state, isOptional: false, executionId } as const;
     this.occurrences.set(nominalMs, Object.assign(known ?? sent, sent));
