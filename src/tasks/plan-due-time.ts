@@ -11,6 +11,7 @@ import {
 import { FEATURE_LEVELS } from './entry-version.ts';
 import { consumeOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
+import type { PastInstantPolicy } from './fields/choices.ts';
 import { INSTANT_PAST_MAX_MS } from './limits.ts';
 import { lastPausedAtMs } from './preclaim.ts';
 import { differsInJitterOnly, isSameSchedule, removeJitter, shiftsRuns } from './same-schedule.ts';
@@ -62,15 +63,34 @@ const NO_DUE_TIME = refused(
   createRefusal('schedule_refused', 'the schedule has no due time in the future', '/schedule'),
 );
 
-export function planFirstDueTime(schedule: Schedule, { nowMs, planner }: PlanContext): Result<number, Refusal> {
-  if (schedule.kind === 'once') return checkInstant(schedule.atMs, null, nowMs) ?? ok(schedule.atMs);
-  const nextAtMs = planner.nextFireMs(schedule, jitterAdjustedStartMs(schedule, nowMs, planner));
-  return nextAtMs === null ? NO_DUE_TIME : ok(nextAtMs);
+interface PlannedDueTime {
+  readonly nextAtMs: number;
+  /** The due time has passed, and the request skips it. */
+  readonly isSkipped?: true;
 }
 
-/** Rejects an instant that is too far in the past, or that the task has already fired. */
-function checkInstant(atMs: number, lastTakenAtMs: number | null, nowMs: number) {
-  if (atMs > nowMs || (atMs > (lastTakenAtMs ?? 0) && atMs >= nowMs - INSTANT_PAST_MAX_MS)) return null;
+export function planFirstDueTime(
+  schedule: Schedule,
+  { nowMs, planner }: PlanContext,
+  ifPast?: PastInstantPolicy,
+): Result<PlannedDueTime, Refusal> {
+  if (schedule.kind === 'once') return planInstant(schedule.atMs, null, nowMs, ifPast);
+  const nextAtMs = planner.nextFireMs(schedule, jitterAdjustedStartMs(schedule, nowMs, planner));
+  return nextAtMs === null ? NO_DUE_TIME : ok({ nextAtMs });
+}
+
+/** Applies `ifPast` to an instant that is too far in the past, or not after the task's last run. */
+function planInstant(
+  atMs: number,
+  lastTakenAtMs: number | null,
+  nowMs: number,
+  ifPast: PastInstantPolicy | undefined,
+): Result<PlannedDueTime, Refusal> {
+  const takenThroughMs = lastTakenAtMs ?? 0;
+  if (atMs > nowMs || (atMs > takenThroughMs && atMs >= nowMs - INSTANT_PAST_MAX_MS)) return ok({ nextAtMs: atMs });
+  if (ifPast === 'skip') return ok({ nextAtMs: atMs, isSkipped: true });
+  // The due time is part of the execution id, so it must be later than that of every earlier run.
+  if (ifPast === 'run') return ok({ nextAtMs: atMs > takenThroughMs ? atMs : Math.max(nowMs, takenThroughMs + 1) });
   const message = `the instant ${new Date(atMs).toISOString()} is in the past; it may be at most ${INSTANT_PAST_MAX_MS / 1_000} s ago`;
   return refused(createRefusal('instant_past', message, '/schedule'));
 }
@@ -80,7 +100,8 @@ export function planUpdatedSchedule(
   schedule: Schedule,
   withdrawn: readonly Execution[],
   context: PlanContext,
-): Result<ChangePlan & { readonly unsent: readonly OccurrenceSpan[] }, Refusal> {
+  ifPast?: PastInstantPolicy,
+): Result<ChangePlan & Pick<PlannedDueTime, 'isSkipped'> & { readonly unsent: readonly OccurrenceSpan[] }, Refusal> {
   const { nowMs, planner } = context;
   const before = task.definition.schedule;
   // An update takes effect at the log time that it is recorded with (`restrictToCurrentSchedule`). After a small
@@ -96,7 +117,8 @@ export function planUpdatedSchedule(
     const nextAtMs =
       schedule.atMs <= nowMs ? schedule.atMs : nextDueMs(unplanned, Math.max(effectiveMs, lastTakenAtMs ?? 0), planner);
     if (nextAtMs === null) return NO_DUE_TIME;
-    return checkInstant(nextAtMs, lastTakenAtMs, nowMs) ?? ok({ nextAtMs, plan: {}, skipped: [], unsent: paused });
+    const instant = planInstant(nextAtMs, lastTakenAtMs, nowMs, ifPast);
+    return instant.ok ? ok({ ...instant.value, plan: {}, skipped: [], unsent: paused }) : instant;
   }
   const isTracked = shiftsRuns(before) || shiftsRuns(schedule) || task.consumed !== undefined;
   const unmoved = (nextAtMs: number | null) => {

@@ -40,7 +40,8 @@ export function planPut(
   if (conditionFailure !== null) return refused(conditionFailure);
   if (task === undefined || task.state === 'cancelled') {
     const purgedTask = reconstructPurgedTask(draft, purged, context);
-    if (purgedTask !== null) return ok({ kind: 'over', task: purgedTask });
+    if (purgedTask !== null && !isNewPastInstant(draft, purgedTask, task))
+      return ok({ kind: 'over', task: purgedTask });
     if (task !== undefined && hasPassed(draft, task, context)) return ok({ kind: 'unchanged' });
     const scheduledRuns = previousRunCount(draft, purged, context);
     return ok({ kind: 'create', ...(scheduledRuns === 0 ? {} : { scheduledRuns }) });
@@ -66,11 +67,25 @@ export function planPut(
     });
   const staysFinished = keepsTimes || (hasReachedMaxRuns(after) && isSameSeries(wanted.schedule, definition.schedule));
   const purgedTask = staysFinished ? null : reconstructPurgedTask(draft, null, context);
-  if (purgedTask !== null) return ok({ kind: 'over', task: purgedTask });
+  if (purgedTask !== null && !isNewPastInstant(draft, purgedTask, task)) return ok({ kind: 'over', task: purgedTask });
   // With another expression or start, the client wants the full number of runs again.
   if (!staysFinished && hasReachedMaxRuns(after)) return ok({ kind: 'create' });
   return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
 }
+
+/**
+ * Whether `if_past` applies to an instant that is older than the retention of finished tasks. That requires a retained
+ * task with another schedule. Without one, the instant may belong to a task that ran and was purged.
+ */
+const isNewPastInstant = (
+  { ifPast }: TaskDraft,
+  { definition: { schedule } }: Task,
+  holder: Task | undefined,
+): boolean =>
+  ifPast !== undefined &&
+  schedule.kind === 'once' &&
+  holder !== undefined &&
+  !isSameSchedule(schedule, holder.definition.schedule);
 
 /**
  * Whether a relative schedule such as `in 5 minutes` is a retry of the request that created the task. Clients retry
@@ -96,6 +111,7 @@ function hasPassed(draft: TaskDraft, task: Task, context: DecisionContext): bool
 const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): TaskChanges => ({
   ...Object.fromEntries(fields.map((field) => [field, draft[field] ?? null])),
   ...(draft.trace === undefined ? {} : { trace: draft.trace }),
+  ...(draft.ifPast === undefined ? {} : { ifPast: draft.ifPast }),
 });
 
 /** The fields that differ between two definitions. */

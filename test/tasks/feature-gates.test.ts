@@ -80,3 +80,10 @@ test('during an upgrade, namespaces are rejected, because an older leader would 
   const cancel = { type: 'CancelTask', taskId: '1' as TaskId, version: null, namespace: 'mail' } as const;
   assert.equal(applyFeatureGates(FEATURE_LEVELS.runs, cancel).ok, false);
 });
+
+test('during an upgrade, if_past is rejected', () => {
+  const command = { type: 'CreateTask', draft: { ...draft(), ifPast: 'run' }, idempotency: null } as const;
+  const result = applyFeatureGates(FEATURE_LEVELS.pastInstants - 1, command);
+  assert.equal(!result.ok && result.error.errors[0]?.path, '/if_past');
+  assert.ok(applyFeatureGates(FEATURE_LEVELS.pastInstants, command).ok);
+});

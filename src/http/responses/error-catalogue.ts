@@ -137,7 +137,8 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     status: 422,
     title: 'The scheduled time is in the past',
     meaning: 'The schedule is a single timestamp that is more than 60 seconds in the past.',
-    remedy: 'Choose a later time. A task that is up to 60 seconds in the past fires immediately.',
+    remedy:
+      'Choose a later time, or set `if_past` to `run` or `skip`. A task that is up to 60 seconds in the past fires immediately.',
   },
   timezone_refused: {
     number: 1001,
