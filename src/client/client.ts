@@ -42,8 +42,16 @@ import type {
 } from './types.ts';
 
 export type { FieldError } from './errors.ts';
-export { XcronError } from './errors.ts';
-export type { Handler, ReceivedRun, ReceiveOptions, Receiving } from './receive.ts';
+export { NonRetryableError, RetryAfterError, XcronError } from './errors.ts';
+export type {
+  ErrorHook,
+  Handler,
+  HandlerFailure,
+  ReceivedRun,
+  ReceiveOptions,
+  Receiving,
+  StopOptions,
+} from './receive.ts';
 export { receive } from './receive.ts';
 export type * from './types.ts';
 

@@ -1,3 +1,5 @@
+import { parseDurationMs } from './duration.ts';
+
 export interface FieldError {
   /** JSON Pointer to the invalid field in the request. */
   readonly path: string;
@@ -32,5 +34,23 @@ export class XcronError extends Error {
     this.status = status ?? null;
     this.errors = errors ?? [];
     this.taskId = task_id ?? null;
+  }
+}
+
+/** Throw this from a handler to fail the run permanently, regardless of its remaining attempts. */
+export class NonRetryableError extends Error {
+  override readonly name: string = 'NonRetryableError';
+}
+
+/** Throw this from a handler to fail the attempt, and to delay the next one by at least `delay`. */
+export class RetryAfterError extends Error {
+  override readonly name: string = 'RetryAfterError';
+  readonly delayMs: number;
+
+  /** `delay` is a number of milliseconds, or a duration such as `10m`. Nodes cap it at one day. */
+  constructor(delay: number | string, message?: string, options?: ErrorOptions) {
+    const delayMs = parseDurationMs(delay, 'the retry delay');
+    super(message ?? `retry after ${delayMs} ms`, options);
+    this.delayMs = delayMs;
   }
 }

@@ -1,0 +1,22 @@
+interface Builtins {
+  readonly 'node:http': typeof import('node:http');
+  readonly 'node:https': typeof import('node:https');
+  readonly 'node:stream': typeof import('node:stream');
+}
+
+/** Loads a module of Node without an import that bundlers would try to resolve. Returns null on other runtimes. */
+export function findBuiltin<Name extends keyof Builtins>(name: Name): Builtins[Name] | null {
+  try {
+    return (globalThis.process.getBuiltinModule(name) as Builtins[Name] | undefined) ?? null;
+  } catch {
+    // Edge runtimes have no `process`, or one whose functions throw.
+    return null;
+  }
+}
+
+export function requireBuiltin<Name extends keyof Builtins>(name: Name, feature: string): Builtins[Name] {
+  const builtin = findBuiltin(name);
+  if (builtin === null)
+    throw new Error(`${feature} needs ${name} and process.getBuiltinModule, which this runtime lacks`);
+  return builtin;
+}
