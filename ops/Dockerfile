@@ -5,7 +5,7 @@ COPY package.json package-lock.json .npmrc ./
 COPY ops/node/package.json ops/node/
 RUN npm ci
 COPY . .
-RUN npm run package && mkdir /opt/xcron && tar -xzf dist/xcron-*.tgz -C /opt/xcron --strip-components=1
+RUN npm run package && mkdir /opt/xcron && tar -xzf dist/xcron-[0-9]*.tgz -C /opt/xcron --strip-components=1
 # Install the exact versions that were tested, from the shrinkwrap file. npm 12 reads it only as package-lock.json.
 RUN cd /opt/xcron && cp npm-shrinkwrap.json package-lock.json && npm ci --ignore-scripts
 

@@ -6,12 +6,13 @@ import { cpSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { PAGES } from '../../src/cli/launch/build.mjs';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { ROOT, STAGE_DIR, stagePackage } from './stage.ts';
+import { ROOT } from './project-files.ts';
+import { STAGE_DIR, stagePackages } from './stage.ts';
 
 const isNpmCacheCopy = /^git-clone/.test(basename(ROOT)) && basename(dirname(ROOT)) === 'tmp';
 
 if (isNpmCacheCopy) {
-  process.exitCode = await stagePackage();
+  process.exitCode = await stagePackages();
   if (process.exitCode === 0) {
     // Remove the dashboard build together with its build stamp, which only a clone needs.
     removeOwn(join(ROOT, PAGES.directory));

@@ -55,6 +55,38 @@ export function createPublishedManifest(manifest: ProjectManifest, linkedFiles: 
   return { name, version, description, license, type, bin, exports: EXPORTS, engines, files, dependencies };
 }
 
+export const getTarballNames = (version: string) => ({
+  full: `xcron-${version}.tgz`,
+  client: `xcron-client-${version}.tgz`,
+});
+
+const createDualExport = (module: string) => ({
+  import: { types: `./esm/${module}.d.ts`, default: `./esm/${module}.js` },
+  require: { types: `./cjs/${module}.d.ts`, default: `./cjs/${module}.js` },
+});
+
+export function createClientManifest({ version, license }: ProjectManifest) {
+  return {
+    name: 'xcron-client',
+    version,
+    description: 'The client, job API and webhook verification of the xcron scheduler, without dependencies.',
+    license,
+    type: 'module',
+    sideEffects: false,
+    exports: {
+      '.': createDualExport('client/client'),
+      './webhook': createDualExport('webhook/webhook'),
+      './package.json': './package.json',
+    },
+    // These three fields serve tools that ignore `exports`, such as TypeScript with `moduleResolution: node10`.
+    main: './cjs/client/client.js',
+    types: './cjs/client/client.d.ts',
+    typesVersions: { '*': { webhook: ['./cjs/webhook/webhook.d.ts'] } },
+    // The first versions with `process.getBuiltinModule`.
+    engines: { node: '^20.16 || >=22.3' },
+  };
+}
+
 /**
  * Creates npm-shrinkwrap.json, so that users get exactly the dependency versions that xcron was tested with.
  * `pinnedNode` lists the packages with the clone's pinned Node, which are omitted.

@@ -1,7 +1,7 @@
 /**
  * npm run release -- VERSION [--image NAME] [--publish]
  *
- * Builds the package, the image (given a Docker engine and an image name), their checksums and the release notes in
+ * Builds the packages, the image (given a Docker engine and an image name), their checksums and the release notes in
  * dist/release. Without --publish, this is a dry run that leaves the project's files unchanged. With it, the version is
  * committed and tagged, and everything is published.
  */
@@ -9,12 +9,12 @@ import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { removeOwn } from '../scripts/remove-own.mjs';
+import { ROOT } from './project-files.ts';
+import { getTarballNames } from './published-manifest.ts';
 import { planRelease } from './release-files.ts';
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const OUTPUT_DIR = join('dist', 'release');
 const EXIT_USAGE = 2;
 const USAGE = 'usage: npm run release -- VERSION [--image NAME] [--publish]';
@@ -65,7 +65,9 @@ function main(): number {
   const steps: readonly Command[] = [
     ['git', 'commit', '--quiet', '--all', '--message', `Release ${version}`],
     ['git', 'tag', '--annotate', tag, '--cleanup', 'verbatim', '--file', join(OUTPUT_DIR, 'notes.md')],
-    ['npm', 'publish', join(OUTPUT_DIR, `xcron-${version}.tgz`), '--access', 'public'],
+    ...Object.values(getTarballNames(version)).map(
+      (tarball): Command => ['npm', 'publish', join(OUTPUT_DIR, tarball), '--access', 'public'],
+    ),
     ...(imageName === null ? [] : [['docker', 'push', imageName] as const]),
     ['git', 'push', '--follow-tags'],
   ];
@@ -77,7 +79,7 @@ function main(): number {
   for (const [at, step] of steps.entries()) {
     console.log(`\n${formatCommand(step)}`);
     if (run(step)) continue;
-    console.error('\nxcron: this failed. When you have mended the cause, go on by hand with:');
+    console.error('\nxcron: this failed. Fix the cause, then run the remaining commands:');
     for (const remaining of steps.slice(at)) console.error(`  ${formatCommand(remaining)}`);
     return 1;
   }
@@ -100,10 +102,9 @@ function buildArtifacts(version: string, notes: string, imageName: string | null
   removeOwn(folder);
   if (!run([process.execPath, 'ops/package/main.ts'])) return false;
   mkdirSync(folder, { recursive: true });
-  const tarball = `xcron-${version}.tgz`;
-  copyFileSync(join(ROOT, 'dist', tarball), join(folder, tarball));
+  const artifacts = Object.values(getTarballNames(version));
+  for (const tarball of artifacts) copyFileSync(join(ROOT, 'dist', tarball), join(folder, tarball));
   writeFileSync(join(folder, 'notes.md'), notes);
-  const artifacts = [tarball];
   if (imageName !== null) {
     const archive = `xcron-${version}-image.tar`;
     if (!run(['docker', 'build', '--file', 'ops/Dockerfile', '--tag', imageName, '.'])) return false;

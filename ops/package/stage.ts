@@ -2,14 +2,14 @@
  * Stages the files of the package in dist/package. Sources are compiled, because Node does not strip types in
  * node_modules. The launcher, the operator files and the built dashboard are copied.
  */
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { ensureBuilt, PAGES, STAMP_FILE } from '../../src/cli/launch/build.mjs';
-import { runChild } from '../../src/cli/launch/child.mjs';
 import { removeOwn } from '../scripts/remove-own.mjs';
+import { stageClientPackage } from './client-package.ts';
 import './client-types.ts';
 import { findLinkedFiles } from './linked-files.ts';
+import { ROOT, readJson, runTsc, writeJson } from './project-files.ts';
 import {
   COPIED_FILES,
   createPublishedManifest,
@@ -18,42 +18,34 @@ import {
   type ProjectManifest,
 } from './published-manifest.ts';
 
-export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const STAGE_DIR = join(ROOT, 'dist', 'package');
+export const CLIENT_STAGE_DIR = join(ROOT, 'dist', 'client-package');
 
 /**
- * The tsc arguments that emit declarations for the public entry points. All exports of these files have explicit types,
- * so no other file has to be read.
+ * The tsc arguments that emit declarations for the embedded node. All exports of these files have explicit types, so
+ * no other file has to be read.
  */
 const DECLARATION_ARGS = [
   ...['--ignoreConfig', '--declaration', '--emitDeclarationOnly', '--isolatedDeclarations', '--noResolve', '--noCheck'],
   ...['--target', 'esnext', '--module', 'nodenext', '--allowImportingTsExtensions', '--rootDir', 'src'],
   ...['--outDir', 'dist/package/dist/types'],
-  ...[
-    'src/embedded/embedded.ts',
-    'src/embedded/types.ts',
-    'src/client/client.ts',
-    'src/client/errors.ts',
-    'src/client/receive.ts',
-    'src/client/responses.ts',
-    'src/client/types.ts',
-  ],
-  'src/webhook/webhook.ts',
+  ...['src/embedded/embedded.ts', 'src/embedded/types.ts'],
 ];
 
-export const readJson = (path: string): unknown => JSON.parse(readFileSync(join(ROOT, path), 'utf8'));
-
 /** Resolves to the exit code of the step that failed, or to 0. */
-export async function stagePackage(): Promise<number> {
+export const stagePackages = async (): Promise<number> =>
+  (await stageClientPackage(CLIENT_STAGE_DIR)) || (await stageFullPackage());
+
+async function stageFullPackage(): Promise<number> {
   removeOwn(STAGE_DIR);
   mkdirSync(STAGE_DIR, { recursive: true });
   for (const args of [['-p', 'tsconfig.dist.json'], DECLARATION_ARGS]) {
-    const code = await runChild(join(ROOT, 'node_modules', '.bin', 'tsc'), args, {
-      cwd: ROOT,
-      stdio: ['ignore', 2, 2],
-    });
+    const code = await runTsc(args);
     if (code !== 0) return code;
   }
+  // `xcron/client` and `xcron/webhook` use the declarations of the client package.
+  for (const name of globSync('**/*.d.ts', { cwd: join(CLIENT_STAGE_DIR, 'esm') }))
+    cpSync(join(CLIENT_STAGE_DIR, 'esm', name), join(STAGE_DIR, 'dist', 'types', name));
   if (!(await ensureBuilt(ROOT, (line) => process.stderr.write(`xcron: ${line}\n`), [PAGES]))) return 1;
   cpSync(join(ROOT, PAGES.directory), join(STAGE_DIR, 'dist', 'ui'), {
     recursive: true,
@@ -69,14 +61,10 @@ export async function stagePackage(): Promise<number> {
   const { optionalDependencies } = readJson('ops/node/package.json') as {
     readonly optionalDependencies: Readonly<Record<string, string>>;
   };
-  write('package.json', createPublishedManifest(manifest, linkedFiles));
-  write(
-    'npm-shrinkwrap.json',
+  writeJson(join(STAGE_DIR, 'package.json'), createPublishedManifest(manifest, linkedFiles));
+  writeJson(
+    join(STAGE_DIR, 'npm-shrinkwrap.json'),
     createShrinkwrap(readJson('package-lock.json') as Lockfile, manifest, optionalDependencies),
   );
   return 0;
-}
-
-function write(path: string, content: unknown): void {
-  writeFileSync(join(STAGE_DIR, path), `${JSON.stringify(content, null, 2)}\n`);
 }

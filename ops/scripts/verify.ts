@@ -44,7 +44,7 @@ const CHECKS: readonly Check[] = [
   { name: 'manual', command: node, args: opsTests('manual') },
   { name: 'monitoring', command: node, args: opsTests('monitoring') },
   { name: 'pages', command: node, args: opsTests('pages', 'cluster-page') },
-  { name: 'package', command: node, args: opsTests('package', 'programs') },
+  { name: 'package', command: node, args: opsTests('package', 'client-package', 'programs') },
   // Half a minute with a seed that covers many kinds of fault. `npm run faults` uses other seeds and any duration.
   {
     name: 'faults',

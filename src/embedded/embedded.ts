@@ -1,10 +1,13 @@
 import { createMovableClock } from './movable-clock.ts';
+import { findRuntimeProblem } from './runtime-check.ts';
 import type { CreateMovableClock, StartNode } from './types.ts';
 
 export type * from './types.ts';
 
 /** Starts an embedded node. The node's code is loaded lazily, on the first call. */
 export const startNode: StartNode = async (options = {}) => {
+  const problem = await findRuntimeProblem(options);
+  if (problem !== null) throw new Error(problem);
   const { runEmbeddedNode } = await import('./run.ts');
   return runEmbeddedNode(options);
 };

@@ -1,4 +1,3 @@
-import { createHmac, timingSafeEqual } from 'node:crypto';
 import { tryParseJson } from '../try-parse-json.ts';
 
 /**
@@ -65,11 +64,31 @@ const DEFAULT_TOLERANCE_SECONDS = 300;
 
 /**
  * Verifies and parses a callback (https://www.standardwebhooks.com). Throws `CallbackRefused` if the request is not
- * signed with the secret, was modified, or is too old.
+ * signed with the secret, was modified, or is too old. Edge runtimes need `verifyCallbackAsync`.
  */
 export function verifyCallback(options: VerifyOptions): ReceivedCallback {
-  const { body, secret, toleranceSeconds = DEFAULT_TOLERANCE_SECONDS, now = new Date() } = options;
-  const header = (name: string): string => getHeader(options.headers, name);
+  // Bundlers for edge runtimes reject an import of a Node.js module, even if it is never used.
+  const nodeCrypto = globalThis.process?.getBuiltinModule?.('node:crypto');
+  if (nodeCrypto === undefined)
+    throw new Error('verifyCallback needs node:crypto, which this runtime does not have: use verifyCallbackAsync');
+  const { keys, content } = prepareVerification(options);
+  const digests = keys.map((key) => nodeCrypto.createHmac('sha256', key).update(content).digest());
+  return completeVerification(options, digests);
+}
+
+/** Like `verifyCallback`, but uses the Web Crypto API, which every runtime has. */
+export async function verifyCallbackAsync(options: VerifyOptions): Promise<ReceivedCallback> {
+  const { keys, content } = prepareVerification(options);
+  const digests = keys.map(async (bytes) => {
+    const key = await crypto.subtle.importKey('raw', bytes, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
+    return new Uint8Array(await crypto.subtle.sign('HMAC', key, content));
+  });
+  return completeVerification(options, await Promise.all(digests));
+}
+
+/** Returns the HMAC keys and the signed content. */
+function prepareVerification({ headers, body, secret }: VerifyOptions) {
+  const header = (name: string): string => getHeader(headers, name);
   const [id, timestamp, signature] = [header('webhook-id'), header('webhook-timestamp'), header('webhook-signature')];
   if (id === '' || timestamp === '' || signature === '')
     throw new CallbackRefused(
@@ -77,14 +96,28 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
       'the request has no webhook-id, webhook-timestamp or webhook-signature',
     );
   const keys = (typeof secret === 'string' ? [secret] : secret).map(decodeSecret);
-  const text = typeof body === 'string' ? body : new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
-  const isSigned = keys.some((key) => {
-    const expected = createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body).digest();
-    return signature.split(' ').some((one) => matchesSignature(one, expected));
-  });
+  // A parsed body would be copied as zero bytes, and would then match the signature of an empty body.
+  if (typeof body !== 'string' && !ArrayBuffer.isView(body))
+    throw new TypeError('body must be the raw request body, as a string or a Uint8Array');
+  const encoder = new TextEncoder();
+  const prefix = encoder.encode(`${id}.${timestamp}.`);
+  const bytes =
+    typeof body === 'string' ? encoder.encode(body) : new Uint8Array(body.buffer, body.byteOffset, body.byteLength);
+  const content = new Uint8Array(prefix.length + bytes.length);
+  content.set(prefix);
+  content.set(bytes, prefix.length);
+  return { keys, content };
+}
+
+/** Compares the signatures with the expected digests, checks the age, and parses the callback. */
+function completeVerification(options: VerifyOptions, digests: readonly Uint8Array[]): ReceivedCallback {
+  const { body, toleranceSeconds = DEFAULT_TOLERANCE_SECONDS, now = new Date() } = options;
+  const header = (name: string): string => getHeader(options.headers, name);
+  const signatures = header('webhook-signature').split(' ');
+  const isSigned = digests.some((digest) => signatures.some((signature) => matchesSignature(signature, digest)));
   if (!isSigned) throw new CallbackRefused('signature_wrong', 'the signature does not match this request and secret');
   // The age is checked after the signature, because an unsigned timestamp proves nothing.
-  const ageSeconds = now.getTime() / 1_000 - Number(timestamp);
+  const ageSeconds = now.getTime() / 1_000 - Number(header('webhook-timestamp'));
   if (!(ageSeconds <= toleranceSeconds))
     throw new CallbackRefused('too_old', `the callback was sent more than ${toleranceSeconds} s ago`);
   if (ageSeconds < -toleranceSeconds)
@@ -92,6 +125,8 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
       'too_new',
       `the callback was sent more than ${toleranceSeconds} s in the future: check for clock skew`,
     );
+  const id = header('webhook-id');
+  const text = typeof body === 'string' ? body : new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
   const token = header('xcron-report-token');
   return {
     id,
@@ -115,17 +150,26 @@ function getHeader(headers: GivenHeaders, name: string): string {
   return typeof value === 'string' ? value : (value?.[0] ?? '');
 }
 
-function decodeSecret(secret: string): Buffer {
-  const text = secret.trim().replace(/^whsec_/, '');
-  const key = Buffer.from(text, 'base64');
-  if (key.length === 0 || !/^[A-Za-z0-9+/_-]+={0,2}$/.test(text))
+/** Decodes base64 or base64url, with optional padding. Returns no bytes for any other text. */
+function decodeBase64(text: string): Uint8Array<ArrayBuffer> {
+  const digits = /^([\w+/-]+)={0,2}$/.exec(text)?.[1] ?? '';
+  // Like Buffer, this ignores a final digit that does not complete a byte.
+  const complete = digits.length % 4 === 1 ? digits.slice(0, -1) : digits;
+  return Uint8Array.from(atob(complete.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
+}
+
+function decodeSecret(secret: string): Uint8Array<ArrayBuffer> {
+  const key = decodeBase64(secret.trim().replace(/^whsec_/, ''));
+  if (key.length === 0)
     throw new CallbackRefused('secret_malformed', 'the secret must be base64, with or without the prefix whsec_');
   return key;
 }
 
 /** A signature is `v1,` followed by the digest in base64. Other versions are ignored. */
-function matchesSignature(signature: string, expected: Buffer): boolean {
+function matchesSignature(signature: string, expected: Uint8Array): boolean {
   const [version, digest = ''] = signature.split(',');
-  const given = Buffer.from(digest, 'base64');
-  return version === 'v1' && given.length === expected.length && timingSafeEqual(given, expected);
+  const given = decodeBase64(digest);
+  if (version !== 'v1' || given.length !== expected.length) return false;
+  // The comparison visits every byte, so that its duration does not reveal where the digests differ.
+  return expected.reduce((difference, byte, index) => difference | (byte ^ (given[index] ?? 0)), 0) === 0;
 }
