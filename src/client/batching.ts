@@ -1,5 +1,6 @@
 import { type Problem, XcronError } from './errors.ts';
 import { type ClientRequest, isRetryable, type JsonResponse } from './retry.ts';
+import { nativeSetImmediate } from './set-immediate.ts';
 import type { Task } from './types.ts';
 
 /**
@@ -51,11 +52,8 @@ export function splitIntoBatches<Item extends { readonly text: string }>(
 /** The number of tasks that a node writes in one batch. Any excess is sent in concurrent requests. */
 const CREATE_BATCH_SIZE = 125;
 
-/**
- * Defers a function to the end of the current event loop iteration. The reference is captured here, so fake timers in
- * tests do not affect it.
- */
-const defer: (run: () => void) => unknown = globalThis.setImmediate ?? queueMicrotask;
+/** Defers a function to the end of the current event loop iteration. */
+const defer: (run: () => void) => unknown = nativeSetImmediate ?? queueMicrotask;
 
 /**
  * Adds a create to the current batch. Resolves to the task, or to null if the caller must send an individual request.

@@ -1,4 +1,5 @@
 import { tryParseJson } from '../try-parse-json.ts';
+import { nativeSetImmediate } from './set-immediate.ts';
 import { Failover } from './worker-failover.ts';
 import { Cancellation, type Executor, type Job } from './worker-job.ts';
 import { EMPTY_BATCH, Outbox, type OutboxBatch, POLL_ITEMS_MAX } from './worker-outbox.ts';
@@ -74,7 +75,7 @@ const EMPTY_OFFER_INTERVAL_MS = 50;
 const UNSUPPORTED_RETRY_MS = 15_000;
 
 /** Runs a function after the current I/O, so that all jobs that finish together share a poll. */
-const defer: (run: () => void) => unknown = globalThis.setImmediate ?? ((run) => setTimeout(run, 0));
+const defer: (run: () => void) => unknown = nativeSetImmediate ?? ((run) => setTimeout(run, 0));
 
 /** The worker side of the polling protocol (docs/worker-protocol.md). */
 export class Poller {
