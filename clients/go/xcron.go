@@ -1,4 +1,4 @@
-// Package xcron is a client for xcron, and a receiver for its callbacks. Copy this file into a folder of your module. It needs
+// Package xcron is a client for xcron, and a worker for its runs. Copy this file into a folder of your module. It needs
 // Go 1.19 or newer, and no other module. docs/go-sdk.md shows how to use it.
 package xcron
 
@@ -9,6 +9,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -24,7 +25,6 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -61,6 +61,8 @@ type NewTask struct {
 	OnFailure   *Notice    `json:"on_failure,omitempty"`
 	OnSuccess   *Notice    `json:"on_success,omitempty"`
 	History     *History   `json:"history,omitempty"`
+	// What to do if Schedule is an instant in the past: "run" or "skip".
+	IfPast string `json:"if_past,omitempty"`
 }
 
 // At returns the schedule of a task that runs once, at the given instant.
@@ -159,6 +161,8 @@ type Execution struct {
 	CreatedAt     time.Time  `json:"created_at"`
 	EndedAt       *time.Time `json:"ended_at"`
 	Attempts      []Attempt  `json:"attempts"`
+	// The JSON value that a succeeded run stored, or nil.
+	Result json.RawMessage `json:"result,omitempty"`
 }
 
 // Attempt is one request to the target.
@@ -414,11 +418,11 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 		header[name] = values
 	}
 	if req.needsIdempotencyKey {
-		key := make([]byte, 16)
-		if _, err := rand.Read(key); err != nil {
+		key, err := randomID()
+		if err != nil {
 			return nil, err
 		}
-		header.Set("Idempotency-Key", hex.EncodeToString(key))
+		header.Set("Idempotency-Key", key)
 	}
 	if !strings.HasPrefix(req.path, "/v1/") {
 		req.path = root + req.path
@@ -429,13 +433,13 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 	for attempts := 1; ; attempts++ {
 		first := c.first.Load()
 		node := nodes[int(first)%len(nodes)]
-		respHeader, apiErr := sendOnce(ctx, orDefault(c.TryTimeout, 6*time.Second), node, req, header, content, result)
+		respHeader, apiErr := sendOnce(ctx, httpClient, orDefault(c.TryTimeout, 6*time.Second), node, req, header, content, result)
 		if apiErr == nil {
 			return respHeader, nil
 		}
-		// After a 503, a 429 or a failure to connect, the request was definitely not executed.
-		wasRejected := apiErr.Status == 503 || apiErr.Status == 429 || apiErr.notSent
-		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 504
+		// A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
+		wasRejected := notExecutedCodes[apiErr.Code] || apiErr.Status == 429 || apiErr.notSent
+		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 503 || apiErr.Status == 504
 		if !wasRejected && !(isUnknown && (req.repeatable || req.needsIdempotencyKey)) {
 			return nil, apiErr
 		}
@@ -451,8 +455,25 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 	}
 }
 
+// notExecutedCodes are the error codes with which a node responds 503 before it executes a request.
+var notExecutedCodes = map[string]bool{
+	"starting": true, "no_leader": true, "stopping": true, "storage_failed": true, "overloaded": true,
+	"too_many_connections": true, "too_many_subscribers": true,
+}
+
+func randomID() (string, error) {
+	id := make([]byte, 16)
+	_, err := rand.Read(id)
+	return hex.EncodeToString(id), err
+}
+
+func unreachable(node string, cause error) *Error {
+	return &Error{Code: "not_reached", Detail: fmt.Sprintf("no xcron node is reachable at %s: %v", node, cause), cause: cause}
+}
+
 func sendOnce(
-	ctx context.Context, limit time.Duration, node string, req request, header http.Header, content []byte, result any,
+	ctx context.Context, client *http.Client, limit time.Duration,
+	node string, req request, header http.Header, content []byte, result any,
 ) (http.Header, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -463,15 +484,16 @@ func sendOnce(
 		return nil, &Error{Code: "not_reached", Detail: err.Error(), cause: err}
 	}
 	httpReq.Header = header
-	resp, err := httpClient.Do(httpReq)
+	resp, err := client.Do(httpReq)
 	var text []byte
 	if err == nil {
 		text, err = io.ReadAll(resp.Body)
 		resp.Body.Close()
 	}
 	if err != nil {
-		detail := fmt.Sprintf("no xcron node is reachable at %s: %v", node, err)
-		return nil, &Error{Code: "not_reached", Detail: detail, cause: err, notSent: !isConnected.Load()}
+		apiErr := unreachable(node, err)
+		apiErr.notSent = !isConnected.Load()
+		return nil, apiErr
 	}
 	if resp.StatusCode >= 300 {
 		return nil, parseError(resp.StatusCode, text, node)
@@ -568,6 +590,18 @@ type Run struct {
 	Path          string // The path and query of an xcron:// URL. For HTTP callbacks, get them from your server.
 	Header        http.Header
 	Body          []byte
+
+	method string
+	ctx    context.Context
+}
+
+// Context returns a context that a worker cancels when the handler should stop. It has the values of the worker's context. For
+// an HTTP callback, it is never cancelled.
+func (run Run) Context() context.Context {
+	if run.ctx == nil {
+		return context.Background()
+	}
+	return run.ctx
 }
 
 func parseRun(header http.Header, body []byte, path string) (Run, error) {
@@ -636,202 +670,820 @@ func decodeSecret(secret string) ([]byte, error) {
 	return key, nil
 }
 
-// ErrGiveUp fails the run without further attempts when a handler returns or wraps it.
+// ErrGiveUp fails the run without further attempts when a handler returns or wraps it. See also NonRetryable.
 var ErrGiveUp = errors.New("given up")
 
+// NonRetryable wraps a handler's error, so that the run fails without further attempts. The result matches ErrGiveUp.
+func NonRetryable(err error) error {
+	if err == nil {
+		return ErrGiveUp
+	}
+	return &resultError{err, jobResult{Status: http.StatusUnprocessableEntity}}
+}
+
+// RetryAfter wraps a handler's error, so that the next attempt starts after at least the delay. err may be nil.
+func RetryAfter(delay time.Duration, err error) error {
+	if err == nil {
+		err = fmt.Errorf("retry after %v", delay)
+	}
+	return &resultError{err, jobResult{Status: http.StatusServiceUnavailable, RetryAfterMs: retryAfterMs(delay)}}
+}
+
+func retryAfterMs(delay time.Duration) int64 {
+	return shortest(longest(delay, time.Millisecond), retryAfterMax).Milliseconds()
+}
+
+// resultError is a handler error that determines the status of the attempt.
+type resultError struct {
+	error
+	result jobResult
+}
+
+func (e *resultError) Unwrap() error { return e.error }
+func (e *resultError) Is(target error) bool {
+	return target == ErrGiveUp && e.result.Status == http.StatusUnprocessableEntity
+}
+
+// PanicError is the error that Worker.OnError receives when a handler panics.
+type PanicError struct {
+	Value any
+	Stack []byte
+}
+
+func (e *PanicError) Error() string { return fmt.Sprint(e.Value) }
+
+// HTTPHandler adapts an http.Handler for a worker. The request has the run's context. The response status and Retry-After have
+// the same meaning as for an HTTP callback.
+func HTTPHandler(handler http.Handler) func(Run) error {
+	return func(run Run) error {
+		req, err := http.NewRequestWithContext(run.Context(), run.method, "http://xcron"+run.Path, bytes.NewReader(run.Body))
+		if err != nil {
+			return err
+		}
+		req.Header, req.RequestURI = run.Header, run.Path
+		resp := &responseRecorder{header: http.Header{}}
+		handler.ServeHTTP(resp, req)
+		if resp.status < 300 {
+			return nil
+		}
+		result := jobResult{Status: resp.status}
+		if seconds, err := strconv.ParseUint(resp.header.Get("Retry-After"), 10, 32); err == nil {
+			result.RetryAfterMs = retryAfterMs(time.Duration(seconds) * time.Second)
+		} else if at, err := http.ParseTime(resp.header.Get("Retry-After")); err == nil {
+			result.RetryAfterMs = retryAfterMs(time.Until(at))
+		}
+		if result.Status > 599 {
+			result.Status = http.StatusInternalServerError
+		}
+		return &resultError{errors.New(strings.TrimSpace(fmt.Sprintf("status %d %s", resp.status, resp.body))), result}
+	}
+}
+
+// responseRecorder retains the status and the start of the body.
+type responseRecorder struct {
+	header http.Header
+	status int
+	body   []byte
+}
+
+func (r *responseRecorder) Header() http.Header { return r.header }
+
+func (r *responseRecorder) WriteHeader(status int) {
+	if r.status == 0 && status >= 200 {
+		r.status = status
+	}
+}
+
+func (r *responseRecorder) Write(chunk []byte) (int, error) {
+	r.WriteHeader(http.StatusOK)
+	if len(r.body) < textMax {
+		r.body = append(r.body, chunk...)
+	}
+	return len(chunk), nil
+}
+
+// Worker configures Client.Work. Name and Handler are required.
+type Worker struct {
+	// The worker receives the runs of xcron://NAME/….
+	Name string
+	// Handler executes a run. If it returns an error or panics, the run is retried.
+	Handler func(Run) error
+	// The maximum number of handlers in flight. The default is 1.
+	Concurrency int
+	// OnError receives handler errors with their run, and connection errors with nil. It must be safe for concurrent use. The
+	// default logs the error, with the stack of a panic.
+	OnError func(err error, run *Run)
+	// How long a graceful shutdown waits for the handlers. After that, the worker cancels their contexts, and abandons those
+	// that have not returned two seconds later. Zero means no limit.
+	StopTimeout time.Duration
+}
+
 const (
-	// A node pings each receiver at least every 20 s, so a longer silence indicates a network failure.
+	pollWait = 10 * time.Second
+	// A job needs a heartbeat once it is this old. Shorter jobs cost no extra request.
+	heartbeatDelay = 500 * time.Millisecond
+	// How long a shutdown waits for cancelled handlers, and then for a node to accept the results.
+	cancelGrace  = 2 * time.Second
+	flushTimeout = 10 * time.Second
+	// The number of open polls that offer slots.
+	offersMax = 4
+
+	// The limits of a poll request.
+	batchMax       = 1000
+	reportsMax     = 100
+	reportBytesMax = 128 << 10
+	textMax        = 1000
+	retryAfterMax  = 24 * time.Hour
+
+	// The interval at which a worker that uses the upgrade protocol tries polling again.
+	probeInterval = 10 * time.Second
+	// A node pings each upgraded connection at least every 20 s, so a longer silence indicates a network failure.
 	idleTimeout = time.Minute
-	// The interval at which a receiver notifies the node that a handler is still running.
+	// The interval at which an upgraded connection notifies the node that a handler is still running.
 	keepAliveInterval = 10 * time.Second
-	// How long a connection stays open after its receiver shuts down, in case a callback is in flight.
-	closeDelay = time.Second
-	// This response indicates that the handler did not start. The node immediately sends the callback to another receiver.
+	// This response indicates that the handler did not start. The node immediately sends the callback to another worker.
 	notStartedResponse = "HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+
+	forever = 100 * 365 * 24 * time.Hour
 )
 
-// Receive connects to the nodes and receives the callbacks of xcron://NAME/…, so the worker needs no listening address. It calls
-// handler for each callback, up to concurrency at a time. If handler returns an error, the run is retried. When ctx is done,
-// Receive finishes the callbacks in flight, leaves the rest to other workers, and returns.
+// Receive is Work with the default error hook and no stop timeout.
 func (c *Client) Receive(ctx context.Context, name string, concurrency int, handler func(Run) error) error {
-	nodes, root, err := c.endpoints()
-	if err != nil {
-		return err
-	}
 	if concurrency < 1 {
 		return fmt.Errorf("concurrency must be at least 1, got %d", concurrency)
 	}
-	path := root + "/receivers/" + url.PathEscape(name)
-	var lastError atomic.Value
-	var wg sync.WaitGroup
-	for index := 0; index < concurrency; index++ {
-		wg.Add(1)
-		go func(index int) {
-			defer wg.Done()
-			backoff := 250 * time.Millisecond
-			for attempts := 1; ctx.Err() == nil; attempts++ {
-				node := nodes[(index+attempts-1)%len(nodes)]
-				err := c.serveConnection(ctx, node+path, handler)
-				if err == nil {
-					backoff = 250 * time.Millisecond
-					lastError.Store("")
-					continue
-				}
-				// All slots get the same error, so log it only once.
-				if problem := fmt.Sprintf("xcron: %s: %v", node, err); ctx.Err() == nil && lastError.Swap(problem) != problem {
-					log.Print(problem)
-				}
-				if attempts%len(nodes) == 0 {
-					sleep(ctx, backoff)
-					backoff = nextBackoff(backoff)
-				}
-			}
-		}(index)
+	return c.Work(ctx, Worker{Name: name, Concurrency: concurrency, Handler: handler})
+}
+
+// Work polls the nodes for runs and executes them, so the worker needs no listening address. When ctx is done, Work stops
+// accepting runs, waits for the handlers in flight, sends their results and returns nil. It returns an error only if the
+// configuration is invalid.
+func (c *Client) Work(ctx context.Context, worker Worker) error {
+	nodes, root, err := c.endpoints()
+	switch {
+	case err != nil:
+		return err
+	case worker.Name == "" || worker.Handler == nil:
+		return errors.New("a worker needs a name and a handler")
+	case worker.Concurrency < 0:
+		return fmt.Errorf("concurrency must be at least 1, got %d", worker.Concurrency)
+	case worker.Concurrency == 0:
+		worker.Concurrency = 1
 	}
-	wg.Wait()
+	if worker.OnError == nil {
+		worker.OnError = logError
+	}
+	id, err := randomID()
+	if err != nil {
+		return err
+	}
+	d := &dispatcher{
+		Worker: worker, ctx: ctx, id: id, nodes: nodes, token: c.Token, path: root + "/receivers/" + url.PathEscape(worker.Name),
+		events: make(chan func()), done: make(chan struct{}), client: newWorkerClient(),
+		jobs: map[*job]bool{}, polls: map[*poll]bool{}, reportedErrors: map[string]bool{},
+	}
+	d.run()
 	return nil
 }
 
-// serveConnection opens a connection and handles its callbacks one at a time. It returns nil when the connection closes.
-func (c *Client) serveConnection(ctx context.Context, address string, handler func(Run) error) error {
-	connectCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
+func logError(err error, run *Run) {
+	var panicked *PanicError
+	switch {
+	case run == nil:
+		log.Printf("xcron: %v", err)
+	case errors.As(err, &panicked):
+		log.Printf("xcron: run %s panicked: %v\n%s", run.ID, err, panicked.Stack)
+	default:
+		log.Printf("xcron: run %s failed: %+v", run.ID, err)
+	}
+}
+
+// job is a run that occupies a slot until its handler returns.
+type job struct {
+	lease       string // Empty in the upgrade protocol.
+	leaseTime   time.Duration
+	run         Run
+	startedAt   time.Time
+	cancel      context.CancelFunc
+	isListed    bool // An open poll lists the lease.
+	isRevoked   bool // The node has ended the attempt, and ignores its result.
+	resultReady chan jobResult
+}
+
+type jobResult struct {
+	Lease        string `json:"lease"`
+	Status       int    `json:"status"`
+	Text         string `json:"text,omitempty"`
+	RetryAfterMs int64  `json:"retry_after_ms,omitempty"`
+	TookMs       int64  `json:"took_ms"`
+}
+
+// pollReport is an item that the worker resends until a poll that contains it succeeds.
+type pollReport struct {
+	kind      string // The field of the request: "results", "released" or "lost".
+	value     json.RawMessage
+	leaseTime time.Duration
+}
+
+func newPollReport(kind string, value any, leaseTime time.Duration) pollReport {
+	encoded, _ := json.Marshal(value) // Strings and results always encode.
+	return pollReport{kind, encoded, leaseTime}
+}
+
+// poll is a request in flight. A connection of the upgrade protocol counts as a poll that offers one slot.
+type poll struct {
+	id        string
+	take      int
+	wait      time.Duration
+	reports   []pollReport
+	jobs      []*job
+	isUpgrade bool
+	cursor    int // The worker's failover cursor when the request started.
+	ctx       context.Context
+	abort     context.CancelFunc
+}
+
+// shortestLease returns the shortest lease of the jobs and reports, or forever.
+func shortestLease(jobs []*job, reports []pollReport) time.Duration {
+	lease := forever
+	for _, job := range jobs {
+		lease = shortest(lease, job.leaseTime)
+	}
+	for _, report := range reports {
+		lease = shortest(lease, report.leaseTime)
+	}
+	return lease
+}
+
+// dispatcher is the state of a worker. Only the goroutine of Work uses the mutable fields. Other goroutines call post.
+type dispatcher struct {
+	Worker
+	ctx             context.Context
+	id, token, path string
+	nodes           []string
+	events          chan func()
+	done            chan struct{}
+
+	client         *http.Client
+	jobs           map[*job]bool
+	polls          map[*poll]bool
+	pollCount      int
+	reports        []pollReport
+	cursor         int // Selects the node, and increases with each failover.
+	failures       int
+	resumeAt       time.Time
+	reportedErrors map[string]bool
+	probeAt        time.Time // When to try polling again. Set only during the fallback.
+}
+
+// post runs event on the dispatcher's goroutine. It returns false if the worker has stopped.
+func (d *dispatcher) post(event func()) bool {
+	select {
+	case d.events <- event:
+		return true
+	case <-d.done:
+		return false
+	}
+}
+
+func (d *dispatcher) isStopping() bool { return d.ctx.Err() != nil }
+
+// run sends polls until the worker's context is done, then shuts the worker down gracefully.
+func (d *dispatcher) run() {
+	isIdle := func() bool { return len(d.jobs) == 0 }
+	d.pollUntil(d.isStopping, forever, d.ctx.Done())
+	for poll := range d.polls {
+		if poll.take > 0 {
+			poll.abort()
+		}
+	}
+	d.pollUntil(isIdle, orDefault(d.StopTimeout, forever), nil)
+	for job := range d.jobs {
+		job.cancel()
+	}
+	d.pollUntil(isIdle, cancelGrace, nil)
+	d.pollUntil(d.isFlushed, flushTimeout, nil)
+	close(d.done)
+	for poll := range d.polls {
+		poll.abort()
+	}
+	d.client.CloseIdleConnections()
+}
+
+func (d *dispatcher) isFlushed() bool {
+	reports := append([]pollReport{}, d.reports...)
+	isOffering := false
+	for poll := range d.polls {
+		reports = append(reports, poll.reports...)
+		// The upgrade connection of an abandoned handler never closes.
+		isOffering = isOffering || poll.take > 0 && !(poll.isUpgrade && len(d.jobs) > 0)
+	}
+	if d.failures >= 2 && d.failures >= len(d.nodes) {
+		// No node is reachable. Only results justify delaying the shutdown further.
+		return len(trimLost(reports, 0)) == 0
+	}
+	return len(reports) == 0 && !isOffering
+}
+
+func (d *dispatcher) pollUntil(isDone func() bool, timeout time.Duration, wake <-chan struct{}) {
+	for deadline := time.Now().Add(timeout); !isDone() && time.Now().Before(deadline); {
+		delay := time.Until(d.resumeAt)
+		if delay <= 0 {
+			d.offerSlots()
+			delay = shortest(d.sendReports(), d.sendHeartbeats())
+		}
+		timer := time.NewTimer(shortest(delay, time.Until(deadline)))
+		select {
+		case event := <-d.events:
+			event()
+		case <-timer.C:
+		case <-wake:
+		}
+		timer.Stop()
+		d.drainEvents()
+	}
+}
+
+// drainEvents handles the events that are ready, so that their results share a poll.
+func (d *dispatcher) drainEvents() {
+	for {
+		select {
+		case event := <-d.events:
+			event()
+		default:
+			return
+		}
+	}
+}
+
+func (d *dispatcher) offerSlots() {
+	free, offers := d.Concurrency, 0
+	for job := range d.jobs {
+		if job.lease != "" {
+			free--
+		}
+	}
+	for poll := range d.polls {
+		if poll.take > 0 {
+			free -= poll.take
+			offers++
+		}
+	}
+	switch {
+	case free <= 0 || d.isStopping():
+	case !d.probeAt.IsZero():
+		for ; free > 0; free-- {
+			d.startPoll(&poll{take: 1, isUpgrade: true})
+		}
+	case offers < offersMax:
+		p := &poll{take: free, wait: pollWait, reports: d.takeReports()}
+		if free > batchMax {
+			p.take = batchMax
+		}
+		// Only the response confirms the reports, so a poll that contains some is short.
+		if len(p.reports) > 0 {
+			p.wait = shortest(time.Second, shortestLease(nil, p.reports)/4)
+		}
+		d.startPoll(p)
+	}
+}
+
+// sendReports sends the remaining reports, or the probe that ends the fallback. It returns the time until the next probe.
+func (d *dispatcher) sendReports() time.Duration {
+	for poll := range d.polls {
+		if poll.take == 0 && len(poll.jobs) == 0 {
+			return forever
+		}
+	}
+	delay := forever
+	if !d.probeAt.IsZero() && !d.isStopping() {
+		delay = time.Until(d.probeAt)
+	}
+	if len(d.reports) == 0 && delay > 0 {
+		return delay
+	}
+	d.startPoll(&poll{reports: d.takeReports()})
+	return forever
+}
+
+// sendHeartbeats lists each long job in an open poll, which renews its lease. It returns the time until the next job needs one.
+func (d *dispatcher) sendHeartbeats() time.Duration {
+	next := forever
+	var jobs []*job
+	for job := range d.jobs {
+		if job.lease == "" || job.isListed || job.isRevoked {
+			continue
+		}
+		delay, age := shortest(heartbeatDelay, job.leaseTime/4), time.Since(job.startedAt)
+		next = shortest(next, delay-age)
+		// Jobs that are almost due share the poll.
+		if age >= delay/2 && len(jobs) < batchMax {
+			jobs = append(jobs, job)
+		}
+	}
+	if next > 0 {
+		return next
+	}
+	for _, job := range jobs {
+		job.isListed = true
+	}
+	d.startPoll(&poll{wait: shortest(pollWait, shortestLease(jobs, nil)/4), jobs: jobs})
+	return d.sendHeartbeats()
+}
+
+func (d *dispatcher) takeReports() (taken []pollReport) {
+	for size := 0; len(d.reports) > 0 && len(taken) < reportsMax && size < reportBytesMax; d.reports = d.reports[1:] {
+		taken = append(taken, d.reports[0])
+		size += len(d.reports[0].value)
+	}
+	return taken
+}
+
+// trimLost returns the reports without the oldest IDs of lost polls, so that at most limit of these remain.
+func trimLost(reports []pollReport, limit int) (kept []pollReport) {
+	excess := -limit
+	for _, report := range reports {
+		if report.kind == "lost" {
+			excess++
+		}
+	}
+	for _, report := range reports {
+		if report.kind == "lost" && excess > 0 {
+			excess--
+		} else {
+			kept = append(kept, report)
+		}
+	}
+	return kept
+}
+
+func (d *dispatcher) startPoll(p *poll) {
+	d.pollCount++
+	p.id, p.cursor = fmt.Sprintf("%s-%d", d.id, d.pollCount), d.cursor
+	p.ctx, p.abort = context.WithCancel(context.Background())
+	d.polls[p] = true
+	node, client := d.nodes[d.cursor%len(d.nodes)], d.client
+	go func() {
+		var resp pollResponse
+		var err *Error
+		if p.isUpgrade {
+			err = d.serveUpgrade(p, node)
+		} else {
+			err = d.sendPoll(client, p, node, &resp)
+		}
+		d.post(func() { d.finishPoll(p, resp, err) })
+	}()
+}
+
+type pollResponse struct {
+	Jobs []struct {
+		Lease, Method, Path, Body string
+		LeaseMs                   int64 `json:"lease_ms"`
+		Headers                   map[string]string
+	}
+	Stop []string
+}
+
+func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *pollResponse) *Error {
+	running := make([]string, len(p.jobs))
+	for index, job := range p.jobs {
+		running[index] = job.lease
+	}
+	body := map[string]any{
+		"id": p.id, "worker": d.id, "concurrency": d.Concurrency, "take": p.take, "wait_ms": p.wait.Milliseconds(), "running": running,
+	}
+	for _, report := range p.reports {
+		values, _ := body[report.kind].([]json.RawMessage)
+		body[report.kind] = append(values, report.value)
+	}
+	content, _ := json.Marshal(body) // The body has only strings, numbers and valid JSON.
+	// The request must time out early enough for a failover before a lease expires.
+	margin := longest(time.Second, shortest(5*time.Second, shortestLease(p.jobs, p.reports)/5))
+	if d.isStopping() {
+		margin = shortest(margin, 2*time.Second)
+	}
+	sentAt := time.Now()
+	req := request{method: "POST", path: d.path + "/poll"}
+	header := d.authorize(http.Header{"Content-Type": {"application/json"}})
+	_, err := sendOnce(p.ctx, client, p.wait+margin, node, req, header, content, resp)
+	if err == nil && len(resp.Jobs)+len(resp.Stop)+len(p.reports) == 0 {
+		// Avoid a busy loop if the server responds immediately.
+		sleep(p.ctx, shortest(50*time.Millisecond, p.wait)-time.Since(sentAt))
+	}
+	return err
+}
+
+func (d *dispatcher) authorize(header http.Header) http.Header {
+	if d.token != "" {
+		header.Set("Authorization", "Bearer "+d.token)
+	}
+	return header
+}
+
+func (d *dispatcher) finishPoll(p *poll, resp pollResponse, err *Error) {
+	defer p.abort()
+	delete(d.polls, p)
+	for _, job := range p.jobs {
+		job.isListed = false
+	}
+	if err != nil {
+		d.reports = append(p.reports, d.reports...)
+		if p.take > 0 && !p.isUpgrade && !err.notSent {
+			d.reports = trimLost(append(d.reports, newPollReport("lost", p.id, forever)), reportsMax)
+		}
+		if p.ctx.Err() == nil {
+			d.failOver(p, err)
+		}
+	} else if !p.isUpgrade {
+		d.handleResponse(p, resp)
+	}
+}
+
+func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
+	d.resetFailures()
+	d.probeAt = time.Time{}
+	for other := range d.polls {
+		if other.isUpgrade {
+			other.abort()
+		}
+	}
+	for _, lease := range resp.Stop {
+		for _, job := range p.jobs {
+			if job.lease == lease {
+				job.isRevoked = true
+				job.cancel()
+			}
+		}
+	}
+	for _, received := range resp.Jobs {
+		header := http.Header{}
+		for name, value := range received.Headers {
+			header.Set(name, value)
+		}
+		job := &job{lease: received.Lease, leaseTime: time.Duration(received.LeaseMs) * time.Millisecond}
+		if !d.startJob(job, received.Method, received.Path, header, []byte(received.Body)) {
+			d.reports = append(d.reports, newPollReport("released", job.lease, job.leaseTime))
+		}
+	}
+}
+
+func (d *dispatcher) resetFailures() {
+	if d.failures > 0 {
+		d.failures, d.reportedErrors = 0, map[string]bool{}
+	}
+}
+
+// failOver selects the next node or the fallback after a failed request.
+func (d *dispatcher) failOver(p *poll, err *Error) {
+	if (err.Code == "route_not_found" || err.Code == "feature_level_too_low") && !p.isUpgrade {
+		d.probeAt = time.Now().Add(probeInterval)
+		d.reports = trimLost(d.reports, 0)
+		if len(p.jobs)+len(d.reports) == 0 {
+			return
+		}
+	}
+	if p.cursor != d.cursor { // Another request has failed over already.
+		return
+	}
+	d.cursor++
+	d.failures++
+	if err.Status == 0 {
+		// An HTTP/2 connection survives the timeout of a request even if it is dead, so later polls use new connections.
+		d.client.CloseIdleConnections()
+		d.client = newWorkerClient()
+	}
+	if d.failures%len(d.nodes) == 0 {
+		backoff := 100 * time.Millisecond
+		for round := 1; round < d.failures/len(d.nodes) && backoff < 2*time.Second; round++ {
+			backoff = nextBackoff(backoff)
+		}
+		for job := range d.jobs {
+			backoff = shortest(backoff, job.leaseTime/8)
+		}
+		backoff = shortest(backoff, shortestLease(nil, d.reports)/8)
+		jitter := time.Duration(time.Now().UnixNano()) % (backoff/2 + 1)
+		d.resumeAt = time.Now().Add(backoff - jitter)
+	}
+	// A single failure is normal during a failover, unless the node rejected the request as invalid.
+	key := fmt.Sprint(p.cursor%len(d.nodes), err.Status)
+	if (d.failures > 1 || err.Status/100 == 4) && !d.reportedErrors[key] {
+		d.reportedErrors[key] = true
+		go d.reportError(err, nil)
+	}
+}
+
+func (d *dispatcher) reportError(err error, run *Run) {
+	defer func() {
+		if value := recover(); value != nil {
+			log.Printf("xcron: OnError panicked: %v\n%s", value, debug.Stack())
+		}
+	}()
+	d.OnError(err, run)
+}
+
+// valuesOnly is a context that has the values of its parent, but not its cancellation.
+type valuesOnly struct {
+	context.Context
+	parent context.Context
+}
+
+func (c valuesOnly) Value(key any) any { return c.parent.Value(key) }
+
+// startJob calls the handler in a new goroutine. It returns false if the worker is stopping.
+func (d *dispatcher) startJob(j *job, method, path string, header http.Header, body []byte) bool {
+	if d.isStopping() {
+		return false
+	}
+	run, parseErr := parseRun(header, body, path)
+	run.method = method
+	run.ctx, j.cancel = context.WithCancel(valuesOnly{context.Background(), d.ctx})
+	j.run, j.startedAt, j.resultReady = run, time.Now(), make(chan jobResult, 1)
+	d.jobs[j] = true
+	go func() {
+		err := errors.New("the handler called runtime.Goexit")
+		defer func() {
+			if value := recover(); value != nil {
+				err = &PanicError{value, debug.Stack()}
+			}
+			d.finishJob(j, err)
+		}()
+		if parseErr != nil {
+			err = parseErr
+			return
+		}
+		err = d.Handler(run)
+	}()
+	return true
+}
+
+// finishJob reports the handler's result and frees the slot. It runs on the handler's goroutine.
+func (d *dispatcher) finishJob(j *job, err error) {
+	result := jobResult{Status: http.StatusOK}
+	if j.run.ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)) {
+		// A cancelled handler may have returned early, so its run must not count as succeeded.
+		result = jobResult{Status: http.StatusInternalServerError, Text: "the worker stopped before the handler finished"}
+	} else if err != nil {
+		result = errorResult(err)
+		d.reportError(err, &j.run)
+	}
+	j.cancel()
+	result.Lease, result.TookMs = j.lease, time.Since(j.startedAt).Milliseconds()
+	j.resultReady <- result
+	d.post(func() {
+		delete(d.jobs, j)
+		if j.lease != "" && !j.isRevoked {
+			d.reports = append(d.reports, newPollReport("results", result, j.leaseTime))
+		}
+	})
+}
+
+func errorResult(err error) jobResult {
+	result := jobResult{Status: http.StatusInternalServerError}
+	var explicit *resultError
+	if errors.Is(err, ErrGiveUp) {
+		result.Status = http.StatusUnprocessableEntity
+	} else if errors.As(err, &explicit) {
+		result = explicit.result
+	}
+	// Unlike err.Error, Sprint tolerates a nil pointer.
+	if result.Text = fmt.Sprint(err); len(result.Text) > textMax {
+		result.Text = strings.ToValidUTF8(result.Text[:textMax], "")
+	}
+	return result
+}
+
+// newWorkerClient returns a client with its own connection pool.
+func newWorkerClient() *http.Client {
+	transport := httpClient.Transport.(*http.Transport).Clone()
+	transport.MaxIdleConnsPerHost = 4 * offersMax
+	return &http.Client{Transport: transport, CheckRedirect: httpClient.CheckRedirect}
+}
+
+// newUpgradeClient returns a client that uses only HTTP/1.1, because HTTP/2 has no Upgrade header.
+func newUpgradeClient() *http.Client {
+	client := newWorkerClient()
+	transport := client.Transport.(*http.Transport)
+	transport.DisableKeepAlives, transport.ForceAttemptHTTP2 = true, false
+	transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
+	if transport.TLSClientConfig != nil {
+		transport.TLSClientConfig.NextProtos = nil
+	}
+	return client
+}
+
+// serveUpgrade is the fallback for older nodes. It upgrades a connection, and handles its requests one at a time.
+func (d *dispatcher) serveUpgrade(p *poll, node string) *Error {
+	connectCtx, cancel := context.WithTimeout(p.ctx, 10*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(connectCtx, "POST", address, nil)
+	req, err := http.NewRequestWithContext(connectCtx, "POST", node+d.path, nil)
 	if err != nil {
-		return err
+		return unreachable(node, err)
 	}
-	req.Header = http.Header{"Connection": {"upgrade"}, "Upgrade": {"xcron"}}
-	if c.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.Token)
-	}
-	resp, err := httpClient.Do(req)
+	req.Header = d.authorize(http.Header{"Connection": {"upgrade"}, "Upgrade": {"xcron"}})
+	resp, err := newUpgradeClient().Do(req)
 	if err != nil {
-		return err
+		return unreachable(node, err)
 	}
 	defer resp.Body.Close()
 	connection, isOpen := resp.Body.(io.ReadWriteCloser)
 	if resp.StatusCode != http.StatusSwitchingProtocols || !isOpen {
 		text, _ := io.ReadAll(resp.Body)
-		return parseError(resp.StatusCode, text, address)
+		return parseError(resp.StatusCode, text, node)
 	}
-	slot := &slot{connection: connection}
-	ended := make(chan struct{})
-	defer close(ended)
-	go func() {
-		select {
-		case <-ctx.Done():
-			slot.drain()
-		case <-ended:
+	requests := make(chan upgradeRequest)
+	go readRequests(connection, requests)
+	defer func() {
+		// The node closes the connection when it reads this response, which also covers a callback that is in flight.
+		defer time.AfterFunc(time.Second, func() { connection.Close() }).Stop()
+		io.WriteString(connection, notStartedResponse)
+		for range requests {
 		}
 	}()
-	idleTimer := time.AfterFunc(idleTimeout, func() { connection.Close() })
-	defer idleTimer.Stop()
-	requests := bufio.NewReader(connection)
 	for isFirst := true; ; isFirst = false {
-		req, err := http.ReadRequest(requests)
-		if err != nil && isFirst && ctx.Err() == nil {
-			return fmt.Errorf("the connection closed before the first request: %w", err)
+		var next upgradeRequest
+		idle := time.NewTimer(idleTimeout)
+		select {
+		case next = <-requests:
+		case <-idle.C:
+		case <-p.ctx.Done():
 		}
-		if err != nil {
+		idle.Stop()
+		if isFirst && next.Request == nil {
+			return unreachable(node, errors.New("the connection closed before the first request"))
+		}
+		if isFirst {
+			d.post(d.resetFailures)
+		}
+		if next.Request == nil || !d.handleRequest(connection, next, requests) {
 			return nil
+		}
+	}
+}
+
+type upgradeRequest struct {
+	*http.Request
+	body []byte
+}
+
+func readRequests(connection io.Reader, requests chan<- upgradeRequest) {
+	defer close(requests)
+	for reader := bufio.NewReader(connection); ; {
+		req, err := http.ReadRequest(reader)
+		if err != nil {
+			return
 		}
 		body, err := io.ReadAll(req.Body)
-		if err != nil || !slot.acquire() {
-			return nil
+		if err != nil {
+			return
 		}
-		idleTimer.Stop()
-		status, text := 200, ""
-		// An OPTIONS request is the node's liveness ping.
-		if req.Method != http.MethodOptions {
-			status, text = slot.handle(req, body, handler)
-		}
-		slot.respond(status, text)
-		idleTimer.Reset(idleTimeout)
+		requests <- upgradeRequest{req, body}
 	}
 }
 
-// slot is one connection. Separate goroutines write its responses, keep-alives and shutdown response.
-type slot struct {
-	connection io.ReadWriteCloser
-	lock       sync.Mutex
-	isBusy     bool
-	isDraining bool
-	isDrained  bool
-}
-
-// acquire marks the slot as busy. It returns false if the slot has already reported this request as not started.
-func (p *slot) acquire() bool {
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	p.isBusy = !p.isDrained
-	return p.isBusy
-}
-
-func (p *slot) respond(status int, text string) {
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	p.isBusy = false
-	const head = "HTTP/1.1 %d Answer\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: %d\r\n\r\n%s"
-	fmt.Fprintf(p.connection, head, status, len(text), text)
-	if p.isDraining {
-		p.sendShutdown()
+// handleRequest handles one request of the upgrade protocol. It returns false if the connection must close.
+func (d *dispatcher) handleRequest(connection io.Writer, req upgradeRequest, requests <-chan upgradeRequest) bool {
+	if req.Method == http.MethodOptions { // The node's liveness ping.
+		return writeResult(connection, jobResult{Status: http.StatusOK})
 	}
-}
-
-func (p *slot) drain() {
-	p.lock.Lock()
-	defer p.lock.Unlock()
-	p.isDraining = true
-	if !p.isBusy {
-		p.sendShutdown()
+	j, started := &job{leaseTime: forever}, make(chan bool, 1)
+	if !d.post(func() { started <- d.startJob(j, req.Method, req.RequestURI, req.Header, req.body) }) || !<-started {
+		return false
 	}
-}
-
-func (p *slot) sendShutdown() {
-	p.isDrained = true
-	io.WriteString(p.connection, notStartedResponse)
-	time.AfterFunc(closeDelay, func() { p.connection.Close() })
-}
-
-func (p *slot) handle(req *http.Request, body []byte, handler func(Run) error) (status int, text string) {
-	run, err := parseRun(req.Header, body, req.RequestURI)
-	if err != nil {
-		return 500, err.Error()
-	}
-	done := make(chan struct{})
-	defer close(done)
-	go p.sendKeepAlives(done)
-	defer func() {
-		if problem := recover(); problem != nil {
-			log.Printf("xcron: run %s: %v\n%s", run.ID, problem, debug.Stack())
-			status, text = 500, fmt.Sprint(problem)
-		}
-	}()
-	err = handler(run)
-	switch {
-	case err == nil:
-		return 200, ""
-	case errors.Is(err, ErrGiveUp):
-		return 422, err.Error()
-	default:
-		return 500, err.Error()
-	}
-}
-
-// sendKeepAlives runs until the handler returns, because nodes and proxies time out on a silent connection.
-func (p *slot) sendKeepAlives(done <-chan struct{}) {
-	ticker := time.NewTicker(keepAliveInterval)
-	defer ticker.Stop()
+	keepAlive := time.NewTicker(keepAliveInterval)
+	defer keepAlive.Stop()
 	for {
 		select {
-		case <-done:
-			return
-		case <-ticker.C:
-			p.lock.Lock()
-			if p.isBusy {
-				io.WriteString(p.connection, "HTTP/1.1 102 Processing\r\n\r\n")
-			}
-			p.lock.Unlock()
+		case result := <-j.resultReady:
+			return writeResult(connection, result)
+		case <-keepAlive.C:
+			io.WriteString(connection, "HTTP/1.1 102 Processing\r\n\r\n")
+		case <-requests: // The node sends nothing during a run, so this is the end of the stream.
+			j.cancel()
+			<-j.resultReady
+			return false
 		}
 	}
+}
+
+func writeResult(connection io.Writer, result jobResult) bool {
+	head := fmt.Sprintf("HTTP/1.1 %d Result\r\ncontent-type: text/plain; charset=utf-8\r\n", result.Status)
+	if result.RetryAfterMs > 0 {
+		head += fmt.Sprintf("retry-after: %d\r\n", (result.RetryAfterMs+999)/1000)
+	}
+	_, err := fmt.Fprintf(connection, "%scontent-length: %d\r\n\r\n%s", head, len(result.Text), result.Text)
+	return err == nil
+}
+
+func shortest(a, b time.Duration) time.Duration {
+	if a < b {
+		return a
+	}
+	return b
+}
+
+func longest(a, b time.Duration) time.Duration {
+	if a > b {
+		return a
+	}
+	return b
 }

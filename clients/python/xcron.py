@@ -1,15 +1,19 @@
 """
-A client for xcron, and a receiver for its callbacks. Copy this file into your project. It needs Python 3.9 or newer,
+A client for xcron, and a worker for its runs. Copy this file into your project. It needs Python 3.9 or newer,
 and no packages. docs/python-sdk.md shows how to use it.
 """
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import hmac
+import inspect
 import json
 import logging
+import math
 import os
+import random
 import re
 import selectors
 import signal
@@ -18,22 +22,60 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import CancelledError, Future, wait
 from contextlib import closing, suppress
-from dataclasses import dataclass
-from datetime import datetime, timezone
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
+from functools import cached_property
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, parse_headers
 from io import BufferedReader
-from typing import Any, Literal, Protocol, TypedDict, Union, cast
+from itertools import accumulate
+from queue import SimpleQueue
+from typing import Any, Literal, NamedTuple, Protocol, TypedDict, Union, cast
 from urllib.parse import quote, urlencode, urlsplit
 
 _log = logging.getLogger("xcron")
 
-# A node pings each receiver at least every 20 s, so a longer silence indicates a network failure.
+# The error codes with which a node responds 503 before it executes a request.
+_NOT_EXECUTED_CODES = (
+    "starting",
+    "no_leader",
+    "stopping",
+    "storage_failed",
+    "overloaded",
+    "too_many_connections",
+    "too_many_subscribers",
+)
+
+_POLL_WAIT_SECONDS = 10
+# A job needs a heartbeat once it is this old. Shorter jobs cost no extra request.
+_HEARTBEAT_DELAY_SECONDS = 0.5
+# How long a shutdown waits for cancelled handlers, and then for a node to accept the results.
+_CANCEL_GRACE_SECONDS = 2
+_FLUSH_TIMEOUT_SECONDS = 10
+_CANCELLED_TEXT = "the worker stopped before the handler finished"
+# A proxy may have closed a connection that was idle for longer.
+_REUSE_SECONDS = 2
+# The number of open polls that offer slots.
+_OFFERS_MAX = 4
+
+# The limits of a poll request.
+_BATCH_MAX = 1000
+_REPORTS_MAX = 100
+_REPORT_BYTES_MAX = 128 * 1024
+_TEXT_MAX = 1000
+_RETRY_AFTER_MAX_SECONDS = 86_400
+
+# The interval at which a worker that uses the upgrade protocol tries polling again.
+_PROBE_INTERVAL_SECONDS = 10
+# The interval at which an upgraded connection checks for a shutdown or a disconnect.
+_UPGRADE_CHECK_INTERVAL_SECONDS = 0.25
+# A node pings each upgraded connection at least every 20 s, so a longer silence indicates a network failure.
 _IDLE_TIMEOUT_SECONDS = 60
-# The interval at which a receiver notifies the node that a handler is still running.
+# The interval at which an upgraded connection notifies the node that a handler is still running.
 _KEEP_ALIVE_INTERVAL_SECONDS = 10
-# A receiver sends this response when it shuts down. It also covers a callback that is in flight, which the node
-# immediately sends to another receiver.
+# A worker sends this response before it closes an upgraded connection. It also covers a callback that is in flight,
+# which the node immediately sends to another worker.
 _NOT_STARTED_RESPONSE = b"HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
 
 # The types of task definitions and responses. docs/http-api.md explains each field.
@@ -108,6 +150,7 @@ class NewTask(_Settings, total=False):
 
     key: str
     schedule: Instant
+    if_past: Literal["run", "skip"]
     timezone: str
     starts_at: Instant | None
     ends_at: Instant | None
@@ -154,7 +197,11 @@ class Attempt(TypedDict):
     excerpt: str | None
 
 
-class Execution(TypedDict):
+class _Result(TypedDict, total=False):
+    result: Any  # The JSON value that a succeeded run stored, if any.
+
+
+class Execution(_Result):
     id: str
     task_id: str
     run: int
@@ -354,9 +401,9 @@ class Client:
                 return _send_once(self._nodes[at], limit, method, path, content, sent)
             except XcronError as error:
                 attempts += 1
-                # After a 503, a 429 or a failure to connect, the request was definitely not executed.
-                was_rejected = error.status in (429, 503) or not error.was_sent
-                is_unknown = error.status in (None, 502, 504)
+                # A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
+                was_rejected = error.status == 429 or error.code in _NOT_EXECUTED_CODES or not error.was_sent
+                is_unknown = error.status in (None, 502, 503, 504)
                 backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
                 if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
                     raise
@@ -386,6 +433,15 @@ class Run:
         """The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence."""
         nominal_at = self.headers.get("xcron-nominal-at")
         return self.scheduled_at if nominal_at is None else _parse_time(nominal_at)
+
+    @cached_property
+    def cancelled(self) -> threading.Event:
+        """A worker sets this event when the handler should stop. It is never set for an HTTP callback."""
+        return cast(threading.Event, self.__dict__.setdefault("cancelled", threading.Event()))
+
+    def __getstate__(self) -> dict[str, Any]:
+        # An event cannot be pickled or copied.
+        return {name: value for name, value in self.__dict__.items() if name != "cancelled"}
 
     def json(self) -> Any:
         return json.loads(self.body)
@@ -427,14 +483,77 @@ def verify(headers: HeaderItems, body: bytes, secret: str | Sequence[str], *, to
     return _parse_run(given, body, "")
 
 
-class GiveUp(Exception):
+class NonRetryableError(Exception):
     """Raise this exception in a handler to fail the run without further attempts."""
+
+
+GiveUp = NonRetryableError  # The name in earlier releases.
+
+
+class RetryAfterError(Exception):
+    """Raise this exception in a handler to fail the attempt and delay the next one. A number is in seconds."""
+
+    def __init__(self, delay: float | timedelta, message: str = "") -> None:
+        super().__init__(delay, message)
+        self.delay = delay.total_seconds() if isinstance(delay, timedelta) else delay
+        if not self.delay >= 0:
+            raise ValueError(f"delay must not be negative, got {delay}")
+
+    def __str__(self) -> str:
+        return self.args[1] or f"retry after {self.delay:g} s"
+
+
+@dataclass(eq=False)
+class _Job:
+    """A run that occupies a slot until its handler returns."""
+
+    run: Run
+    lease: str | None = None  # None in the upgrade protocol.
+    lease_seconds: float = math.inf
+    started_at: float = field(default_factory=time.monotonic)
+    is_listed: bool = False  # An open poll lists the lease.
+    is_revoked: bool = False  # The node has ended the attempt, and ignores its result.
+    task: asyncio.Task[Any] | None = None
+    result: Future[dict[str, Any]] = field(default_factory=Future)
+
+    def cancel(self) -> None:
+        if not self.run.cancelled.is_set():
+            self.run.cancelled.set()
+            if self.task is not None:
+                with suppress(RuntimeError):  # The event loop may be closed.
+                    self.task.get_loop().call_soon_threadsafe(self.task.cancel)
+
+
+class _Report(NamedTuple):
+    """An item that the worker resends until a poll that contains it succeeds."""
+
+    kind: Literal["results", "released", "lost"]
+    value: object
+    lease_seconds: float = math.inf
+
+
+@dataclass(eq=False)
+class _Poll:
+    """A request in flight. A connection of the upgrade protocol counts as a poll that offers one slot."""
+
+    take: int = 0
+    wait: float = 0
+    reports: Sequence[_Report] = ()
+    jobs: Sequence[_Job] = ()
+    is_upgrade: bool = False
+    id: str = field(default_factory=lambda: uuid.uuid4().hex)
+    cursor: int = 0  # The worker's failover cursor when the request started.
+    sock: socket.socket | None = None
+    is_aborted: bool = False
 
 
 class Receiver:
     """
-    Connects to the nodes and receives the callbacks of `xcron://NAME/…`, so the worker needs no listening address.
-    Calls the handler `work` for each callback, in up to `at_once` threads. If it raises, the run is retried.
+    A worker. It polls the nodes for the runs of `xcron://NAME/…`, so it needs no listening address.
+
+    The worker calls the handler `work` in up to `concurrency` threads (`at_once` is an alias). If the handler raises,
+    the run is retried. If it returns an awaitable, the worker awaits it on `loop`, or else on its own event loop.
+    `on_error` receives handler errors with their run, and connection errors with None. By default they are logged.
     """
 
     def __init__(
@@ -445,96 +564,380 @@ class Receiver:
         url: str | Sequence[str] | None = None,
         token: str | None = None,
         namespace: str | None = None,
+        concurrency: int | None = None,
         at_once: int = 1,
+        on_error: Callable[[BaseException, Run | None], None] | None = None,
+        loop: asyncio.AbstractEventLoop | None = None,
     ) -> None:
-        if at_once < 1:
-            raise ValueError(f"at_once must be at least 1, got {at_once}")
+        self._concurrency = at_once if concurrency is None else concurrency
+        if self._concurrency < 1:
+            raise ValueError(f"concurrency must be at least 1, got {self._concurrency}")
         self._work = work
+        self._on_error = on_error or _log_error
         self._nodes = _parse_nodes(url)
         self._path = f"{_path_prefix(namespace)}/receivers/{quote(name, safe='')}"
-        self._headers = {"connection": "upgrade", "upgrade": "xcron", **_authorization(token)}
-        self._threads = [threading.Thread(target=self._run_slot, args=(at,), daemon=True) for at in range(at_once)]
-        self._threads.append(threading.Thread(target=self._send_keep_alives, daemon=True))
-        self._stopping = threading.Event()
-        self._stopped = threading.Event()
-        # Wakes the threads that are waiting for a callback.
-        self._woken, self._waker = socket.socketpair()
-        self._busy: set[socket.socket] = set()
-        self._lock = threading.Lock()
-        self._last_error = ""
+        self._headers = _authorization(token)
+        self._id = uuid.uuid4().hex
+        self._queue: SimpleQueue[_Job | None] = SimpleQueue()
+        self._dispatcher = threading.Thread(target=self._dispatch, daemon=True)
+        self._threads = [threading.Thread(target=self._run_slot, daemon=True) for _ in range(self._concurrency)]
+        # Guards the fields below, and wakes the dispatcher when they change.
+        self._changed = threading.Condition()
+        self._loop = loop
+        self._loop_thread: threading.Thread | None = None
+        self._jobs: set[_Job] = set()
+        self._polls: set[_Poll] = set()
+        self._reports: list[_Report] = []
+        self._idle_connections: list[tuple[HTTPConnection, float]] = []  # To the current node, with the time of use.
+        self._cursor = 0  # Selects the node, and increases with each failover.
+        self._failures = 0
+        self._resume_at = 0.0
+        self._reported_errors: set[str] = set()
+        self._probe_at: float | None = None  # When to try polling again. Set only during the fallback.
+        self._is_stopping = False
+        self._cancel_at = math.inf
 
-    def run(self) -> None:
-        """Handles callbacks until SIGTERM or Ctrl-C, then finishes those in flight. Other workers get the rest."""
+    def run(self, *, stop_timeout: float | None = None) -> None:
+        """Handles runs until SIGTERM or Ctrl-C, then calls `stop(stop_timeout)`."""
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         with suppress(KeyboardInterrupt):
             self.start()
-            while True:
-                time.sleep(60)
-        self.stop()
+            while not self._is_stopping:
+                time.sleep(1)
+        self.stop(stop_timeout)
 
     def start(self) -> None:
-        """Starts handling callbacks in background threads."""
-        for thread in self._threads:
+        """Starts handling runs in background threads."""
+        for thread in (*self._threads, self._dispatcher):
             thread.start()
 
-    def stop(self) -> None:
-        """Stops accepting callbacks, and returns after responding to all that are in flight."""
-        self._stopping.set()
-        self._waker.close()
-        for thread in self._threads[:-1]:
-            if thread.is_alive():
-                thread.join()
-        self._stopped.set()
-        self._woken.close()
+    def stop(self, timeout: float | None = None) -> None:
+        """
+        Stops accepting runs, waits for the handlers in flight and sends their results. After `timeout` seconds, the
+        worker cancels the handlers, and abandons those that have not returned two seconds later.
+        """
+        with self._changed:
+            self._is_stopping = True
+            if timeout is not None:
+                self._cancel_at = min(self._cancel_at, time.monotonic() + timeout)
+            self._changed.notify()
+        # A handler that stops its own worker cannot wait for itself.
+        if self._dispatcher.is_alive() and threading.current_thread() not in (*self._threads, self._loop_thread):
+            self._dispatcher.join()
 
-    def _run_slot(self, at: int) -> None:
-        """Keeps one connection open and handles its callbacks one at a time."""
-        backoff = 0.25
-        attempts = 0
-        while not self._stopping.is_set():
-            node = self._nodes[(at + attempts) % len(self._nodes)]
-            attempts += 1
-            try:
-                with closing(_connection(node, 10)) as connection:
-                    self._serve_connection(connection, urlsplit(node).path + self._path)
-                self._last_error = ""
-                backoff = 0.25
-            except (OSError, HTTPException, ValueError, XcronError) as problem:
-                # All slots get the same error, so log it only once.
-                if self._last_error != str(problem):
-                    self._last_error = str(problem)
-                    _log.warning("%s: %s", node, problem)
-                if attempts % len(self._nodes) == 0:
-                    self._stopping.wait(backoff)
-                    backoff = min(2 * backoff, 2)
+    def _dispatch(self) -> None:
+        """Sends polls until the worker stops, then shuts it down gracefully."""
+        with self._changed:
+            self._poll_until(lambda: self._is_stopping, lambda: math.inf)
+            for poll in [poll for poll in self._polls if poll.take > 0]:
+                self._abort(poll)
+            self._poll_until(lambda: not self._jobs, lambda: self._cancel_at)
+            for job in self._jobs:
+                job.cancel()
+            abandon_at = time.monotonic() + _CANCEL_GRACE_SECONDS
+            self._poll_until(lambda: not self._jobs, lambda: abandon_at)
+            flush_until = time.monotonic() + _FLUSH_TIMEOUT_SECONDS
+            self._poll_until(self._is_flushed, lambda: flush_until)
+            for poll in list(self._polls):
+                self._abort(poll)
+            self._close_idle_connections()
+            for _ in self._threads:
+                self._queue.put(None)
+            if self._loop is not None and self._loop_thread is not None:
+                self._loop.call_soon_threadsafe(self._loop.stop)
 
-    def _serve_connection(self, connection: HTTPConnection, path: str) -> None:
-        connection.request("POST", path, headers=self._headers)
-        sock = connection.sock
-        response = connection.getresponse()
-        if response.status != 101:
-            raise _parse_error(response.status, response.read(), "the server")
-        sock.settimeout(_IDLE_TIMEOUT_SECONDS)
-        requests = response.fp
-        with selectors.DefaultSelector() as ready:
+    def _is_flushed(self) -> bool:
+        reports = [*self._reports, *(report for poll in self._polls for report in poll.reports)]
+        if self._failures >= max(2, len(self._nodes)):
+            # No node is reachable. Only results justify delaying the shutdown further.
+            return all(report.kind == "lost" for report in reports)
+        # The upgrade connection of an abandoned handler never closes.
+        return not reports and not any(poll.take > 0 and not (poll.is_upgrade and self._jobs) for poll in self._polls)
+
+    def _poll_until(self, is_done: Callable[[], bool], deadline: Callable[[], float]) -> None:
+        while not is_done() and (now := time.monotonic()) < deadline():
+            if now < self._resume_at:
+                wake_at = self._resume_at
+            else:
+                self._offer_slots()
+                wake_at = min(self._send_reports(now), self._send_heartbeats(now))
+            self._changed.wait(min(wake_at, deadline(), now + 60) - now)
+
+    def _offer_slots(self) -> None:
+        offers = [poll.take for poll in self._polls if poll.take > 0]
+        free = self._concurrency - sum(offers) - sum(job.lease is not None for job in self._jobs)
+        if free <= 0 or self._is_stopping:
+            return
+        if self._probe_at is not None:
+            for _ in range(free):
+                self._start_poll(_Poll(take=1, is_upgrade=True))
+        elif len(offers) < _OFFERS_MAX:
+            reports = self._take_reports()
+            # Only the response confirms the reports, so a poll that contains some is short.
+            wait = min([1, *(report.lease_seconds / 4 for report in reports)]) if reports else _POLL_WAIT_SECONDS
+            self._start_poll(_Poll(take=min(free, _BATCH_MAX), wait=wait, reports=reports))
+
+    def _send_reports(self, now: float) -> float:
+        """Sends the remaining reports, or the probe that ends the fallback. Returns the time of the next probe."""
+        if any(poll.take == 0 and not poll.jobs for poll in self._polls):
+            return math.inf
+        probe_at = math.inf if self._probe_at is None or self._is_stopping else self._probe_at
+        if not self._reports and now < probe_at:
+            return probe_at
+        self._start_poll(_Poll(reports=self._take_reports()))
+        return math.inf
+
+    def _send_heartbeats(self, now: float) -> float:
+        """Lists each long job in an open poll, which renews its lease. Returns when the next job needs a poll."""
+        delays = {
+            job: min(_HEARTBEAT_DELAY_SECONDS, job.lease_seconds / 4)
+            for job in self._jobs
+            if job.lease is not None and not job.is_listed and not job.is_revoked
+        }
+        due_at = min((job.started_at + delay for job, delay in delays.items()), default=math.inf)
+        if now < due_at:
+            return due_at
+        # Jobs that are almost due share the poll.
+        jobs = [job for job, delay in delays.items() if job.started_at + delay / 2 <= now][:_BATCH_MAX]
+        for job in jobs:
+            job.is_listed = True
+        self._start_poll(_Poll(wait=min(_POLL_WAIT_SECONDS, *(job.lease_seconds / 4 for job in jobs)), jobs=jobs))
+        return self._send_heartbeats(now)
+
+    def _take_reports(self) -> Sequence[_Report]:
+        sizes = accumulate(len(json.dumps(report.value)) for report in self._reports[:_REPORTS_MAX])
+        count = sum(size <= _REPORT_BYTES_MAX for size in sizes)
+        taken, self._reports = self._reports[:count], self._reports[count:]
+        return taken
+
+    def _start_poll(self, poll: _Poll) -> None:
+        poll.cursor = self._cursor
+        self._polls.add(poll)
+        threading.Thread(target=self._run_poll, args=(poll,), daemon=True).start()
+
+    def _abort(self, poll: _Poll) -> None:
+        poll.is_aborted = True
+        if poll.sock is None:  # The request is still connecting, and will not be sent.
+            self._finish(poll, is_confirmed=False)
+        elif not poll.is_upgrade:
+            with suppress(OSError):
+                # SSLSocket.shutdown is not safe while another thread reads.
+                socket.socket.shutdown(poll.sock, socket.SHUT_RDWR)
+
+    def _finish(self, poll: _Poll, *, is_confirmed: bool) -> None:
+        if poll not in self._polls:
+            return
+        self._polls.remove(poll)
+        for job in poll.jobs:
+            job.is_listed = False
+        if not is_confirmed:
+            self._reports[:0] = poll.reports
+            if poll.take > 0 and poll.sock is not None and not poll.is_upgrade:
+                self._reports.append(_Report("lost", poll.id))
+                for oldest in [report for report in self._reports if report.kind == "lost"][:-_REPORTS_MAX]:
+                    self._reports.remove(oldest)
+        self._changed.notify()
+
+    def _run_poll(self, poll: _Poll) -> None:
+        node = self._nodes[poll.cursor % len(self._nodes)]
+        try:
+            (self._serve_upgrade if poll.is_upgrade else self._send_poll)(poll, node)
+        except Exception as cause:
+            error = cause
+            if not isinstance(cause, XcronError):
+                error = XcronError(f"the node at {node} did not respond: {cause}")
+                error.__cause__ = cause
+            with self._changed:
+                self._finish(poll, is_confirmed=False)
+                should_report = not poll.is_aborted and self._fail_over(poll, cast(XcronError, error))
+            if should_report:
+                self._report_error(error, None)
+
+    def _fail_over(self, poll: _Poll, error: XcronError) -> bool:
+        """Selects the next node or the fallback after a failed request. Returns whether to report the error."""
+        now = time.monotonic()
+        if error.code in ("route_not_found", "feature_level_too_low") and not poll.is_upgrade:
+            self._probe_at = now + _PROBE_INTERVAL_SECONDS
+            self._reports = [report for report in self._reports if report.kind != "lost"]
+            if not poll.jobs and not self._reports:
+                return False
+        if poll.cursor != self._cursor:  # Another request has failed over already.
+            return False
+        self._cursor += 1
+        self._failures += 1
+        self._close_idle_connections()
+        rounds, remainder = divmod(self._failures, len(self._nodes))
+        if remainder == 0:
+            leases = [*(job.lease_seconds for job in self._jobs), *(one.lease_seconds for one in self._reports)]
+            backoff = min(0.05 * 2 ** min(rounds, 6), 2, *(lease / 8 for lease in leases))
+            self._resume_at = now + backoff * random.uniform(0.5, 1)
+        # A single failure is normal during a failover, unless the node rejected the request as invalid.
+        if (self._failures == 1 and not 400 <= (error.status or 0) < 500) or error.detail in self._reported_errors:
+            return False
+        if len(self._reported_errors) >= _REPORTS_MAX:
+            self._reported_errors.clear()
+        self._reported_errors.add(error.detail)
+        return True
+
+    def _reset_failures(self) -> None:
+        self._failures = 0
+        self._reported_errors.clear()
+
+    def _close_idle_connections(self) -> None:
+        while self._idle_connections:
+            self._idle_connections.pop()[0].close()
+
+    def _connect(self, poll: _Poll, node: str, timeout: float) -> HTTPConnection:
+        """Returns a connection for this poll, and reuses an idle one if possible."""
+        with self._changed:
+            if self._idle_connections and time.monotonic() - self._idle_connections[-1][1] > _REUSE_SECONDS:
+                self._close_idle_connections()
+            can_reuse = self._idle_connections and poll.cursor == self._cursor
+            connection = self._idle_connections.pop()[0] if can_reuse else None
+        try:
+            if connection is None:
+                connection = _connection(node, timeout)
+                connection.connect()
+            connection.sock.settimeout(poll.wait + timeout)
+            with self._changed:
+                if poll.is_aborted:
+                    raise ConnectionAbortedError
+                poll.sock = connection.sock
+            return connection
+        except OSError:
+            if connection is not None:
+                connection.close()
+            raise
+
+    def _send_poll(self, poll: _Poll, node: str) -> None:
+        body: dict[str, Any] = {
+            "id": poll.id,
+            "worker": self._id,
+            "concurrency": self._concurrency,
+            "take": poll.take,
+            "wait_ms": math.ceil(poll.wait * 1000),
+            "running": [job.lease for job in poll.jobs],
+        }
+        for report in poll.reports:
+            body.setdefault(report.kind, []).append(report.value)
+        # The request must time out early enough for a failover before a lease expires.
+        leases = [*(job.lease_seconds for job in poll.jobs), *(report.lease_seconds for report in poll.reports)]
+        timeout = max(1, min([2 if self._is_stopping else 5, *(lease / 5 for lease in leases)]))
+        sent_at = time.monotonic()
+        connection = self._connect(poll, node, timeout)
+        try:
+            headers = {"content-type": "application/json", **self._headers}
+            connection.request("POST", f"{urlsplit(node).path}{self._path}/poll", json.dumps(body).encode(), headers)
+            response = connection.getresponse()
+            jobs, revoked = _parse_poll_response(response.status, response.read(), node)
+        except Exception:
+            connection.close()
+            raise
+        if poll.wait > 0 and not (jobs or revoked or poll.reports):
+            # Avoid a busy loop if the server responds immediately.
+            time.sleep(max(0, sent_at + min(0.05, poll.wait) - time.monotonic()))
+        with self._changed:
+            if connection.sock is None or poll.is_aborted or poll.cursor != self._cursor:
+                connection.close()
+            else:
+                self._idle_connections.append((connection, time.monotonic()))
+            self._finish(poll, is_confirmed=True)
+            self._reset_failures()
+            if self._probe_at is not None:
+                self._probe_at = None
+                for upgrade in [one for one in self._polls if one.is_upgrade]:
+                    self._abort(upgrade)
+            for job in poll.jobs:
+                if job.lease in revoked:
+                    job.is_revoked = True
+                    job.cancel()
+            for job in jobs:
+                if not self._start_job(job):
+                    self._reports.append(_Report("released", job.lease, job.lease_seconds))
+
+    def _start_job(self, job: _Job) -> bool:
+        """Passes the job to a slot. Returns False if the worker is stopping."""
+        with self._changed:
+            if self._is_stopping:
+                return False
+            self._jobs.add(job)
+            self._queue.put(job)
+            return True
+
+    def _run_slot(self) -> None:
+        while (job := self._queue.get()) is not None:
+            result = self._execute(job)
+            job.result.set_result(result)
+            with self._changed:
+                self._jobs.remove(job)
+                if job.lease is not None and not job.is_revoked:
+                    took_ms = round((time.monotonic() - job.started_at) * 1000)
+                    value = {"lease": job.lease, "took_ms": took_ms, **result}
+                    self._reports.append(_Report("results", value, job.lease_seconds))
+                self._changed.notify()
+
+    def _execute(self, job: _Job) -> dict[str, Any]:
+        """Calls the handler, and returns the result for the node."""
+        try:
+            returned = self._work(job.run)
+            if inspect.isawaitable(returned):
+                loop = returned.get_loop() if asyncio.isfuture(returned) else self._event_loop()
+                failure = asyncio.run_coroutine_threadsafe(_await_handler(job, returned), loop).result()
+                if failure is not None:
+                    raise failure
+        except BaseException as error:
+            if not (job.run.cancelled.is_set() and isinstance(error, (asyncio.CancelledError, CancelledError))):
+                self._report_error(error, job.run)
+                return _error_result(error)
+        # A cancelled handler may have returned early, so its run must not count as succeeded.
+        return {"status": 500, "text": _CANCELLED_TEXT} if job.run.cancelled.is_set() else {"status": 200}
+
+    def _event_loop(self) -> asyncio.AbstractEventLoop:
+        """Returns the loop that all handlers share, so that they can share connection pools and locks."""
+        with self._changed:
+            if self._loop is None:
+                self._loop = asyncio.new_event_loop()
+                self._loop_thread = threading.Thread(target=_run_event_loop, args=(self._loop,), daemon=True)
+                self._loop_thread.start()
+            return self._loop
+
+    def _report_error(self, error: BaseException, run: Run | None) -> None:
+        try:
+            self._on_error(error, run)
+        except BaseException:
+            _log.exception("on_error failed")
+
+    def _serve_upgrade(self, poll: _Poll, node: str) -> None:
+        """The fallback for older nodes: upgrades a connection, and handles its requests one at a time."""
+        with closing(self._connect(poll, node, 10)) as connection, selectors.DefaultSelector() as ready:
+            sock = connection.sock
+            headers = {"connection": "upgrade", "upgrade": "xcron", **self._headers}
+            connection.request("POST", urlsplit(node).path + self._path, headers=headers)
+            response = connection.getresponse()
+            if response.status != 101:
+                raise _parse_error(response.status, response.read(), node)
             ready.register(sock, selectors.EVENT_READ)
-            ready.register(self._woken, selectors.EVENT_READ)
             # The first ping follows immediately, and may already be buffered with the upgrade response.
-            if not self._handle_request(sock, requests):
+            if not self._handle_request(sock, response.fp, ready):
                 raise ConnectionError("the connection closed before the first request")
-            while ready.select(_IDLE_TIMEOUT_SECONDS):
-                if self._stopping.is_set():
-                    sock.sendall(_NOT_STARTED_RESPONSE)
-                    sock.settimeout(1)
-                    with suppress(OSError):
-                        while sock.recv(4096):
-                            pass
-                    return
-                if not self._handle_request(sock, requests):
-                    return
+            with self._changed:
+                self._reset_failures()
+            idle_since = time.monotonic()
+            while not poll.is_aborted and time.monotonic() - idle_since < _IDLE_TIMEOUT_SECONDS:
+                if ready.select(_UPGRADE_CHECK_INTERVAL_SECONDS) and not poll.is_aborted:
+                    if not self._handle_request(sock, response.fp, ready):
+                        break
+                    idle_since = time.monotonic()
+            sock.settimeout(1)
+            with suppress(OSError):
+                sock.sendall(_NOT_STARTED_RESPONSE)
+                while sock.recv(4096):
+                    pass
+        with self._changed:
+            self._finish(poll, is_confirmed=True)
 
-    def _handle_request(self, sock: socket.socket, requests: BufferedReader) -> bool:
-        """Handles one request. Returns False if the connection has closed."""
+    def _handle_request(self, sock: socket.socket, requests: BufferedReader, ready: selectors.BaseSelector) -> bool:
+        """Handles one request of the upgrade protocol. Returns False if the connection must close."""
         line = requests.readline().decode("latin-1").split()
         if len(line) != 3:
             return False
@@ -544,30 +947,92 @@ class Receiver:
         body = requests.read(length)
         if len(body) < length:
             return False
-        status, text = 200, b""
+        result: dict[str, Any] = {"status": 200}
         if method != "OPTIONS":  # An OPTIONS request is the node's liveness ping.
-            with self._lock:
-                self._busy.add(sock)
-            try:
-                self._work(_parse_run(headers, body, path))
-            except GiveUp as reason:
-                status, text = 422, str(reason).encode()
-            except (Exception, SystemExit) as error:
-                _log.exception("run %s failed", headers.get("webhook-id"))
-                status, text = 500, f"{type(error).__name__}: {error}".encode()
-            with self._lock:
-                self._busy.discard(sock)
-        head = f"HTTP/1.1 {status} Answer\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: {len(text)}"
-        sock.sendall(f"{head}\r\n\r\n".encode() + text)
+            job = _Job(_parse_run(headers, body, path))
+            if not self._start_job(job):
+                return False
+            if not _send_keep_alives(job, sock, ready):
+                job.cancel()
+                job.result.result()
+                return False
+            result = job.result.result()
+        text = result.get("text", "").encode()
+        head = f"HTTP/1.1 {result['status']} Result\r\ncontent-type: text/plain; charset=utf-8\r\n"
+        if "retry_after_ms" in result:
+            head += f"retry-after: {math.ceil(result['retry_after_ms'] / 1000)}\r\n"
+        sock.sendall(f"{head}content-length: {len(text)}\r\n\r\n".encode() + text)
         return True
 
-    def _send_keep_alives(self) -> None:
-        """Sends keep-alives while handlers run, because nodes and proxies time out on a silent connection."""
-        while not self._stopped.wait(_KEEP_ALIVE_INTERVAL_SECONDS):
-            with self._lock:
-                for sock in self._busy:
-                    with suppress(OSError):
-                        sock.sendall(b"HTTP/1.1 102 Processing\r\n\r\n")
+
+def _send_keep_alives(job: _Job, sock: socket.socket, ready: selectors.BaseSelector) -> bool:
+    """Keeps an upgraded connection open until the handler returns. Returns False if the node closes it first."""
+    sent_at = time.monotonic()
+    while not wait([job.result], _UPGRADE_CHECK_INTERVAL_SECONDS).done:
+        if ready.select(0):  # The node sends nothing during a run, so this is the end of the stream.
+            return False
+        if time.monotonic() - sent_at >= _KEEP_ALIVE_INTERVAL_SECONDS:
+            sent_at = time.monotonic()
+            try:
+                sock.sendall(b"HTTP/1.1 102 Processing\r\n\r\n")
+            except OSError:
+                return False
+    return True
+
+
+async def _await_handler(job: _Job, returned: object) -> BaseException | None:
+    """Returns the handler's exception instead of raising it, because SystemExit would stop the event loop."""
+    job.task = asyncio.current_task()
+    if job.task is not None and job.run.cancelled.is_set():
+        job.task.cancel()
+    try:
+        while inspect.isawaitable(returned):
+            returned = await returned
+    except BaseException as error:
+        return error
+    return None
+
+
+def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
+    with closing(loop):
+        loop.run_forever()
+
+
+def _log_error(error: BaseException, run: Run | None) -> None:
+    if run is None:
+        _log.warning("%s", error)
+    else:
+        _log.error("run %s failed", run.id, exc_info=error)
+
+
+def _error_result(error: BaseException) -> dict[str, Any]:
+    result: dict[str, Any] = {"status": 500}
+    text = type(error).__name__
+    with suppress(Exception):  # A broken __str__ must not cost the slot.
+        text = str(error) if isinstance(error, (NonRetryableError, RetryAfterError)) else f"{text}: {error}"
+    if isinstance(error, NonRetryableError):
+        result = {"status": 422}
+    elif isinstance(error, RetryAfterError):
+        result = {"status": 503, "retry_after_ms": max(1, math.ceil(min(error.delay, _RETRY_AFTER_MAX_SECONDS) * 1000))}
+    # The node counts UTF-16 code units.
+    return {**result, "text": text.encode("utf-16-le", "replace")[: 2 * _TEXT_MAX].decode("utf-16-le", "ignore")}
+
+
+def _parse_poll_response(status: int, text: bytes, node: str) -> tuple[Sequence[_Job], set[str]]:
+    """Returns the new jobs and the leases to stop."""
+    if status == 200:
+        with suppress(ValueError, TypeError, KeyError):
+            response = json.loads(text)
+            jobs = [
+                _Job(
+                    _parse_run(job["headers"], (job["body"] or "").encode("utf-8", "replace"), job["path"]),
+                    job["lease"],
+                    job["lease_ms"] / 1000,
+                )
+                for job in response["jobs"]
+            ]
+            return jobs, set(response["stop"])
+    raise _parse_error(status, text, node)
 
 
 def _parse_nodes(url: str | Sequence[str] | None) -> Sequence[str]:
@@ -651,14 +1116,14 @@ def _encode_datetime(value: object) -> str:
 
 
 def _parse_times(value: Any) -> Any:
-    """Converts the timestamps in a response to datetimes. Callback bodies and headers are user data and stay as is."""
+    """Converts the timestamps in a response to datetimes. Bodies, headers and results are user data and stay as is."""
     if isinstance(value, list):
         return [_parse_times(one) for one in value]
     if not isinstance(value, dict):
         return value
     return {
         name: one
-        if name in ("body", "headers")
+        if name in ("body", "headers", "result")
         else _parse_time(one)
         if isinstance(one, str) and (name in ("at", "next", "through") or name.endswith("_at"))
         else _parse_times(one)
