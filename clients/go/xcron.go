@@ -795,8 +795,6 @@ const (
 	textMax        = 1000
 	retryAfterMax  = 24 * time.Hour
 
-	// The interval at which a worker that uses the upgrade protocol tries polling again.
-	probeInterval = 10 * time.Second
 	// A node pings each upgraded connection at least every 20 s, so a longer silence indicates a network failure.
 	idleTimeout = time.Minute
 	// The interval at which an upgraded connection notifies the node that a handler is still running.
@@ -806,6 +804,9 @@ const (
 
 	forever = 100 * 365 * 24 * time.Hour
 )
+
+// The interval at which a worker that uses the upgrade protocol tries polling again.
+var probeInterval = 10 * time.Second
 
 // Receive is Work with the default error hook and no stop timeout.
 func (c *Client) Receive(ctx context.Context, name string, concurrency int, handler func(Run) error) error {
@@ -950,24 +951,32 @@ func (d *dispatcher) isStopping() bool { return d.ctx.Err() != nil }
 
 // run sends polls until the worker's context is done, then shuts the worker down gracefully.
 func (d *dispatcher) run() {
-	isIdle := func() bool { return len(d.jobs) == 0 }
 	d.pollUntil(d.isStopping, forever, d.ctx.Done())
 	for poll := range d.polls {
 		if poll.take > 0 {
 			poll.abort()
 		}
 	}
-	d.pollUntil(isIdle, orDefault(d.StopTimeout, forever), nil)
+	d.pollUntil(d.areJobsCancelled, orDefault(d.StopTimeout, forever), nil)
 	for job := range d.jobs {
 		job.cancel()
 	}
-	d.pollUntil(isIdle, cancelGrace, nil)
+	d.pollUntil(func() bool { return len(d.jobs) == 0 }, cancelGrace, nil)
 	d.pollUntil(d.isFlushed, flushTimeout, nil)
 	close(d.done)
 	for poll := range d.polls {
 		poll.abort()
 	}
 	d.client.CloseIdleConnections()
+}
+
+func (d *dispatcher) areJobsCancelled() bool {
+	for job := range d.jobs {
+		if job.run.ctx.Err() == nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (d *dispatcher) isFlushed() bool {
@@ -1458,7 +1467,9 @@ func (d *dispatcher) handleRequest(connection io.Writer, req upgradeRequest, req
 		case <-keepAlive.C:
 			io.WriteString(connection, "HTTP/1.1 102 Processing\r\n\r\n")
 		case <-requests: // The node sends nothing during a run, so this is the end of the stream.
-			j.cancel()
+			if !d.post(j.cancel) {
+				return false
+			}
 			<-j.resultReady
 			return false
 		}

@@ -1,17 +1,25 @@
 package xcron
 
 import (
+	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"reflect"
 	"sort"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -39,12 +47,10 @@ func equal(t *testing.T, found, want any) {
 
 func waitForLastRun(t *testing.T, task Task, state string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if last := must(nodes.Get(ctx, task.ID)).LastRun; last != nil && last.State == state {
-			return
-		}
-	}
-	t.Fatalf("the run did not reach the state %s", state)
+	until(t, func() bool {
+		last := must(nodes.Get(ctx, task.ID)).LastRun
+		return last != nil && last.State == state
+	})
 }
 
 func TestPutUpdateAndCancelByKey(t *testing.T) {
@@ -260,4 +266,235 @@ func TestSignedCallbackIsVerifiedAndJobIsReported(t *testing.T) {
 	equal(t, nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "succeeded"}), nil)
 	equal(t, IsCode(nodes.Report(ctx, run.ID, run.ReportToken, Report{Status: "failed"}), "report_late"), true)
 	waitForLastRun(t, task, "succeeded")
+}
+
+func until(t *testing.T, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the condition did not become true")
+		}
+	}
+}
+
+// startWorker returns a function that stops the worker and waits for it.
+func startWorker(t *testing.T, address string, worker Worker) (stop func()) {
+	workerCtx, cancel := context.WithCancel(ctx)
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		if err := (&Client{URL: address, Token: nodes.Token}).Work(workerCtx, worker); err != nil {
+			t.Error(err)
+		}
+	}()
+	stop = func() { cancel(); <-stopped }
+	t.Cleanup(stop)
+	return stop
+}
+
+func enqueue(target string, task NewTask) Task {
+	task.Schedule, task.Callback.URL = "@yearly", target
+	return must(nodes.Run(ctx, must(nodes.Create(ctx, task)).ID))
+}
+
+func latestRun(task Task) (latest Execution) {
+	nodes.Executions(ctx, task.ID, func(run Execution) error { latest = run; return io.EOF })
+	return latest
+}
+
+func newProxy() *httputil.ReverseProxy {
+	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(nodes.URL)))
+	proxy.ErrorLog = log.New(io.Discard, "", 0)
+	return proxy
+}
+
+// serveHTTP2 starts an HTTPS server that prefers HTTP/2, and makes the workers trust its certificate.
+func serveHTTP2(t *testing.T, handler http.HandlerFunc) string {
+	server := httptest.NewUnstartedServer(handler)
+	server.EnableHTTP2 = true
+	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	httpClient.Transport.(*http.Transport).TLSClientConfig.RootCAs = roots
+	return server.URL
+}
+
+func TestIfPastAndStoredResult(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		response.Header().Set("xcron-result", "json")
+		io.WriteString(response, `{"id":7}`)
+	}))
+	defer target.Close()
+	task := must(nodes.Create(ctx, NewTask{Schedule: "2020-01-01T00:00:00Z", IfPast: "run", Callback: Callback{URL: target.URL}}))
+	waitForLastRun(t, task, "succeeded")
+	equal(t, string(latestRun(task).Result), `{"id":7}`)
+}
+
+func Test503IsRetriedOnlyIfUnexecutedOrIdempotent(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		newProxy().ServeHTTP(httptest.NewRecorder(), request)
+		http.Error(response, `{"code": "upstream_reset", "detail": "the connection was reset"}`, 503)
+	}))
+	defer proxy.Close()
+	follower := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		http.Error(response, `{"code": "no_leader", "detail": "There is no leader."}`, 503)
+	}))
+	defer follower.Close()
+	via := func(first string) *Client { return &Client{URL: first + "," + nodes.URL, Token: nodes.Token} }
+	task := must(nodes.Create(ctx, yearly))
+	path := "/v1/tasks/" + task.ID + "/skip"
+	equal(t, IsCode(via(proxy.URL).Call(ctx, "POST", path, struct{}{}, nil, false), "upstream_reset"), true)
+	equal(t, via(follower.URL).Call(ctx, "POST", path, struct{}{}, nil, false), nil)
+	equal(t, must(nodes.Get(ctx, task.ID)).NextAt.Year(), task.NextAt.Year()+2)
+	equal(t, must(via(proxy.URL).Pause(ctx, task.ID)).State, "paused")
+}
+
+func TestHeartbeatsRenewTheLeaseOverHTTP2(t *testing.T) {
+	var heartbeats atomic.Int64
+	address := serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body)
+		if request.ProtoMajor == 2 && bytes.Contains(body, []byte(`"running":["`)) {
+			heartbeats.Add(1)
+		}
+		request.Body = io.NopCloser(bytes.NewReader(body))
+		newProxy().ServeHTTP(response, request)
+	})
+	startWorker(t, address, Worker{Name: "long", Handler: func(run Run) error {
+		// The worker sends four heartbeats per lease.
+		for heartbeats.Load() < 6 && run.Context().Err() == nil {
+			sleep(run.Context(), 10*time.Millisecond)
+		}
+		return nil
+	}})
+	task := enqueue("xcron://long/", NewTask{Timeout: "3s"})
+	waitForLastRun(t, task, "succeeded")
+	equal(t, len(latestRun(task).Attempts), 1)
+}
+
+func TestHTTPHandlerIsCancelledAtTheDeadlineAndSetsTheStatus(t *testing.T) {
+	cancelled := make(chan string, 1)
+	mux := http.NewServeMux()
+	mux.HandleFunc("/slow", func(_ http.ResponseWriter, request *http.Request) {
+		<-request.Context().Done()
+		cancelled <- request.Method + " " + request.URL.Query().Get("a") + " " + string(must(io.ReadAll(request.Body)))
+	})
+	mux.HandleFunc("/later", func(response http.ResponseWriter, _ *http.Request) {
+		response.Header().Set("Retry-After", "7200")
+		response.WriteHeader(503)
+	})
+	startWorker(t, nodes.URL, Worker{Name: "mux", Handler: HTTPHandler(mux), OnError: func(error, *Run) {}})
+	enqueue("xcron://mux/slow?a=b", NewTask{Deadline: "1s", Retry: &Retry{Attempts: 1}, Callback: Callback{Method: "PUT", Body: 7}})
+	equal(t, <-cancelled, "PUT b 7")
+	waitForDelay(t, enqueue("xcron://mux/later", NewTask{}), 2*time.Hour)
+}
+
+func waitForDelay(t *testing.T, task Task, delay time.Duration) {
+	t.Helper()
+	until(t, func() bool {
+		run := latestRun(task)
+		return run.NextAttemptAt != nil && run.NextAttemptAt.Sub(run.CreatedAt) >= delay
+	})
+}
+
+func TestErrorsReachTheHookAndSetTheStatus(t *testing.T) {
+	invalid, reported := errors.New("invalid"), make(chan error, 3)
+	startWorker(t, nodes.URL, Worker{
+		Name:    "errors",
+		OnError: func(err error, _ *Run) { reported <- err },
+		Handler: func(run Run) error {
+			if run.Path == "/later" {
+				return RetryAfter(2*time.Hour, errors.New(strings.Repeat("€", 2000)))
+			}
+			if run.Attempt == 1 {
+				panic("no shop")
+			}
+			return fmt.Errorf("card: %w", NonRetryable(invalid))
+		},
+	})
+	task := enqueue("xcron://errors/", NewTask{Retry: &Retry{Backoff: "1ms"}})
+	waitForLastRun(t, task, "failed")
+	attempts := latestRun(task).Attempts
+	equal(t, []any{len(attempts), attempts[1].Status, attempts[1].Excerpt}, []any{2, 422, "card: invalid"})
+	var logged bytes.Buffer
+	log.SetOutput(&logged)
+	logError(<-reported, &Run{})
+	log.SetOutput(os.Stderr)
+	equal(t, strings.Contains(logged.String(), "xcron_test.go"), true)
+	equal(t, errors.Is(<-reported, invalid), true)
+	waitForDelay(t, enqueue("xcron://errors/later", NewTask{}), 2*time.Hour)
+}
+
+func TestStopTimeoutCancelsHandlersAndAbandonsThoseThatHang(t *testing.T) {
+	runs, release := make(chan Run), make(chan struct{})
+	defer close(release)
+	stop := startWorker(t, nodes.URL, Worker{Name: "stop", Concurrency: 2, StopTimeout: time.Millisecond, Handler: func(run Run) error {
+		runs <- run
+		if run.Path == "/hang" {
+			<-release
+		}
+		<-run.Context().Done()
+		return nil
+	}})
+	cooperative := enqueue("xcron://stop/", NewTask{Retry: &Retry{Attempts: 1}})
+	hanging := enqueue("xcron://stop/hang", NewTask{})
+	first, second := <-runs, <-runs
+	stop()
+	equal(t, []error{first.Context().Err(), second.Context().Err()}, []error{context.Canceled, context.Canceled})
+	equal(t, latestRun(cooperative).Attempts[0].Excerpt, "the worker stopped before the handler finished")
+	equal(t, latestRun(hanging).Attempts[0].Result, "open")
+}
+
+func TestWorkerFailsOverAndRecoversLostJobsAndResults(t *testing.T) {
+	var droppedJob, droppedResult atomic.Bool
+	// This proxy drops the first response that has a job, and the first request that has a result.
+	address := serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body)
+		if bytes.Contains(body, []byte(`"results"`)) && !droppedResult.Swap(true) {
+			panic(http.ErrAbortHandler)
+		}
+		request.Body = io.NopCloser(bytes.NewReader(body))
+		recorder := httptest.NewRecorder()
+		newProxy().ServeHTTP(recorder, request)
+		if strings.Contains(recorder.Body.String(), `"lease"`) && !droppedJob.Swap(true) {
+			panic(http.ErrAbortHandler)
+		}
+		response.WriteHeader(recorder.Code)
+		recorder.Body.WriteTo(response)
+	})
+	closed, unreachable := frozen(t)
+	closed.Close()
+	attempts := make(chan int, 2)
+	handler := func(run Run) error { attempts <- run.Attempt; return nil }
+	startWorker(t, unreachable+","+address, Worker{Name: "lossy", Handler: handler, OnError: func(error, *Run) {}})
+	waitForLastRun(t, enqueue("xcron://lossy/", NewTask{Delivery: "at_most_once"}), "succeeded")
+	equal(t, []any{droppedJob.Load(), droppedResult.Load(), <-attempts, len(attempts)}, []any{true, true, 1, 0})
+}
+
+func TestWorkerUsesTheUpgradeProtocolUntilTheNodesSupportPolling(t *testing.T) {
+	defer func(interval time.Duration) { probeInterval = interval }(probeInterval)
+	probeInterval = 50 * time.Millisecond
+	for status, code := range map[int]string{404: "route_not_found", 409: "feature_level_too_low"} {
+		var isUpgraded atomic.Bool
+		var tunnels atomic.Int64
+		address := serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
+			if request.Header.Get("Upgrade") != "" {
+				tunnels.Add(1)
+				defer tunnels.Add(-1)
+			} else if !isUpgraded.Load() {
+				http.Error(response, fmt.Sprintf(`{"code": %q, "detail": "too old"}`, code), status)
+				return
+			}
+			newProxy().ServeHTTP(response, request)
+		})
+		name := fmt.Sprint("old-", status)
+		stop := startWorker(t, address, Worker{Name: name, Concurrency: 2, Handler: func(Run) error { return nil }})
+		waitForLastRun(t, enqueue("xcron://"+name+"/", NewTask{}), "succeeded")
+		isUpgraded.Store(true)
+		until(t, func() bool { return tunnels.Load() == 0 })
+		waitForLastRun(t, enqueue("xcron://"+name+"/", NewTask{}), "succeeded")
+		equal(t, tunnels.Load(), int64(0))
+		stop()
+	}
 }

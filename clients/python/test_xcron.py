@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
+import copy
+import json
 import os
 import socket
+import sys
 import threading
 import time
 import unittest
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from datetime import datetime, timedelta, timezone
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+from unittest.mock import patch
 from urllib.parse import urlsplit
 
 import xcron
@@ -45,13 +51,62 @@ class SilentHandler(BaseHTTPRequestHandler):
     def log_message(self, format: str, *args: object) -> None:
         pass
 
+    def read_body(self) -> bytes:
+        return self.rfile.read(int(self.headers.get("content-length", 0)))
+
+    def forward(self, body: bytes) -> tuple[int, bytes]:
+        with closing(HTTPConnection(urlsplit(URL).netloc)) as node:
+            node.request("POST", self.path, body, dict(self.headers))
+            response = node.getresponse()
+            return response.status, response.read()
+
+    def respond(self, status: int, body: bytes) -> None:
+        with suppress(OSError):  # A worker that stops aborts its polls.
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(body)
+
+    def tunnel(self) -> None:
+        """Connects an upgrade request to the node."""
+
+        def pipe(source: socket.socket, target: socket.socket) -> None:
+            with suppress(OSError):
+                while chunk := source.recv(4096):
+                    target.sendall(chunk)
+                target.shutdown(socket.SHUT_WR)
+
+        with socket.create_connection(("127.0.0.1", urlsplit(URL).port or 80)) as node:
+            head = "".join(f"{name}: {value}\r\n" for name, value in self.headers.items())
+            node.sendall(f"{self.requestline}\r\n{head}\r\n".encode())
+            threading.Thread(target=pipe, args=(self.connection, node), daemon=True).start()
+            pipe(node, self.connection)
+
 
 @contextmanager
 def serving(handler: type[SilentHandler]) -> Iterator[str]:
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield f"http://127.0.0.1:{server.server_port}"
         server.shutdown()
+
+
+@contextmanager
+def working(name: str, work: Callable[[xcron.Run], object], url: str = URL, **options: Any) -> Iterator[xcron.Receiver]:
+    receiver = xcron.Receiver(name, work, url=url, token=TOKEN, **options)
+    receiver.start()
+    try:
+        yield receiver
+    finally:
+        receiver.stop(0)
+
+
+def enqueue(name: str, settings: xcron.NewTask | None = None) -> xcron.Task:
+    task = nodes.create({**YEARLY, "callback": {"url": f"xcron://{name}/"}, **(settings or {})})
+    return nodes.run(task["id"])
+
+
+def attempts_of(task: xcron.Task) -> list[tuple[int | None, str | None]]:
+    return [(one["status"], one["excerpt"]) for run in nodes.executions(task["id"]) for one in run["attempts"]]
 
 
 class Tasks(unittest.TestCase):
@@ -105,6 +160,25 @@ class Tasks(unittest.TestCase):
             xcron.Client(URL).create(YEARLY)
         self.assertEqual(rejected.exception.code, "unauthorized")
 
+    def test_if_past_runs_or_skips_an_instant(self) -> None:
+        past: xcron.NewTask = {**YEARLY, "schedule": datetime(2020, 1, 1, tzinfo=timezone.utc)}
+        self.assertEqual(nodes.create({**past, "if_past": "skip"})["state"], "completed")
+        self.assertEqual(nodes.create({**past, "if_past": "run"})["state"], "scheduled")
+
+    def test_stored_result_is_returned_unchanged(self) -> None:
+        class Target(SilentHandler):
+            def do_POST(self) -> None:
+                body = self.read_body()
+                self.send_response(200)
+                self.send_header("xcron-result", "json")
+                self.end_headers()
+                self.wfile.write(body)
+
+        with serving(Target) as address:
+            task = enqueue("", {"callback": {"url": address, "body": {"sent_at": "noon"}}})
+            until(lambda: last_state(task) == "succeeded")
+        self.assertEqual(next(nodes.executions(task["id"]))["result"], {"sent_at": "noon"})
+
     def test_naive_datetime_is_rejected(self) -> None:
         with self.assertRaisesRegex(xcron.XcronError, "2030-01-01 09:00:00 has no time zone"):
             nodes.create({**YEARLY, "schedule": datetime(2030, 1, 1, 9)})
@@ -127,10 +201,7 @@ class Nodes(unittest.TestCase):
             """Forwards the request, then closes the connection without a response."""
 
             def do_POST(self) -> None:
-                body = self.rfile.read(int(self.headers["content-length"]))
-                with closing(HTTPConnection(urlsplit(URL).netloc)) as node:
-                    node.request("POST", self.path, body, dict(self.headers))
-                    node.getresponse().read()
+                self.forward(self.read_body())
 
         with serving(DroppingProxy) as address:
             task = xcron.Client([address, URL], token=TOKEN).create({**YEARLY, "tags": [address]})
@@ -147,6 +218,25 @@ class Nodes(unittest.TestCase):
         after = nodes.get(task["id"])
         assert after is not None and after["next_at"] is not None and task["next_at"] is not None
         self.assertEqual(after["next_at"].year, task["next_at"].year + 1)
+
+    def test_503_is_retried_only_if_unexecuted_or_idempotent(self) -> None:
+        class Proxy(SilentHandler):
+            def do_POST(self) -> None:
+                self.forward(self.read_body())
+                self.respond(503, b'{"code": "upstream_reset", "detail": "the connection was reset"}')
+
+        class Follower(SilentHandler):
+            def do_POST(self) -> None:
+                self.read_body()
+                self.respond(503, b'{"code": "no_leader", "detail": "There is no leader."}')
+
+        task = nodes.create(YEARLY)
+        with serving(Proxy) as proxy, serving(Follower) as follower:
+            self.assertRaises(xcron.XcronError, xcron.Client([proxy, URL], token=TOKEN).skip, task["id"])
+            after = xcron.Client([follower, URL], token=TOKEN).skip(task["id"])
+            self.assertEqual(xcron.Client([proxy, URL], token=TOKEN).pause(task["id"])["state"], "paused")
+        assert after is not None and task["next_at"] is not None
+        self.assertEqual(after.year, task["next_at"].year + 2)
 
     def test_call_times_out_when_no_node_is_reachable(self) -> None:
         with self.assertRaisesRegex(xcron.XcronError, "no xcron node is reachable at"):
@@ -234,6 +324,165 @@ class Callbacks(unittest.TestCase):
         with self.assertRaises(xcron.XcronError) as late:
             nodes.report(run.id, run.report_token, "failed")
         self.assertEqual(late.exception.code, "report_late")
+
+
+class Workers(unittest.TestCase):
+    def test_awaitables_are_awaited_on_one_loop(self) -> None:
+        loops: list[asyncio.AbstractEventLoop] = []
+        errors: list[BaseException] = []
+
+        async def work(run: xcron.Run) -> None:
+            await asyncio.sleep(0)
+            loops.append(asyncio.get_running_loop())
+            if run.attempt == 1:
+                sys.exit("no price")
+
+        class Awaitable:
+            def __init__(self, run: xcron.Run) -> None:
+                self.run = run
+
+            def __await__(self) -> Any:
+                return work(self.run).__await__()
+
+        for handler in (work, Awaitable):
+            loops.clear()
+            with working("async", handler, on_error=lambda error, _: errors.append(error)):
+                task = enqueue("async", {"retry": {"backoff": "1ms"}})
+                until(lambda: last_state(task) == "succeeded")
+            self.assertEqual((len(loops), len(set(loops))), (2, 1))
+        self.assertEqual([str(error) for error in errors], ["no price"] * 2)
+
+    def test_handler_runs_on_the_given_loop(self) -> None:
+        async def main() -> None:
+            paths: asyncio.Queue[str] = asyncio.Queue()
+            worker = xcron.Receiver("loop", lambda run: paths.put(run.path), url=URL, token=TOKEN, loop=loop)
+            worker.start()
+            task = enqueue("loop")
+            self.assertEqual(await paths.get(), "/")
+            await asyncio.to_thread(worker.stop)
+            self.assertEqual(last_state(task), "succeeded")
+
+        with closing(asyncio.new_event_loop()) as loop:
+            loop.run_until_complete(main())
+
+    def test_deadline_cancels_the_task_and_slot_stays_occupied(self) -> None:
+        events: list[str] = []
+
+        async def work(run: xcron.Run) -> None:
+            events.append("start")
+            if len(events) == 1:
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    await asyncio.to_thread(until, lambda: last_state(task) == "failed")
+                    events.append(f"cancelled {run.cancelled.is_set()}")
+
+        task = enqueue("deadline", {"deadline": "1s", "retry": {"attempts": 1}})
+        with working("deadline", work, on_error=lambda error, _: events.append(repr(error))):
+            until(lambda: events)
+            second = enqueue("deadline")
+            until(lambda: last_state(second) == "succeeded")
+        self.assertEqual(events, ["start", "cancelled True", "start"])
+
+    def test_retry_after_delays_the_next_attempt(self) -> None:
+        def work(run: xcron.Run) -> None:
+            raise xcron.RetryAfterError(timedelta(hours=2), "\U0001f600" * 2000)
+
+        def on_error(error: BaseException, run: xcron.Run | None) -> None:
+            raise ValueError("a broken hook")
+
+        with self.assertLogs("xcron"), working("later", work, on_error=on_error):
+            task = enqueue("later")
+            until(lambda: [status for status, _ in attempts_of(task)] == [503])
+        run = next(nodes.executions(task["id"]))
+        assert run["next_attempt_at"] is not None
+        self.assertGreaterEqual(run["next_attempt_at"] - run["created_at"], timedelta(hours=2))
+
+    def test_stop_timeout_cancels_handlers_and_abandons_those_that_hang(self) -> None:
+        runs: list[xcron.Run] = []
+        release = threading.Event()
+        self.addCleanup(release.set)
+
+        def work(run: xcron.Run) -> None:
+            runs.append(run)
+            (run.cancelled if run.task_id == cooperative["id"] else release).wait()
+
+        cooperative, hanging = enqueue("stop", {"retry": {"attempts": 1}}), enqueue("stop")
+        with working("stop", work, concurrency=2) as receiver:
+            until(lambda: len(runs) == 2)
+            receiver.stop(0.01)
+        self.assertEqual([run.cancelled.is_set() for run in runs], [True, True])
+        self.assertEqual(attempts_of(cooperative), [(500, "the worker stopped before the handler finished")])
+        self.assertEqual(attempts_of(hanging), [(None, None)])
+        self.assertEqual(copy.deepcopy(runs[0]), runs[0])
+
+    def test_worker_fails_over_and_recovers_lost_jobs_and_results(self) -> None:
+        dropped: set[str] = set()
+        runs: list[xcron.Run] = []
+
+        class Proxy(SilentHandler):
+            """Drops the first response that has a job, and the first request that has a result."""
+
+            def do_POST(self) -> None:
+                body = self.read_body()
+                if "results" in json.loads(body) and "result" not in dropped:
+                    return dropped.add("result")
+                status, text = self.forward(body)
+                if json.loads(text).get("jobs") and "job" not in dropped:
+                    return dropped.add("job")
+                self.respond(status, text)
+
+        with serving(Proxy) as proxy:
+            with working("lossy", runs.append, f"{free_address()},{proxy}", on_error=lambda *_: None):
+                task = enqueue("lossy", {"delivery": "at_most_once"})
+                until(lambda: last_state(task) == "succeeded")
+        self.assertEqual((dropped, [run.attempt for run in runs]), ({"job", "result"}, [1]))
+
+    def test_rejected_token_is_reported(self) -> None:
+        errors: list[object] = []
+
+        def on_error(error: BaseException, run: xcron.Run | None) -> None:
+            errors.append((getattr(error, "code", None), run))
+
+        receiver = xcron.Receiver("anonymous", print, url=URL, on_error=on_error)
+        receiver.start()
+        until(lambda: errors)
+        receiver.stop()
+        self.assertEqual(errors, [("unauthorized", None)])
+
+    def test_worker_uses_the_upgrade_protocol_until_the_nodes_support_polling(self) -> None:
+        for status, code in ((404, "route_not_found"), (409, "feature_level_too_low")):
+            is_old = True
+            tunnels: list[object] = []
+            polled_jobs: list[object] = []
+
+            class OldNode(SilentHandler):
+                def do_POST(self) -> None:
+                    if "upgrade" in self.headers:
+                        tunnels.append(self)
+                        self.tunnel()
+                        return tunnels.remove(self)
+                    body = self.read_body()
+                    if is_old:
+                        return self.respond(status, json.dumps({"code": code, "detail": code}).encode())
+                    response = self.forward(body)
+                    polled_jobs.extend(json.loads(response[1])["jobs"])
+                    self.respond(*response)
+
+            def work(run: xcron.Run) -> None:
+                if is_old:
+                    raise xcron.NonRetryableError("invalid")
+
+            with patch.object(xcron, "_PROBE_INTERVAL_SECONDS", 0.05), serving(OldNode) as address:
+                with working(f"old-{status}", work, address, concurrency=2, on_error=lambda *_: None):
+                    task = enqueue(f"old-{status}")
+                    until(lambda: last_state(task) == "failed")
+                    self.assertEqual(attempts_of(task), [(422, "invalid")])
+                    is_old = False
+                    until(lambda: not tunnels)
+                    task = enqueue(f"old-{status}")
+                    until(lambda: last_state(task) == "succeeded")
+            self.assertEqual(len(polled_jobs), 1)
 
 
 if __name__ == "__main__":

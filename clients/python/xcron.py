@@ -631,7 +631,7 @@ class Receiver:
             self._poll_until(lambda: self._is_stopping, lambda: math.inf)
             for poll in [poll for poll in self._polls if poll.take > 0]:
                 self._abort(poll)
-            self._poll_until(lambda: not self._jobs, lambda: self._cancel_at)
+            self._poll_until(lambda: all(job.run.cancelled.is_set() for job in self._jobs), lambda: self._cancel_at)
             for job in self._jobs:
                 job.cancel()
             abandon_at = time.monotonic() + _CANCEL_GRACE_SECONDS
@@ -953,7 +953,9 @@ class Receiver:
             if not self._start_job(job):
                 return False
             if not _send_keep_alives(job, sock, ready):
-                job.cancel()
+                with self._changed:
+                    job.cancel()
+                    self._changed.notify()
                 job.result.result()
                 return False
             result = job.result.result()
