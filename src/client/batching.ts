@@ -1,4 +1,5 @@
 import { type Problem, XcronError } from './errors.ts';
+import { findBuiltin } from './node-builtins.ts';
 import { type ClientRequest, isRetryable, type JsonResponse } from './retry.ts';
 import { nativeSetImmediate } from './set-immediate.ts';
 import type { Task } from './types.ts';
@@ -64,11 +65,21 @@ export function createTaskBatcher(
   path: string,
   call: (request: ClientRequest) => Promise<JsonResponse>,
 ): BatchedCreate {
-  let pending: PendingCreate[] = [];
+  const pendingByContext = new Map<unknown, PendingCreate[]>();
 
-  function flush(): void {
-    const flushed = pending;
-    pending = [];
+  function enqueue(context: unknown, creation: PendingCreate): void {
+    const pending = pendingByContext.get(context);
+    if (pending !== undefined) pending.push(creation);
+    else {
+      pendingByContext.set(context, [creation]);
+      // The deferred function inherits the caller's async context, from which a tracer takes the `traceparent`.
+      defer(() => flush(context));
+    }
+  }
+
+  function flush(context: unknown): void {
+    const flushed = pendingByContext.get(context) ?? [];
+    pendingByContext.delete(context);
     for (const batch of splitIntoBatches(flushed, CREATE_BATCH_SIZE)) void sendBatch(batch);
   }
 
@@ -101,10 +112,25 @@ export function createTaskBatcher(
     return (json as { readonly items?: readonly BulkItemResult[] }).items ?? [];
   }
 
-  return ({ text, idempotencyKey }) =>
-    text.length > BATCHABLE_TASK_CHARS_MAX
-      ? Promise.resolve(null)
-      : new Promise((resolve, reject) => {
-          if (pending.push({ text, idempotencyKey, resolve, reject }) === 1) defer(flush);
-        });
+  return ({ text, idempotencyKey }) => {
+    const context = readOpenTelemetryContext();
+    // The context of any other tracer is not readable, so each create needs its own request.
+    if (text.length > BATCHABLE_TASK_CHARS_MAX || (context === undefined && isFetchInstrumented()))
+      return Promise.resolve(null);
+    return new Promise((resolve, reject) => enqueue(context, { text, idempotencyKey, resolve, reject }));
+  };
 }
+
+const OPEN_TELEMETRY_API = Symbol.for('opentelemetry.js.api.1');
+
+interface OpenTelemetryGlobal {
+  readonly [OPEN_TELEMETRY_API]?: { readonly context?: { active(): unknown } };
+}
+
+/** Returns the active context, if the program has registered OpenTelemetry. Only calls in one context share a batch. */
+const readOpenTelemetryContext = (): unknown =>
+  (globalThis as OpenTelemetryGlobal)[OPEN_TELEMETRY_API]?.context?.active();
+
+/** Whether a tracer subscribes to the requests of Node's `fetch`. */
+const isFetchInstrumented = (): boolean =>
+  findBuiltin('node:diagnostics_channel')?.hasSubscribers('undici:request:create') === true;

@@ -1,6 +1,6 @@
 import type { RequestListener } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { requireBuiltin } from './worker-builtins.ts';
+import { requireBuiltin } from './node-builtins.ts';
 import { type Executor, type Job, type JobResult, toJobResult } from './worker-job.ts';
 
 const FEATURE = 'a node:http listener';

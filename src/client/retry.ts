@@ -1,5 +1,5 @@
 import { type Problem, XcronError } from './errors.ts';
-import type { AttemptResult, NodePool } from './node-pool.ts';
+import type { AttemptResult, NodeAttempt, NodePool } from './node-pool.ts';
 import type { CallOptions } from './types.ts';
 
 /**
@@ -55,16 +55,25 @@ export function createRequestSender({
       signal?.throwIfAborted();
       closing?.throwIfAborted();
     };
+    /** The attempts that have or may have been executed, including those in flight. */
+    let possibleExecutions = 0;
+    const attempt: NodeAttempt<JsonResponse | XcronError> = async (node, attemptSignal) => {
+      possibleExecutions += 1;
+      const attempted = await attemptOnNode(request, node, attemptSignal);
+      if (attempted.result instanceof XcronError && isNotExecuted(attempted.result)) possibleExecutions -= 1;
+      return attempted;
+    };
     try {
       for (let backoffMs = BACKOFF_INITIAL_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
         throwIfAborted();
-        const result = await nodes.request(
-          (node, attemptSignal) => attemptOnNode(request, node, attemptSignal),
-          request.isIdempotent,
-          controller.signal,
-        );
+        const result = await nodes.request(attempt, request.isIdempotent, controller.signal);
         if (!(result instanceof XcronError)) return result;
         throwIfAborted();
+        const taskPath = possibleExecutions > 1 ? findTaskOfRepeatedAction(request, result) : null;
+        if (taskPath !== null) {
+          const remaining = { signal, timeoutMs: Math.max(1, deadline - performance.now()) };
+          return await call({ method: 'GET', path: taskPath, isIdempotent: true }, remaining);
+        }
         if (!isRetryable(result, request.isIdempotent) || performance.now() + backoffMs >= deadline) throw result;
         await sleep(backoffMs, [controller.signal, closing]);
       }
@@ -123,15 +132,38 @@ export function createRequestSender({
   }
 }
 
-/**
- * Whether a failed request can be retried. After 503, 429 or a refused connection, it was certainly not executed. After
- * a network or gateway error, only idempotent requests are retried.
- */
-export const isRetryable = ({ status, cause }: XcronError, isIdempotent: boolean): boolean =>
-  status === 503 ||
+/** The codes with which a node responds 503. A proxy can also respond 503 after it has forwarded the request. */
+const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  'no_leader',
+  'overloaded',
+  'starting',
+  'stopping',
+  'storage_failed',
+  'too_many_connections',
+  'too_many_subscribers',
+]);
+
+/** Whether a failed request was certainly not executed. */
+const isNotExecuted = ({ status, code, cause }: XcronError): boolean =>
+  (status === 503 && UNAVAILABLE_CODES.has(code)) ||
   status === 429 ||
-  (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED') ||
-  (isIdempotent && (status === null || status === 502 || status === 504));
+  (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED');
+
+/** Whether a failed request can be retried. After a network or gateway error, only an idempotent request can. */
+export const isRetryable = (error: XcronError, isIdempotent: boolean): boolean =>
+  isNotExecuted(error) || (isIdempotent && [null, 502, 503, 504].includes(error.status));
+
+/** The conflicts that an action causes when it is executed twice. A resumed one-time task can finish immediately. */
+const REPEATED_ACTION_CODES: Readonly<Record<string, readonly string[]>> = {
+  pause: ['task_paused'],
+  resume: ['task_not_paused', 'task_finished'],
+};
+
+/** Returns the path of the task if an earlier attempt of the same `pause` or `resume` can explain the error. */
+function findTaskOfRepeatedAction({ path }: ClientRequest, { code }: XcronError): string | null {
+  const [, taskPath = null, action = ''] = /^(.*\/tasks\/[^/]+)\/(pause|resume)$/.exec(path) ?? [];
+  return REPEATED_ACTION_CODES[action]?.includes(code) === true ? taskPath : null;
+}
 
 /** Returns the system error code of a failed `fetch`. Node provides it in `cause`; other platforms do not. */
 const systemErrorCodeOf = (error: unknown): unknown =>

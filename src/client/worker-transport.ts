@@ -1,7 +1,7 @@
 import type { Agent, RequestOptions } from 'node:http';
 import { tryParseJson } from '../try-parse-json.ts';
 import type { Problem } from './errors.ts';
-import { findBuiltin } from './worker-builtins.ts';
+import { findBuiltin } from './node-builtins.ts';
 
 export interface RequestFailure {
   /** The HTTP status, or null if there was no response. */

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { requireBuiltin } from './worker-builtins.ts';
+import { requireBuiltin } from './node-builtins.ts';
 import { Failover } from './worker-failover.ts';
 import { Cancellation, type Executor } from './worker-job.ts';
 import { type RequestFailure, toHttpFailure, toNetworkFailure } from './worker-transport.ts';

@@ -48,7 +48,7 @@ export async function forwardCallback(
     return null;
   } catch (error) {
     const { name, message } = error as Error;
-    const reason = name === 'AbortError' ? 'the node stopped waiting for the response' : message;
+    const reason = name === 'AbortError' ? 'the attempt was cancelled before the response arrived' : message;
     if (response.headersSent) response.destroy();
     else response.writeHead(502, { 'content-type': 'text/plain; charset=utf-8' }).end(reason);
     return reason;

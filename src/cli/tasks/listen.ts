@@ -121,6 +121,8 @@ async function listenAtPort(options: ListenOptions, terminal: Terminal, listener
 
 /** The number of concurrent callbacks, suitable for a small development server. */
 const RECEIVER_CONCURRENCY = 8;
+/** How long forwarded callbacks may take after Ctrl-C before they are aborted. */
+const STOP_TIMEOUT_MS = 30_000;
 
 async function listenAsReceiver(
   name: string,
@@ -149,7 +151,8 @@ async function listenAsReceiver(
       concurrency: RECEIVER_CONCURRENCY,
       onError(message, status) {
         terminal.err(escapeControlCharacters(message));
-        if (status !== null && status < 500) refused.resolve(EXIT_CODES.refused);
+        // A proxy can respond 408 or 429 to a long poll, and the next poll can still succeed.
+        if (status !== null && status < 500 && status !== 408 && status !== 429) refused.resolve(EXIT_CODES.refused);
       },
     },
     listener,
@@ -162,7 +165,7 @@ async function listenAsReceiver(
     () => EXIT_CODES.done,
   );
   const code = await Promise.race([stopped, refused.promise]);
-  await receiver.stop();
+  await receiver.stop({ timeout: STOP_TIMEOUT_MS });
   return code;
 }
 

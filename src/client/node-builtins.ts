@@ -1,4 +1,5 @@
 interface Builtins {
+  readonly 'node:diagnostics_channel': typeof import('node:diagnostics_channel');
   readonly 'node:http': typeof import('node:http');
   readonly 'node:https': typeof import('node:https');
   readonly 'node:stream': typeof import('node:stream');
