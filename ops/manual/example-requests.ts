@@ -87,6 +87,7 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
   const { id, token } = acceptedRun();
   const headers = { authorization: `Bearer ${token}` };
   await record({ route: 'reportExecution', params: [id], headers, body: { status: 'succeeded' } });
+  await record({ route: 'readExecutionById', params: [id], show: 'id run state' });
 
   await put('invoice', { schedule: 'in 1 minute', callback: { url: 'xcron://billing/invoices' } });
   await advance('1m');

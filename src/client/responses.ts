@@ -240,6 +240,8 @@ export interface Execution {
   /** When the run ended. Null while it is running or waiting for its next attempt. */
   readonly ended_at: string | null;
   readonly attempts: readonly Attempt[];
+  /** The JSON value that a succeeded run returned. Absent if it returned none. */
+  readonly result?: unknown;
   /** The body of this run, if it overrides the body of the task. Omitted in lists. */
   readonly body?: unknown;
   /**

@@ -168,6 +168,7 @@ export class PendingNode implements SchedulerNode {
   readOccurrences: SchedulerNode['readOccurrences'] = (...args) =>
     this.#node?.readOccurrences(...args) ?? unavailableRead();
   readExecution: SchedulerNode['readExecution'] = (...args) => this.#node?.readExecution(...args) ?? unavailableRead();
+  watchTask: SchedulerNode['watchTask'] = (...args) => this.#node?.watchTask(...args) ?? (() => {});
   readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node?.readTaskViews(...args) ?? unavailableRead();
   operate: SchedulerNode['operate'] = (operation, context, requestId) =>
     this.#node?.operate(operation, context, requestId) ?? Promise.resolve(STARTING_OUTCOME);

@@ -84,11 +84,12 @@ export function createOutcomeDecider(
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
     const jitter = random();
+    const level = featureLevelOf(core.configuration);
     // Until all members support outages, a failed run only uses its retries.
     const context =
-      featureLevelOf(core.configuration) < FEATURE_LEVELS.outages
-        ? { nowMs, random: jitter }
-        : { nowMs, random: jitter, target: health.viewOf(task.definition) };
+      level < FEATURE_LEVELS.outages
+        ? { nowMs, random: jitter, level }
+        : { nowMs, random: jitter, level, target: health.viewOf(task.definition) };
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJobOutcome(task, execution, outcome, context)]

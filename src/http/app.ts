@@ -15,6 +15,7 @@ import { compress, createCompressedStream, shouldCompress } from './connections/
 import { handleExpectAndConnect } from './connections/expect-and-connect.ts';
 import { type FastPathRoute, isFastPathRoute } from './connections/fast-path.ts';
 import { createMalformedRequestHandler } from './connections/malformed.ts';
+import { WaitingRequests } from './connections/waiting-requests.ts';
 import {
   BULK_BODY_BYTES_MAX,
   CONNECTION_CHECK_INTERVAL_MS,
@@ -23,6 +24,7 @@ import {
   REQUEST_HEAD_BYTES_MAX,
   REQUEST_HEADERS_MAX,
   URL_CHARS_MAX,
+  WAITING_REQUESTS_MAX,
 } from './limits.ts';
 import { createPathTable } from './path-table.ts';
 import { type JsonBody, parseJsonBody } from './requests/json-body.ts';
@@ -75,7 +77,7 @@ interface App {
   readonly fastRoutes: ReadonlyMap<string, FastPathRoute>;
   /** Whether a request is in flight on this connection. */
   isBusy(socket: Socket): boolean;
-  /** Ends all streaming responses. */
+  /** Ends all streaming responses and all waits. */
   endStreams(): void;
 }
 
@@ -157,6 +159,7 @@ export function createApp(options: AppOptions): App {
   app.addHook('onRequest', (request, reply, done) => (request.is404 ? notFound(request, reply) : done()));
 
   const openStreams = createStreamRegistry();
+  const waitingRequests = new WaitingRequests(WAITING_REQUESTS_MAX);
   const fastRoutes = new Map<string, FastPathRoute>();
 
   const addRoute = (scope: FastifyInstance, route: ApiRoute): void => {
@@ -175,12 +178,13 @@ export function createApp(options: AppOptions): App {
       handler(request, reply) {
         const params = request.params as Readonly<Record<string, string>>;
         const queryParams = request.query as Readonly<Record<string, string>>;
-        const apiRequest = {
+        const apiRequest: ApiRequest = {
           params,
           query: queryParams,
           headers: request.headers,
           json: request.json,
           file: request.file,
+          runWaiting: (wait) => waitingRequests.run(request.raw.socket, wait),
         };
         const execute = (caller: Caller): void =>
           handleRequest(route, apiRequest, handlerDepsFor(caller, params.namespace), (response) => {
@@ -283,7 +287,11 @@ export function createApp(options: AppOptions): App {
     });
     done();
   });
-  return { framework: app, fastRoutes, isBusy: malformed.isBusy, endStreams: openStreams.endAll };
+  const endStreams = (): void => {
+    openStreams.endAll();
+    waitingRequests.endAll();
+  };
+  return { framework: app, fastRoutes, isBusy: malformed.isBusy, endStreams };
 }
 
 /**

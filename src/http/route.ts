@@ -74,6 +74,8 @@ export interface ApiRequest {
   readonly json: JsonBody | null;
   /** The raw body. Set only for routes that accept files. */
   readonly file?: Uint8Array | undefined;
+  /** Runs a long wait within the limits of the server (`WaitingRequests.run`). Absent on the fast path. */
+  readonly runWaiting?: (wait: (signal: AbortSignal) => Promise<void>) => Promise<boolean>;
 }
 
 export interface ApiContext {

@@ -118,6 +118,8 @@ export interface SchedulerNode {
   backUp(): Promise<Result<BackupInfo, string>>;
   /** Records Raft steps while tracing is enabled. */
   readonly tracer: Tracer;
+  /** Calls `listener` whenever the task may have changed on this node. Returns a function that removes it. */
+  watchTask(taskId: TaskId, listener: () => void): () => void;
   /** The feed of events that this node has applied. */
   readonly feed: EventFeed;
   /** Returns statistics of recent cluster-wide activity, based on the entries that this node has applied. */

@@ -99,6 +99,7 @@ export class Node implements SchedulerNode {
   transferTo = (nodeId: NodeId): Promise<TransferOutcome> => this.#node.replica.transferTo(nodeId);
   statistics: SchedulerNode['statistics'] = (window) =>
     this.#node.observability.statistics.read(window, this.#node.clock.nowMs());
+  watchTask: SchedulerNode['watchTask'] = (...args) => this.#node.observability.taskWatchers.watch(...args);
   readTrace: SchedulerNode['readTrace'] = (...args) => this.#node.observability.traces.read(...args);
 
   get feed(): EventFeed {

@@ -8,6 +8,7 @@ import {
   TRACE_WATCH_MS_MAX,
 } from '../observability/limits.ts';
 import { StatisticsCollector } from '../observability/statistics.ts';
+import { TaskWatchers } from '../observability/task-watchers.ts';
 import type { Tracer } from '../observability/tracer.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
@@ -33,6 +34,7 @@ export class Observability {
   readonly feed: AppliedEventFeed;
   readonly statistics: StatisticsCollector;
   readonly traces: PeerTraces;
+  readonly taskWatchers = new TaskWatchers();
 
   constructor(options: ObservabilityOptions) {
     const { identity, core, clock, log, replica, projection, health, tracer, send } = options;
@@ -51,10 +53,12 @@ export class Observability {
   applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {
     this.statistics.applied(content, results);
     this.feed.applied(index, content);
+    this.taskWatchers.applied(content);
   }
 
   onStateReplaced(): void {
     this.statistics.onStateReplaced();
+    this.taskWatchers.onStateReplaced();
   }
 }
 

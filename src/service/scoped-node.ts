@@ -152,6 +152,8 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       },
       forecast: (consistency) => node.overview.forecast(consistency),
     },
+    // A notification carries no data, and the read that follows it checks the scope.
+    watchTask: (taskId, listener) => node.watchTask(taskId, listener),
     get feed() {
       return createScopedFeed(node.feed, async (taskId) => {
         const task = await readTask(taskId, 'stale');

@@ -261,7 +261,7 @@ function compactSuccess({ requires, events, by }: LogDecision, version: number):
   const [open] = requires;
   if (end?.type !== 'ExecutionSucceeded' || events.length > 1 || by !== 'dispatch') return null;
   if (requires.length !== 1 || open?.type !== 'attempt-open') return null;
-  const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt } = end;
+  const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt, output } = end;
   if (open.taskId !== taskId || open.run !== run || open.attempt !== attempt) return null;
   // Members with entry version 7 only read an excerpt from the full form.
   if (error !== null || (excerpt !== null && version < FEATURE_LEVELS.compactExcerpts)) return null;
@@ -274,6 +274,7 @@ function compactSuccess({ requires, events, by }: LogDecision, version: number):
     status,
     // Most targets respond with an empty body, and JSON.stringify omits undefined properties.
     excerpt: (excerpt ?? undefined) as string,
+    output: output as string,
   };
   return { succeeded };
 }

@@ -245,6 +245,8 @@ interface TargetFailureFlag {
 }
 export interface ExecutionSucceeded extends AttemptMeasurement {
   readonly type: 'ExecutionSucceeded';
+  /** The run's result, as JSON text. Since entry version 10. */
+  readonly output?: string;
 }
 export interface AttemptFailed extends AttemptMeasurement, TargetFailureFlag {
   readonly type: 'AttemptFailed';

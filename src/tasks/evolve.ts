@@ -229,11 +229,14 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.putTask(recordBackfilledSpan(removeBackfill(opened, event.run), ran));
       return;
     }
-    case 'ExecutionSucceeded':
-      endRun(state, endAttempt(requireRun(state, event.taskId, event.run), event, 'SUCCEED', atMs), atMs, version);
+    case 'ExecutionSucceeded': {
+      const { output } = event;
+      const ended = endAttempt(requireRun(state, event.taskId, event.run), event, 'SUCCEED', atMs);
+      endRun(state, output === undefined ? ended : { ...ended, output }, atMs, version);
       clearFailureNotified(state, event.taskId, false);
       if (version >= FEATURE_LEVELS.calendars) recordSuccess(state, event);
       return;
+    }
     case 'ExecutionFailed':
       endRun(state, endAttempt(requireRun(state, event.taskId, event.run), event, 'FAIL', atMs), atMs, version);
       if (event.isTold === true) state.putTask({ ...requireTask(state, event.taskId), failureTold: true });

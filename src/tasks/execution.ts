@@ -99,6 +99,8 @@ export interface Execution {
   readonly isReplaced?: true;
   /** Present only while a backfill run is waiting to start. */
   readonly backfill?: BackfillPlan;
+  /** The result of a succeeded run, as JSON text. Since entry version 10. */
+  readonly output?: string;
 }
 
 /** The time that the schedule names for this run, before a workday move and jitter. */

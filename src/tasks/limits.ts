@@ -143,3 +143,6 @@ export const OUTAGE_FAILS_RUN_AFTER_MS = 3_600_000;
 export const PURGED_RUN_COUNTS_MAX = 1_000_000;
 /** The maximum number of outages in the replicated state. Further outages are known only to the leader. */
 export const RECORDED_OUTAGES_MAX = 1_000;
+
+/** The maximum size of a run's stored result, as UTF-8. */
+export const RESULT_BYTES_MAX = 16 * 1_024;

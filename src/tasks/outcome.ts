@@ -1,6 +1,7 @@
 import { unreachable } from '../invariant.ts';
 import type { LogDecision } from './entry.ts';
-import type { TaskEvent } from './event.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
+import type { AttemptMeasurement, TaskEvent } from './event.ts';
 import type { Execution } from './execution.ts';
 import { createJobAwaited } from './job.ts';
 import { NO_FREE_SLOT_RETRY_MS, RETRY_AFTER_MAX_MS } from './limits.ts';
@@ -8,6 +9,7 @@ import { isTargetFailure } from './outage.ts';
 import { isPreclaimed } from './preclaim.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
 import { decideRetry, type OutcomeContext } from './retry-policy.ts';
+import { RESULT_INVALID_ERROR, validateResult } from './run-result.ts';
 import type { Task } from './task.ts';
 
 /** The result of an attempt, as observed by its sender. */
@@ -21,6 +23,8 @@ export type AttemptOutcome =
       readonly endedAtMs: number;
       /** The target has only accepted the run, and will report the result later (job.ts). */
       readonly isAccepted?: true;
+      /** The run's result, as JSON text that has not been validated. Secrets are already redacted. */
+      readonly output?: string;
     }
   | {
       readonly kind: 'error';
@@ -105,7 +109,7 @@ function toOutcomeEvent(
       if (outcome.isAccepted === true)
         return createJobAwaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
       const measured = { ...attemptRef, startedAtMs, endedAtMs, status, error: null, excerpt };
-      if (status >= 200 && status < 300) return { type: 'ExecutionSucceeded', ...measured };
+      if (status >= 200 && status < 300) return toSuccessEvent(measured, outcome.output, context);
       if (delivery === 'at_most_once' || !isRetryable(status))
         return { type: 'ExecutionFailed', ...measured, ...targetFailure };
       const waitMinMs = Math.min(retryAfterMs ?? 0, RETRY_AFTER_MAX_MS);
@@ -125,4 +129,19 @@ function toOutcomeEvent(
     default:
       return unreachable(outcome);
   }
+}
+
+/** An invalid result fails the run without a retry, because the target has already done its work. */
+function toSuccessEvent(
+  measured: AttemptMeasurement,
+  output: string | undefined,
+  { level = 0 }: OutcomeContext,
+): TaskEvent {
+  if (output === undefined) return { type: 'ExecutionSucceeded', ...measured };
+  if (level < FEATURE_LEVELS.results)
+    return { type: 'ExecutionSucceeded', ...measured, excerpt: 'the result was not stored: finish the upgrade first' };
+  const problem = validateResult(output);
+  return problem === null
+    ? { type: 'ExecutionSucceeded', ...measured, output }
+    : { type: 'ExecutionFailed', ...measured, status: null, error: RESULT_INVALID_ERROR, excerpt: problem };
 }

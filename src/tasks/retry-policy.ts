@@ -24,6 +24,8 @@ import type { RetryPolicy, Task } from './task.ts';
  * - After gateway errors and timeouts, the remaining attempts are paced: spread geometrically up to the run's deadline.
  */
 export interface OutcomeContext {
+  /** The feature level: the newest entry version that every member can read. */
+  readonly level?: number;
   readonly nowMs: number;
   /** A random number in [0, 1) for the backoff jitter. */
   readonly random: number;
@@ -100,7 +102,7 @@ function planRetry(
   task: Task,
   execution: Execution,
   { kind, startMs, backoffMs }: { readonly kind: FailureKind; readonly startMs: number; readonly backoffMs: number },
-  { nowMs, random, target }: Required<OutcomeContext>,
+  { nowMs, random, target }: Required<Omit<OutcomeContext, 'level'>>,
 ): { readonly delayMs: number; readonly isFree: boolean } | null {
   const { retry } = task.definition;
   const streak = streakOf(execution, kind, nowMs);

@@ -317,6 +317,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     backUp: async () => refused('a node in memory is not backed up'),
     tracer: new Tracer('n1', clock),
     feed: UNAVAILABLE_FEED,
+    watchTask: () => () => {},
     overview: createOverviewService(
       async (fn, consistency) => read(await fn(projection), consistency),
       projection,

@@ -8,7 +8,7 @@ import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
 import { buildRequestHeaders } from './callback-headers.ts';
 import type { Connection } from './connection-pools.ts';
 import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
-import { type ExposedSecrets, redactSecrets } from './redact-secrets.ts';
+import { type ExposedSecrets, redactResult, redactSecrets } from './redact-secrets.ts';
 import {
   createExcerptReader,
   type ExcerptReader,
@@ -18,6 +18,7 @@ import {
   SUCCESS_EXCERPT_BYTES_MAX,
   truncateToBytes,
 } from './response.ts';
+import { RESULT_HEADER, ResultReader } from './result-reader.ts';
 import type { SecretStore } from './secrets.ts';
 
 export interface AttemptTransition {
@@ -77,6 +78,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #status = 0;
   #retryMs: number | null = null;
   #excerpt: ExcerptReader | null = null;
+  #result: ResultReader | null = null;
   /** The location of a redirect, which is not followed. */
   #redirectUrl: string | null = null;
   #exposedSecrets: ExposedSecrets | null = null;
@@ -185,7 +187,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#options.connection.onResponseHeaders(headers);
     this.#status = statusCode;
     this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
-    if (this.#isSuccess) return;
+    if (this.#isSuccess) {
+      if (headers[RESULT_HEADER] === 'json') this.#result = new ResultReader();
+      return;
+    }
     this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs());
     this.#redirectUrl = resolveRedirectUrl(headers.location, this.#options.request.url);
   }
@@ -196,6 +201,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     // Most successful responses have no body, so they need no reader.
     this.#excerpt ??= createExcerptReader();
     this.#excerpt.append(chunk);
+    this.#result?.append(chunk);
     if (this.#bodyBytes > this.#options.responseBytesMax) {
       this.#finishWithResponse(false);
       controller.abort(new Error('the response body exceeds the read limit'));
@@ -277,7 +283,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
       startedAtMs: this.#startedAtMs,
       endedAtMs: this.#endedAtMs,
     };
-    this.#finish(outcome, complete);
+    const result = this.#result?.text() ?? null;
+    const output =
+      result === null || this.#exposedSecrets === null ? result : redactResult(result, this.#exposedSecrets);
+    this.#finish(output === null ? outcome : { ...outcome, output }, complete);
   }
 
   /**

@@ -100,6 +100,8 @@ export type CallbackOutcome =
       readonly retryAfterMs: number | null;
       /** The beginning of the body; null if it was empty. */
       readonly excerpt: string | null;
+      /** The body of a 2xx response that declares it as the run's result. */
+      readonly output?: string;
     } & Times)
   | ({
       readonly kind: 'error';

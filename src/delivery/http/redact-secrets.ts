@@ -39,6 +39,10 @@ export function redactSecrets(text: string, exposed: ExposedSecrets): string {
   return matches.names.length === 0 ? text : replaceMatches(text, matches);
 }
 
+/** Redacts a run's result. The line break prevents the end of this complete text from counting as a truncated secret. */
+export const redactResult = (text: string, exposed: ExposedSecrets): string =>
+  redactSecrets(`${text}\n`, exposed).replace(/\n$/, '');
+
 /** The secrets in a text, indexed by start offset: the end offset and the replacement of each. */
 interface Matches {
   readonly ends: Int32Array;

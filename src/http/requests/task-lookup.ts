@@ -21,7 +21,7 @@ export const findTask = (
   consistency?: Consistency,
 ): Promise<Task | ApiError> => findTaskByName(parseTaskPathParameter(request), node, consistency);
 
-async function findTaskByName(
+export async function findTaskByName(
   name: TaskName | null,
   node: Pick<SchedulerNode, 'readTask'>,
   consistency?: Consistency,

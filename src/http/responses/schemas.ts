@@ -279,6 +279,9 @@ export const executionSchema = Type.Object(
       orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
     ),
     attempts: Type.Array(attemptSchema),
+    result: Type.Optional(
+      Type.Unknown({ description: 'The JSON value that a succeeded run returned. Absent if it returned none.' }),
+    ),
     body: Type.Optional(
       Type.Unknown({
         description: 'The body of this run, if it overrides the body of the task. Omitted in lists.',

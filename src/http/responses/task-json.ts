@@ -151,7 +151,7 @@ function sentJson(execution: Execution, task: Task): string {
 }
 
 export function serializeExecution(execution: Execution): string {
-  return JSON.stringify({
+  const json = JSON.stringify({
     id: execution.executionId,
     task_id: execution.taskId,
     run: execution.run,
@@ -167,6 +167,7 @@ export function serializeExecution(execution: Execution): string {
     ended_at: toTimestamp(execution.endedAtMs),
     attempts: execution.attempts.map(attemptJson),
   });
+  return execution.output === undefined ? json : `${json.slice(0, -1)},"result":${execution.output}}`;
 }
 
 function attemptJson(record: Attempt) {

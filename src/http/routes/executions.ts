@@ -1,4 +1,8 @@
+import type { Consistency } from '../../node/api.ts';
 import { buildTaskHistory } from '../../tasks/evolve.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { parseTaskId, type TaskId } from '../../tasks/task.ts';
+import { EXECUTION_ID_SCAN_MAX } from '../limits.ts';
 import {
   buildPageQuerySchema,
   buildPageResponse,
@@ -9,7 +13,8 @@ import {
 } from '../requests/pagination.ts';
 import { consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { findTask, findTaskId, requestedTaskNotFoundError } from '../requests/task-lookup.ts';
-import { apiError, unavailableError } from '../responses/api-error.ts';
+import { waitQuerySchema, waitUntilFinished } from '../requests/wait-parameter.ts';
+import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../responses/schemas.ts';
 import {
   serializeExecution,
@@ -17,7 +22,7 @@ import {
   serializePage,
   serializeTaskRecord,
 } from '../responses/task-json.ts';
-import type { ApiRoute } from '../route.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
 
 /** Routes for the history of a task: its executions with their attempts, and its own events. */
 
@@ -48,22 +53,81 @@ const readExecution: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions/{run}',
   summary: 'Read one run with its attempts',
-  query: consistencyQuerySchema,
+  query: waitQuerySchema,
   success: { status: 200, description: 'The run.', schema: executionSchema },
   errors: ['execution_not_found'],
-  async handle(request, { node }) {
-    const taskId = await findTaskId(request, node, parseConsistency(request.query));
+  async handle(request, context) {
+    const consistency = parseConsistency(request.query);
+    const taskId = await findTaskId(request, context.node, consistency);
     const run = /^[1-9][0-9]{0,14}$/.test(request.params.run ?? '') ? Number(request.params.run) : null;
-    const missing = apiError('execution_not_found', 'this task has no run with the number in the path');
-    if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? missing : taskId;
-    if (run === null) return missing;
-    const read = await node.readExecution(taskId, run, parseConsistency(request.query));
-    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    if (read.value === undefined) return missing;
-    const task = await node.readTask(taskId, 'stale');
-    return { status: 200, body: serializeExecutionDetail(read.value, task.ok ? task.value : undefined) };
+    if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
+    if (run === null) return UNKNOWN_RUN;
+    return buildExecutionResponse(await findRun(context, taskId, run, consistency), request, context);
   },
 };
+
+const readExecutionById: ApiRoute = {
+  id: 'readExecutionById',
+  method: 'GET',
+  path: '/v1/executions/{execution_id}',
+  summary: 'Read one run by its id',
+  query: waitQuerySchema,
+  success: { status: 200, description: 'The run.', schema: executionSchema },
+  errors: ['execution_not_found'],
+  async handle(request, context) {
+    const found = await findRunById(context, request.params.execution_id ?? '', parseConsistency(request.query));
+    return buildExecutionResponse(found, request, context);
+  },
+};
+
+const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
+const UNKNOWN_ID = apiError(
+  'execution_not_found',
+  `none of the newest ${EXECUTION_ID_SCAN_MAX} runs of a task has this id`,
+);
+
+async function findRun(
+  { node }: ApiContext,
+  taskId: TaskId,
+  run: number,
+  consistency: Consistency,
+): Promise<Execution | ApiError> {
+  const read = await node.readExecution(taskId, run, consistency);
+  return read.ok ? (read.value ?? UNKNOWN_RUN) : unavailableError(read.reason, read.retryAfterMs);
+}
+
+/** An execution id starts with its task's id. Runs are stored by number, so this searches the task's newest runs. */
+async function findRunById({ node }: ApiContext, id: string, consistency: Consistency): Promise<Execution | ApiError> {
+  const taskId = parseTaskId(id.split('-', 1)[0] ?? '');
+  if (taskId === null) return UNKNOWN_ID;
+  let beforeRun: number | null = null;
+  for (let scanned = 0; scanned < EXECUTION_ID_SCAN_MAX; scanned += EXECUTION_PAGE_LIMITS.max) {
+    const read = await node.listVisibleExecutions(taskId, beforeRun, EXECUTION_PAGE_LIMITS.max, consistency);
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const runs: readonly Execution[] = read.value ?? [];
+    const found = runs.find(({ executionId }) => executionId === id);
+    if (found !== undefined || runs.length < EXECUTION_PAGE_LIMITS.max) return found ?? UNKNOWN_ID;
+    beforeRun = runs.at(-1)?.run ?? null;
+  }
+  return UNKNOWN_ID;
+}
+
+async function buildExecutionResponse(
+  current: Execution | ApiError,
+  request: ApiRequest,
+  context: ApiContext,
+): Promise<ApiResponse | ApiError> {
+  if ('failed' in current) return current;
+  const { taskId, run } = current;
+  const execution = await waitUntilFinished(request, context, {
+    current,
+    read: (consistency) => findRun(context, taskId, run, consistency),
+    isFinished: ({ endedAtMs }) => endedAtMs !== null,
+  });
+  if ('failed' in execution) return execution;
+  const task = await context.node.readTask(taskId, 'stale');
+  return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined) };
+}
 
 const listEvents: ApiRoute = {
   id: 'listTaskEvents',
@@ -80,4 +144,4 @@ const listEvents: ApiRoute = {
   },
 };
 
-export const executionRoutes: readonly ApiRoute[] = [listExecutions, readExecution, listEvents];
+export const executionRoutes: readonly ApiRoute[] = [listExecutions, readExecution, readExecutionById, listEvents];

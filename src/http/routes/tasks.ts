@@ -46,7 +46,6 @@ import {
   parsePreconditions,
 } from '../requests/preconditions.ts';
 import {
-  consistencyQuerySchema,
   IDEMPOTENCY_HEADER,
   parseConsistency,
   parseIdempotencyKey,
@@ -54,8 +53,9 @@ import {
   TRACEPARENT_HEADER,
 } from '../requests/shared-parameters.ts';
 import { draftTask, draftTaskChanges } from '../requests/task-draft.ts';
-import { findTask, findTaskId, parseTaskPathParameter } from '../requests/task-lookup.ts';
+import { findTask, findTaskByName, findTaskId, parseTaskPathParameter } from '../requests/task-lookup.ts';
 import { emptyBodySchema, enumSchema, taskCreateBodySchema, taskUpdateBodySchema } from '../requests/task-schema.ts';
+import { waitQuerySchema, waitUntilFinished } from '../requests/wait-parameter.ts';
 import {
   type ApiError,
   apiError,
@@ -277,12 +277,19 @@ const readTask: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}',
   summary: 'Read a task',
-  query: consistencyQuerySchema,
+  query: waitQuerySchema,
   headers: [IF_NONE_MATCH_HEADER],
   success: { status: 200, description: 'The task.', schema: taskSchema, headers: ETAG_HEADER },
   errors: ['task_not_found'],
-  async handle(request, { node }) {
-    const task = await findTask(request, node, parseConsistency(request.query));
+  async handle(request, context) {
+    const { node } = context;
+    const current = await findTask(request, node, parseConsistency(request.query));
+    if ('failed' in current) return current;
+    const task = await waitUntilFinished(request, context, {
+      current,
+      read: (consistency) => findTaskByName(current.taskId, node, consistency),
+      isFinished: ({ finishedAtMs }) => finishedAtMs !== null,
+    });
     if ('failed' in task) return task;
     // The task was just read on this node, so a stale read of its runs is current enough.
     const view = await node.readTaskViews([task], 1, 'stale');

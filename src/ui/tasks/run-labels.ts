@@ -18,6 +18,7 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
   connection_closed: 'the target closed the connection',
   response_invalid: 'the response was not valid HTTP',
   cancelled: 'the request was cancelled',
+  result_invalid: 'the result was too large or not JSON',
   job_failed: 'the target reported a failure',
   job_silent: 'the target did not report in time',
   target_down: 'the target was down for too long',

@@ -1,0 +1,40 @@
+import type { EventEmitter } from 'node:events';
+
+/** Limits the requests that wait for a task or a run, and ends their waits at shutdown. */
+export class WaitingRequests {
+  readonly #max: number;
+  readonly #waiting = new Set<AbortController>();
+  #isShuttingDown = false;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /**
+   * Runs `wait` with a signal that aborts when the connection closes or the server shuts down. Resolves to false, without
+   * running it, if too many requests are waiting.
+   */
+  async run(
+    connection: EventEmitter & { readonly destroyed: boolean },
+    wait: (signal: AbortSignal) => Promise<void>,
+  ): Promise<boolean> {
+    if (this.#isShuttingDown || connection.destroyed) return true;
+    if (this.#waiting.size >= this.#max) return false;
+    const controller = new AbortController();
+    const abort = (): void => controller.abort();
+    this.#waiting.add(controller);
+    connection.once('close', abort);
+    try {
+      await wait(controller.signal);
+      return true;
+    } finally {
+      connection.off('close', abort);
+      this.#waiting.delete(controller);
+    }
+  }
+
+  endAll(): void {
+    this.#isShuttingDown = true;
+    for (const controller of this.#waiting) controller.abort();
+  }
+}

@@ -1,0 +1,69 @@
+import { Type } from 'typebox';
+import { DURATION_PATTERN, parseDuration, serializeDuration } from '../../duration.ts';
+import type { Consistency } from '../../node/api.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { WAIT_MS_MAX } from '../limits.ts';
+import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import type { ApiContext, ApiRequest } from '../route.ts';
+import { CONSISTENCY_PARAMETER, parseConsistency } from './shared-parameters.ts';
+
+/** The `wait` query parameter, which turns the read of a task or a run into a long poll. */
+
+export const waitQuerySchema = Type.Object(
+  {
+    ...CONSISTENCY_PARAMETER,
+    wait: Type.Optional(
+      Type.String({
+        pattern: DURATION_PATTERN,
+        maxLength: 12,
+        description: `a duration such as 25s, at most ${serializeDuration(WAIT_MS_MAX)}. The response is delayed until the task or run has finished or the time is over, and has the state at that time.`,
+      }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
+interface Awaited<T> {
+  /** The result of the request's first read. */
+  readonly current: T;
+  readonly read: (consistency: Consistency) => Promise<T | ApiError>;
+  readonly isFinished: (value: T) => boolean;
+}
+
+/** Waits as long as the request allows for a task or a run to finish, and returns its state at that time. */
+export async function waitUntilFinished<T extends { readonly taskId: TaskId }>(
+  { query, runWaiting }: ApiRequest,
+  { node, clock }: ApiContext,
+  { current, read, isFinished }: Awaited<T>,
+): Promise<T | ApiError> {
+  const waitMs = parseDuration(query.wait ?? '') ?? 0;
+  if (waitMs > WAIT_MS_MAX)
+    return fieldError('validation_failed', '/wait', `must be at most ${serializeDuration(WAIT_MS_MAX)}`);
+  if (waitMs === 0 || runWaiting === undefined || isFinished(current)) return current;
+  const wasAdmitted = await runWaiting(async (signal) => {
+    let isOver = false;
+    let changed = Promise.withResolvers<void>();
+    const end = (): void => {
+      isOver = true;
+      changed.resolve();
+    };
+    const timer = clock.setTimer(waitMs, end);
+    signal.addEventListener('abort', end);
+    const unwatch = node.watchTask(current.taskId, () => changed.resolve());
+    try {
+      while (!isOver) {
+        // The promise is replaced before the read, so that a change during the read is not missed.
+        changed = Promise.withResolvers();
+        const value = await read('stale');
+        if ('failed' in value || isFinished(value)) return;
+        await changed.promise;
+      }
+    } finally {
+      timer.cancel();
+      unwatch();
+    }
+  });
+  return wasAdmitted
+    ? read(parseConsistency(query))
+    : apiError('too_many_connections', 'too many requests are waiting on this node: try again, or use another node');
+}
