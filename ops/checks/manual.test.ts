@@ -49,6 +49,7 @@ describe('the examples in the docs', () => {
     // The TypeScript examples import xcron as an installed package.
     mkdirSync(join(folder, 'node_modules'));
     symlinkSync(ROOT, join(folder, 'node_modules', 'xcron'));
+    symlinkSync(join(ROOT, 'node_modules', 'zod'), join(folder, 'node_modules', 'zod'));
     // The node reads the secrets directory that docs/security.md writes to.
     const secrets = join(folder, 'secrets');
     mkdirSync(secrets);

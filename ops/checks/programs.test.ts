@@ -17,7 +17,6 @@ const BLOCKS = globSync('docs/*.md', { cwd: ROOT }).flatMap((page) =>
   extractCodeBlocks(readFileSync(join(ROOT, page), 'utf8')),
 );
 const PROGRAMS = BLOCKS.filter(({ language }) => language === 'ts').map(({ source }) => source);
-const SECRET = Buffer.alloc(32, 5).toString('base64');
 const STRICT = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess', '--noEmit', '--ignoreConfig'];
 
 describe('the TypeScript examples in the docs', () => {
@@ -31,6 +30,7 @@ describe('the TypeScript examples in the docs', () => {
     assert.equal(spawnSync('tar', ['-xzf', tarball, '-C', xcron, '--strip-components=1']).status, 0);
     // Provide the dependencies that npm would install with the package.
     symlinkSync(join(ROOT, 'node_modules'), join(xcron, 'node_modules'));
+    symlinkSync(join(ROOT, 'node_modules', 'zod'), join(folder, 'node_modules', 'zod'));
     writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
     for (const [number, program] of PROGRAMS.entries()) writeFileSync(join(folder, `program-${number}.ts`), program);
   });
@@ -65,47 +65,44 @@ describe('the TypeScript examples in the docs', () => {
     assert.equal(status, 0, stdout);
   });
 
-  /** Creates two reminders, moves one to a few seconds from now, cancels the other, and waits for the callback. */
+  /** Creates two reminders, moves one to the same day, cancels the other, and waits for the reminder. */
   async function exerciseReminders(t: TestContext, extraEnv: Readonly<Record<string, string>>): Promise<void> {
-    const environment = { REMINDERS_SECRET: SECRET, NOTICE_HOURS: '1', PORT: '0', ...extraEnv };
-    const app = startProgram(t, [findProgramFile('REMINDERS_SECRET')], environment);
+    const environment = { PORT: '0', ...extraEnv };
+    const app = startProgram(t, [findProgramFile('const Appointment')], environment);
     const url = (): string | undefined => /listening on (http:\S+)/.exec(app.output())?.[1];
     await until(() => url() !== undefined || app.process.exitCode !== null, app.output);
     const request = async (method: string, path: string, body?: object) => {
       const response = await fetch(`${url()}${path}`, { method, ...(body && { body: JSON.stringify(body) }) });
       return { status: response.status, ...((await response.json()) as object) };
     };
-    const soon = new Date(Date.now() + 3_603_000).toISOString();
-    const later = { who: 'Ada', at: '2030-03-01T10:00:00.000Z' };
-    const created = { status: 200, result: 'created', reminder_at: '2030-03-01T09:00:00.000Z' };
-    assert.deepEqual(await request('PUT', '/appointments/7', later), created);
-    assert.deepEqual(await request('PUT', '/appointments/8', later), created);
-    assert.equal(
-      ((await request('PUT', '/appointments/7', { who: 'Ada', at: soon })) as { result?: string }).result,
-      'changed',
-    );
-    assert.deepEqual(await request('DELETE', '/appointments/8'), { status: 200, result: 'cancelled' });
-    assert.equal((await request('POST', '/remind', later)).status, 401);
-    await until(() => app.output().includes(`Ada, you have an appointment at ${soon}`), app.output);
+    const hoursFromNow = (hours: number): string => new Date(Date.now() + hours * 3_600_000).toISOString();
+    const later = { who: 'Ada', at: '2099-03-02T10:00:00.000Z' };
+    const booked = { status: 200, reminder_at: '2099-03-01T10:00:00.000Z' };
+    assert.deepEqual(await request('PUT', '/appointments/7', later), booked);
+    assert.deepEqual(await request('PUT', '/appointments/8', later), booked);
+    assert.deepEqual(await request('DELETE', '/appointments/8'), { status: 200, cancelled: true });
+    assert.equal((await request('PUT', '/appointments/9', { who: 'Ada' })).status, 400);
+    for (const at of [hoursFromNow(5), hoursFromNow(2)]) {
+      assert.equal((await request('PUT', '/appointments/7', { who: 'Ada', at })).status, 200);
+      await until(() => app.output().includes(`Ada, you have an appointment at ${at}`), app.output);
+    }
     // The block's first line starts the application. Appointment 7 is finished by now, so the requests use another.
     const [, ...requests] = BLOCKS.find(({ source }) => source.includes('node reminders.ts'))?.source.split('\n') ?? [];
     const script = requests
       .join('\n')
       .replaceAll('http://127.0.0.1:9000/appointments/7', `${url()}/appointments/6`)
       .replace('2027', '2099');
-    assert.match(spawnSync('bash', ['-ec', script], { encoding: 'utf8' }).stdout, /created.*cancelled/s);
+    assert.match(spawnSync('bash', ['-ec', script], { encoding: 'utf8' }).stdout, /reminder_at.*"cancelled":true/s);
     app.process.kill('SIGTERM');
     assert.equal(await app.ended, 0, 'the process exits cleanly');
-    assert.equal(app.output().trim().split('\n').length, 2, 'the node prints nothing');
+    assert.equal(app.output().trim().split('\n').length, 3, 'the node prints nothing');
   }
 
   test('the reminders example works with an embedded node', (t) => exerciseReminders(t, {}));
 
   test('the reminders example works with a separate node', async (t) => {
     const flags = ['serve', '--http-port', '0', '--data-dir', 'node'];
-    const node = startProgram(t, [join(xcron, 'src', 'cli', 'xcron.mjs'), ...flags], {
-      XCRON_SECRET_REMINDERS: SECRET,
-    });
+    const node = startProgram(t, [join(xcron, 'src', 'cli', 'xcron.mjs'), ...flags], {});
     const url = (): string | undefined => /listens on (http:\S+)/.exec(node.output())?.[1];
     await until(() => url() !== undefined || node.process.exitCode !== null, node.output);
     await exerciseReminders(t, { XCRON_URL: url() ?? '' });

@@ -7,10 +7,11 @@ import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { DatabaseSync } from 'node:sqlite';
+import { after, before, describe, type TestContext, test } from 'node:test';
 import { connect, type Execution, type Task, type Xcron } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
+import { captureChildOutput, type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { findProgram } from '../scripts/system-tools.ts';
@@ -71,24 +72,51 @@ describe('the recipes in the docs', () => {
     const later = Date.now() + 2 * DAY_MS;
     assert.deepEqual(await put(1, later), { reminder_at: new Date(later - 3_600_000).toISOString() });
     await put(2, later);
-    await put(1, Date.now() + 3_601_000);
+    await put(1, Date.now() + 600_000);
     await until(() => output().includes('appointment 1 begins'), output);
+    await until(async () => (await taskOf('clinic:remind:1')).state === 'completed', output);
     assert.equal((await fetch(`${url}/appointments/2`, { method: 'DELETE' })).status, 204);
-    assert.equal((await taskOf('reminder-2')).state, 'cancelled');
+    assert.equal((await taskOf('clinic:remind:2')).state, 'cancelled');
   });
 
   test('the report recipe schedules its task idempotently and writes the report when run', async (t) => {
     for (const _ of ['first', 'second']) {
-      const { output, stop } = await reader.start(t, 'report.mjs');
+      const { output, stop } = reader.startWithoutPort(t, 'report.mjs');
       await until(() => output().includes('scheduled'), output);
       await stop();
     }
-    const { version } = await taskOf('nightly-report');
+    const { version } = await taskOf('office:report');
     assert.equal(version, 1);
-    const { output } = await reader.start(t, 'report.mjs');
-    await reader.run('npx --no -- xcron task run key:nightly-report');
+    const { output } = reader.startWithoutPort(t, 'report.mjs');
+    await reader.run('npx --no -- xcron task run key:office:report');
     await until(() => readdirSync(reader.folder).some((name) => /^report-\d{4}-\d\d-\d\d\.txt$/.test(name)), output);
-    await waitForRunState('nightly-report', 'succeeded', output);
+    await waitForRunState('office:report', 'succeeded', output);
+  });
+
+  test('the outbox recipe runs a job once per committed transaction, even if the relay repeats a row', async (t) => {
+    const { url, output } = await reader.start(t, 'outbox.mjs');
+    t.after(() => xcron.cancel({ key: 'orders:relay' }));
+    assert.equal((await post(`${url}/orders/1`, {})).status, 201);
+    assert.equal((await post(`${url}/orders/1`, {})).status, 409);
+    const db = new DatabaseSync(join(reader.folder, 'orders.db'), { timeout: 5_000 });
+    t.after(() => db.close());
+    const row = ['repeated', 'confirm', '{"order":"2"}', new Date(Date.now() - 3_600_000).toISOString()];
+    for (const _ of ['first', 'after a crash of the relay']) {
+      db.prepare('INSERT INTO outbox VALUES (?, ?, ?, ?)').run(...row);
+      await until(() => db.prepare('SELECT 1 FROM outbox').get() === undefined, output);
+      await waitForRunState('orders:confirm:repeated', 'succeeded', output);
+    }
+    await until(() => output().includes('confirmed order 1'), output);
+    const jobs = await Array.fromAsync(xcron.list({ name: 'orders:confirm' }));
+    assert.deepEqual(
+      jobs.map(({ run_count, next_at }) => [run_count, next_at]),
+      Array(2).fill([1, null]),
+    );
+  });
+
+  test('the chaining recipe runs the second job with the output of the first', async (t) => {
+    const { output } = reader.startWithoutPort(t, 'chain.mjs');
+    await until(() => output().includes('published intro.mp4'), output);
   });
 
   test('the deduplication recipe processes a repeated callback once, even after a restart', async (t) => {
@@ -193,18 +221,17 @@ describe('the recipes in the docs', () => {
   });
 
   test('the node-cron recipe replaces a node-cron job with a callback', async (t) => {
-    const { output } = await reader.start(t, 'jobs.mjs');
-    await until(async () => (await xcron.get({ key: 'clean-up' })) !== null, output);
-    await xcron.run({ key: 'clean-up' });
+    const { output } = reader.startWithoutPort(t, 'jobs.mjs');
+    await until(async () => (await xcron.get({ key: 'cron:clean-up' })) !== null, output);
+    await xcron.run({ key: 'cron:clean-up' });
     await until(() => output().includes('cleaned up'), output);
-    const { schedule, timezone, overlap } = await taskOf('clean-up');
+    const { schedule, timezone, overlap } = await taskOf('cron:clean-up');
     assert.deepEqual([schedule, timezone, overlap], ['0 3 * * *', 'Europe/Berlin', 'skip']);
   });
 
   const hasRedis = findProgram('redis-server') !== null;
-  test('the BullMQ recipe converts delayed and repeating jobs to tasks', {
-    skip: !hasRedis && 'redis-server is not installed',
-  }, async (t) => {
+  const needsRedis = { skip: !hasRedis && 'redis-server is not installed' };
+  async function startRedis(t: TestContext): Promise<number> {
     const port = await reservePort();
     const flags = ['--port', String(port), '--bind', '127.0.0.1', '--dir', data, '--save', ''];
     const redis = spawn('redis-server', flags, { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -212,6 +239,32 @@ describe('the recipes in the docs', () => {
       redis.kill('SIGKILL');
       await once(redis, 'exit');
     });
+    return port;
+  }
+
+  for (const name of ['clinic-bullmq.mts', 'clinic-xcron.mts']) {
+    test(`${name} books, moves and cancels reminders`, needsRedis, async (t) => {
+      reader.save(name, { 6379: await startRedis(t) });
+      const script = `const { book, cancel } = await import('./${name}');
+        const tomorrow = new Date(Date.now() + ${DAY_MS});
+        await book('moved', 'Ada', tomorrow);
+        await book('cancelled', 'Grace', tomorrow);
+        console.log('cancelled:', Boolean(await cancel('cancelled')));
+        await book('moved', 'Ada', new Date(Date.now() - 3_600_000));`;
+      const app = captureChildOutput(
+        spawn(process.execPath, ['--input-type=module', '-e', script], { cwd: reader.folder }),
+      );
+      try {
+        await until(() => /cancelled: true.*reminding Ada/s.test(app.output()), app.output);
+      } finally {
+        app.process.kill('SIGKILL');
+        await app.ended;
+      }
+    });
+  }
+
+  test('the BullMQ recipe converts delayed and repeating jobs to tasks', needsRedis, async (t) => {
+    const port = await startRedis(t);
     const { Queue } = createRequire(join(reader.folder, 'package.json'))('bullmq');
     const queue = new Queue('mail', { connection: { host: '127.0.0.1', port } });
     const job = await queue.add('welcome', { to: 'zoe' }, { delay: DAY_MS });
@@ -227,9 +280,12 @@ describe('the recipes in the docs', () => {
     const { schedule, callback } = await taskOf(`mail-${job.id}`);
     assert.equal(Date.parse(schedule), job.timestamp + DAY_MS);
     assert.match(callback.url, /\/mail\/welcome$/);
-    assert.deepEqual(callback.body, { to: 'zoe' });
+    assert.deepEqual(callback.body, { job: 'welcome', data: { to: 'zoe' } });
     const digest = await taskOf('mail-digest');
-    assert.deepEqual([digest.schedule, digest.timezone, digest.callback.body], ['0 8 * * 1', 'Europe/Paris', [1]]);
+    assert.deepEqual(
+      [digest.schedule, digest.timezone, digest.callback.body],
+      ['0 8 * * 1', 'Europe/Paris', { job: 'digest', data: [1] }],
+    );
     const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
     assert.equal((await taskOf('mail-local')).timezone, timeZone);
     assert.equal((await taskOf('mail-poll')).schedule, '@every 90000ms');

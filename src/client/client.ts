@@ -1,5 +1,6 @@
 import { createTaskBatcher, splitIntoBatches } from './batching.ts';
 import { XcronError } from './errors.ts';
+import { type App, type AppJobs, type AppOptions, createApp, type WorkerStarter } from './job-app.ts';
 import { createNodePool, parseNodeUrls } from './node-pool.ts';
 import { type ClientRequest, createRequestSender } from './retry.ts';
 import type {
@@ -17,6 +18,7 @@ import type {
   FailureCause,
   FailureFilter,
   FailureGroup,
+  GetOptions,
   Limit,
   ListedTask,
   MissedFilter,
@@ -40,9 +42,26 @@ import type {
   Timing,
   Truncated,
 } from './types.ts';
+import { startWorker } from './worker.ts';
 
 export type { FieldError } from './errors.ts';
 export { NonRetryableError, RetryAfterError, XcronError } from './errors.ts';
+export type {
+  App,
+  AppJobs,
+  AppOptions,
+  EnqueueOptions,
+  JobClient,
+  ScheduleOptions,
+  SyncOptions,
+  SyncResult,
+  WorkOptions,
+} from './job-app.ts';
+export type { JobDefinition, JobOptions, JobRun, StandardSchema } from './job-definition.ts';
+export { defineJob } from './job-definition.ts';
+export type { JobHandlerOptions } from './job-handler.ts';
+export type { EnqueuedJob } from './job-result.ts';
+export { JobFailedError } from './job-result.ts';
 export type {
   ErrorHook,
   Handler,
@@ -69,7 +88,7 @@ export interface ConnectOptions {
   readonly timeoutMs?: number;
   /**
    * A signal for graceful shutdown. Once it aborts, new calls and retries fail with the signal's reason. Requests
-   * already in flight still complete.
+   * already in flight still complete, and the workers of the client's apps stop.
    */
   readonly closing?: AbortSignal | undefined;
 }
@@ -88,6 +107,8 @@ export interface CalendarChange extends Calendar, Changed {
 }
 
 export interface Xcron {
+  /** Groups jobs from `defineJob` into an app, which enqueues and runs them. `name` is also the name of its workers. */
+  app<Jobs extends AppJobs>(name: string, jobs: Jobs, options?: AppOptions): App<Jobs>;
   /**
    * Creates a task. Retries never create a duplicate. Concurrent calls for tasks without a key are batched into one
    * request.
@@ -104,7 +125,7 @@ export interface Xcron {
    */
   putAll(tasks: readonly NewTask[], options?: DryRunOptions): Promise<readonly BulkWriteResult[]>;
   /** Returns the task, or null if it does not exist. */
-  get(task: TaskName, options?: ReadOptions): Promise<Task | null>;
+  get(task: TaskName, options?: GetOptions): Promise<Task | null>;
   /** Iterates over all matching tasks. Pages are fetched on demand. */
   list(filter?: TaskFilter, options?: ReadOptions): AsyncGenerator<ListedTask, void, undefined>;
   /**
@@ -301,7 +322,15 @@ export function connect(options: ConnectOptions = {}): Xcron {
     (selection, options) =>
       runBulkAction(`${tasks}/bulk/${action}`, selection, options);
 
-  return {
+  const startAppWorker: WorkerStarter = (workerOptions, runJob) => {
+    closing?.throwIfAborted();
+    const worker = startWorker({ ...workerOptions, url, token, namespace }, runJob);
+    closing?.addEventListener('abort', () => void worker.stop());
+    return worker;
+  };
+
+  const client: Xcron = {
+    app: (name, jobs, appOptions) => createApp({ ...appOptions, client, name }, jobs, startAppWorker),
     async create(task, options) {
       const startedAtMs = performance.now();
       const creation = { text: serializeBody(task), idempotencyKey: crypto.randomUUID() };
@@ -343,7 +372,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
       }
       return written;
     },
-    get: (task, options) => orNull(read(pathOf(task), options), 'task_not_found'),
+    get: (task, options) => orNull(read(pathOf(task), options, { wait: options?.wait }), 'task_not_found'),
     list: (filter, options) => paginate(tasks, options, filter),
     update(task, changes, expected, options) {
       const headers: Readonly<Record<string, string>> =
@@ -435,6 +464,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
     retryTarget: (url, options) =>
       request('POST', '/v1/targets/retry', options, { body: { url }, headers: idempotencyHeader() }),
   };
+  return client;
 }
 
 interface RequestOptions {

@@ -9,7 +9,9 @@ export const startNode: StartNode = async (options = {}) => {
   const problem = await findRuntimeProblem(options);
   if (problem !== null) throw new Error(problem);
   const { runEmbeddedNode } = await import('./run.ts');
-  return runEmbeddedNode(options);
+  if (options.clock === undefined) return runEmbeddedNode(options);
+  const { startWithInProcessApps } = await import('./in-process-receiver.ts');
+  return startWithInProcessApps(runEmbeddedNode, options);
 };
 
 export const movableClock: CreateMovableClock = createMovableClock;

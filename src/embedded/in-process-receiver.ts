@@ -1,25 +1,119 @@
-import { duplexPair } from 'node:stream';
+import { type Duplex, duplexPair } from 'node:stream';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { parseDurationMs } from '../client/duration.ts';
+import { createApp, type WorkerStarter } from '../client/job-app.ts';
+import { createJobExecutor } from '../client/job-handler.ts';
 import { createCallbackServer, type Handler } from '../client/receive.ts';
+import { type CallbackServer, serveCallbacks } from '../client/worker-upgrade.ts';
 import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
+import type { EmbeddedNode, NodeOptions } from './types.ts';
 
 /** The concurrency of an in-process worker, which equals the default for an HTTP target. */
 const RECEIVER_SLOTS = 64;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+type Registry = Pick<ReceiverRegistry, 'join' | 'hasCapacityFor' | 'slotsOf'>;
+
+/** The registry to which a node has connected its `receivers` option. */
+const REGISTRIES = new WeakMap<object, Registry>();
 
 /**
  * Connects in-process handlers to the embedded node as if they were remote workers, over in-memory streams instead of a
  * port.
  */
 export async function connectInProcessReceivers(
-  receivers: Pick<ReceiverRegistry, 'join'>,
+  registry: Registry,
   handlers: Readonly<Record<string, Handler>>,
   namespace: string | undefined,
 ): Promise<void> {
+  REGISTRIES.set(handlers, registry);
   for (const [name, handler] of Object.entries(handlers)) {
     const { serve } = await createCallbackServer(handler);
     for (let slot = 0; slot < RECEIVER_SLOTS; slot += 1) {
       const [nodeSide, handlerSide] = duplexPair();
       void serve(handlerSide);
-      receivers.join(qualifyReceiverName(namespace, name), nodeSide);
+      registry.join(qualifyReceiverName(namespace, name), nodeSide);
+    }
+  }
+}
+
+/**
+ * Starts a node whose apps run their workers in-process. A movable clock needs that, because it would advance past a
+ * due run while a polling worker is between two polls.
+ */
+export async function startWithInProcessApps(
+  start: (options: NodeOptions) => Promise<EmbeddedNode>,
+  options: NodeOptions,
+): Promise<EmbeddedNode> {
+  const receivers = { ...options.receivers };
+  const node = await start({ ...options, receivers });
+  const startWorker: WorkerStarter = async ({ name, concurrency = 1, onError }, runJob) => {
+    const registry = REGISTRIES.get(receivers);
+    const receiver = qualifyReceiverName(options.namespace, name);
+    if (!registry?.hasCapacityFor(receiver)) throw new Error('the node has stopped, or has too many worker slots');
+    const worker = new InProcessWorker(registry, receiver, serveCallbacks(createJobExecutor(runJob, onError)));
+    await worker.start(concurrency);
+    return {
+      ready: Promise.resolve(),
+      stop: async ({ timeout = TIMER_MS_MAX } = {}) => worker.stop(parseDurationMs(timeout, 'the stop timeout')),
+    };
+  };
+  const client: EmbeddedNode['client'] = {
+    ...node.client,
+    app: (name, jobs, appOptions) => createApp({ ...appOptions, client, name }, jobs, startWorker),
+  };
+  return { ...node, client };
+}
+
+/** Keeps one in-memory connection per slot open, and replaces those that the node closes after a timeout. */
+class InProcessWorker {
+  readonly #registry: Registry;
+  readonly #receiver: string;
+  readonly #server: CallbackServer;
+  /** Maps each connection to the function that closes it once it is idle. */
+  readonly #connections = new Map<Duplex, () => void>();
+  readonly #slots: Promise<void>[] = [];
+  #isStopping = false;
+
+  constructor(registry: Registry, receiver: string, server: CallbackServer) {
+    this.#registry = registry;
+    this.#receiver = receiver;
+    this.#server = server;
+  }
+
+  async start(concurrency: number): Promise<void> {
+    for (let slot = 0; slot < concurrency && this.#canConnect; slot += 1) this.#slots.push(this.#maintainSlot());
+    // The node counts a slot once its connection has responded to a ping.
+    while (this.#connections.size > this.#registry.slotsOf(this.#receiver)) await setImmediate();
+  }
+
+  async stop(timeoutMs: number): Promise<void> {
+    this.#isStopping = true;
+    for (const closeWhenIdle of this.#connections.values()) closeWhenIdle();
+    const timer = new AbortController();
+    await Promise.race([
+      Promise.all(this.#slots),
+      setTimeout(Math.min(timeoutMs, TIMER_MS_MAX), null, { signal: timer.signal }),
+    ]);
+    timer.abort();
+    // Closing a connection aborts the signal of its job.
+    for (const connection of this.#connections.keys()) connection.destroy();
+  }
+
+  get #canConnect(): boolean {
+    return !this.#isStopping && this.#registry.hasCapacityFor(this.#receiver);
+  }
+
+  async #maintainSlot(): Promise<void> {
+    while (this.#canConnect) {
+      const [nodeSide, workerSide] = duplexPair();
+      nodeSide.once('close', () => workerSide.destroy());
+      workerSide.once('close', () => nodeSide.destroy());
+      const served = this.#server.serve(workerSide);
+      this.#connections.set(workerSide, this.#registry.join(this.#receiver, nodeSide));
+      await served;
+      this.#connections.delete(workerSide);
+      await setImmediate();
     }
   }
 }

@@ -68,7 +68,8 @@ test('the README program schedules a task and receives its run', async () => {
   const args = ['--input-type=module-typescript', '--eval', source];
   const program = captureChildOutput(spawn(process.execPath, args, { cwd: root }));
   try {
-    await until(() => program.output().includes("building report { region: 'emea' }"), program.output, 30_000);
+    for (const line of ['welcome, Ada', 'building report'])
+      await until(() => program.output().includes(line), program.output, 30_000);
     program.process.kill('SIGTERM');
     assert.equal(await program.ended, 0, program.output());
   } finally {

@@ -1,0 +1,265 @@
+import { XcronError } from './errors.ts';
+import type { JobDefinition } from './job-definition.ts';
+import { createSignedHandler, type JobHandlerOptions } from './job-handler.ts';
+import { cancelByKey, createKeyQueue, enqueueByKey, type KeyQueue, scheduleByKey } from './job-keys.ts';
+import { type JobEnvelope, parsePayload } from './job-payload.ts';
+import { type EnqueuedJob, toEnqueuedJob } from './job-result.ts';
+import { createJobRunner, type JobRunner } from './job-runner.ts';
+import type { TaskClient } from './job-task-client.ts';
+import type { ReceiveOptions, Receiving } from './receive.ts';
+import type { CallOptions, NewTask } from './types.ts';
+
+export interface AppOptions {
+  /** Delivers the jobs over HTTP instead of to workers: the URL of `handler()`, and the name of the signing secret. */
+  readonly endpoint?: { readonly url: string; readonly signature: string } | undefined;
+}
+
+export interface EnqueueOptions extends CallOptions {
+  /** A job has at most one pending run per key. A later call replaces the payload and the time of that run. */
+  readonly key?: string | undefined;
+}
+
+export type ScheduleOptions = EnqueueOptions &
+  (
+    | {
+        readonly at: Date | string;
+        /** Whether a job whose time has passed runs immediately (the default) or is skipped. */
+        readonly ifPast?: 'run' | 'skip' | undefined;
+        readonly delay?: never;
+        readonly debounce?: never;
+      }
+    | {
+        /** A duration such as `30s` or `3 days`, measured by the clock of the node. */
+        readonly delay: string;
+        readonly at?: never;
+        readonly ifPast?: never;
+        readonly debounce?: never;
+      }
+    | {
+        /** Runs the job once there has been no call with this key for a duration such as `30s`. */
+        readonly debounce: string;
+        readonly key: string;
+        readonly at?: never;
+        readonly ifPast?: never;
+        readonly delay?: never;
+      }
+  );
+
+export interface JobClient<Input = unknown, Result = unknown> {
+  /** Runs the job as soon as possible. If a run with the same key has already started, another run follows it. */
+  enqueue(data: Input, options?: EnqueueOptions): Promise<EnqueuedJob<Result>>;
+  /** Runs the job later. The same `key` and `at` never run twice, so such a call is safe to repeat. */
+  schedule(data: Input, options: ScheduleOptions): Promise<EnqueuedJob<Result>>;
+  /** Cancels the job with this key. Returns false if there is none, or if it has finished. */
+  cancel(key: string, options?: CallOptions): Promise<boolean>;
+}
+
+export interface WorkOptions extends Pick<ReceiveOptions, 'concurrency' | 'onError'> {
+  /** False does not register the schedules. A token of the role `receiver` is not allowed to register them. */
+  readonly sync?: boolean | undefined;
+}
+
+export interface SyncOptions extends CallOptions {
+  /** Also cancels the schedules of this app that are no longer among its jobs. */
+  readonly prune?: boolean | undefined;
+}
+
+/** The task keys of the schedules, by what happened to them. */
+export type SyncResult = Readonly<Record<'created' | 'changed' | 'unchanged' | 'pruned', readonly string[]>>;
+
+interface AppMethods {
+  /** Registers the schedules and starts a worker. It never cancels a schedule. */
+  work(options?: WorkOptions): Promise<Receiving>;
+  /** Creates or updates the task of every job that has a `schedule`. */
+  sync(options?: SyncOptions): Promise<SyncResult>;
+  /** Returns a fetch handler that verifies the signature of a request and runs its job. */
+  handler(options: JobHandlerOptions): (request: Request) => Promise<Response>;
+}
+
+/** The jobs of an app. `then` is reserved, because it would make the app look like a promise. */
+export type AppJobs = Readonly<Record<string, JobDefinition>> & {
+  readonly [Name in keyof AppMethods | 'then']?: never;
+};
+
+export type App<Jobs extends AppJobs> = AppMethods & {
+  readonly [Name in keyof Jobs]: Jobs[Name] extends JobDefinition<infer Input, infer Result>
+    ? JobClient<Input, Serialized<Result>>
+    : never;
+};
+
+/** The type of a value after a round trip through JSON, in which a `Date` becomes a string. */
+type Serialized<T> = T extends { toJSON(): infer Json }
+  ? Json
+  : T extends object
+    ? { [Key in keyof T]: Serialized<T[Key]> }
+    : T;
+
+/** Starts the worker of an app: a polling worker, or an in-process one for a node with a movable clock. */
+export type WorkerStarter = (
+  options: Pick<ReceiveOptions, 'name' | 'concurrency' | 'onError'>,
+  runJob: JobRunner,
+) => Receiving | Promise<Receiving>;
+
+/** A worker name that is short enough for the tag `app:NAME`. */
+const APP_NAME = /^[a-z0-9](?:[a-z0-9-]{0,58}[a-z0-9])?$/;
+const RESERVED_PROPERTIES = ['work', 'sync', 'handler', 'then'];
+
+interface AppContext extends AppOptions {
+  readonly client: TaskClient;
+  readonly name: string;
+}
+
+export function createApp<Jobs extends AppJobs>(
+  context: AppContext,
+  jobs: Jobs,
+  startWorker: WorkerStarter,
+): App<Jobs> {
+  const { name, endpoint } = context;
+  validateApp(context, jobs);
+  const definitions = Object.values(jobs);
+  const runJob = createJobRunner(name, definitions);
+  const inOrder = createKeyQueue();
+  const methods: AppMethods = {
+    sync: (options = {}) => syncSchedules(context, definitions, options),
+    async work({ sync = true, ...options } = {}) {
+      if (endpoint !== undefined)
+        throw new TypeError(`the app ${name} has an endpoint, so a worker would get no jobs: use handler() and sync()`);
+      const { concurrency = 1 } = options;
+      if (!Number.isSafeInteger(concurrency) || concurrency < 1)
+        throw new TypeError(`concurrency is ${concurrency}; allowed: a positive integer`);
+      if (sync) await methods.sync();
+      return startWorker({ ...options, name }, runJob);
+    },
+    handler(options) {
+      if (endpoint === undefined)
+        throw new TypeError(`handler() would get no jobs: pass { endpoint: { url, signature } } to app('${name}', …)`);
+      return createSignedHandler(runJob, options);
+    },
+  };
+  const clients = Object.entries(jobs).map(([property, job]) => [property, createJobClient(context, job, inOrder)]);
+  return { ...Object.fromEntries(clients), ...methods };
+}
+
+function validateApp({ name, endpoint }: AppContext, jobs: AppJobs): void {
+  if (typeof name !== 'string' || !APP_NAME.test(name))
+    throw new TypeError(
+      `${JSON.stringify(name)} is not an app name: write up to 60 lowercase letters, digits and hyphens`,
+    );
+  if (endpoint !== undefined && !(endpoint.url && endpoint.signature))
+    throw new TypeError(`the endpoint of the app ${name} needs a url, and the name of a secret as signature`);
+  const names = new Set<string>();
+  for (const [property, job] of Object.entries(jobs)) {
+    if (RESERVED_PROPERTIES.includes(property))
+      throw new TypeError(`${property} is a reserved property of an app: pass the job under another property`);
+    if (job?.settings === undefined) throw new TypeError(`${property} is not a job: create it with defineJob()`);
+    if (names.has(job.name)) throw new TypeError(`the app ${name} has two jobs with the name ${job.name}`);
+    names.add(job.name);
+  }
+}
+
+function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQueue): JobClient {
+  const { client } = context;
+  const toTaskKey = (key: string): string => {
+    if (typeof key !== 'string' || key === '') throw new TypeError('the key of a job must be a non-empty string');
+    return `${toTaskName(context, job)}:${key}`;
+  };
+
+  async function submit(data: unknown, timing: JobTiming, { key, signal, timeoutMs }: EnqueueOptions) {
+    const body = toEnvelope(job, data);
+    const options = { signal, timeoutMs };
+    if (key === undefined) {
+      const task = { ...(await buildTask(context, job, body)), ...timing };
+      // Only creations without options are batched.
+      return toEnqueuedJob(
+        client,
+        await client.create(task, (signal ?? timeoutMs) === undefined ? undefined : options),
+      );
+    }
+    const taskKey = toTaskKey(key);
+    const write = timing.if_past === undefined ? enqueueByKey : scheduleByKey;
+    return inOrder(taskKey, async () => {
+      // With `queue`, a new run waits until the previous run of the key has ended.
+      const task = { ...(await buildTask(context, job, body)), ...timing, overlap: 'queue' } as const;
+      return toEnqueuedJob(client, await write(client, taskKey, task, options));
+    });
+  }
+
+  return {
+    enqueue: (data, options = {}) => submit(data, { schedule: 'now' }, options),
+    schedule: async (data, options) => submit(data, toTiming(options), options),
+    async cancel(key, options = {}) {
+      const taskKey = toTaskKey(key);
+      return inOrder(taskKey, () => cancelByKey(client, taskKey, options));
+    },
+  };
+}
+
+type JobTiming = Pick<NewTask, 'schedule' | 'if_past'>;
+
+/** Requires an offset, so that the time does not depend on the time zone of the process. */
+const TIMESTAMP = /^\d{4}-\d\d-\d\dT\d\d:\d\d.*(Z|[+-]\d\d:\d\d)$/i;
+
+function toTiming(options: ScheduleOptions | undefined): JobTiming {
+  const { key, at, ifPast = 'run', delay, debounce } = options ?? {};
+  if ([at, delay, debounce].filter((one) => one !== undefined).length !== 1)
+    throw new TypeError('schedule() needs exactly one of the options at, delay and debounce');
+  if (debounce !== undefined && key === undefined) throw new TypeError('debounce needs a key');
+  if (at === undefined) {
+    if (typeof (delay ?? debounce) === 'string') return { schedule: `in ${delay ?? debounce}` };
+    throw new TypeError("delay and debounce must be durations with a unit, such as '30s'");
+  }
+  if (at instanceof Date || TIMESTAMP.test(at)) return { schedule: at, if_past: ifPast };
+  throw new TypeError(`at must be a Date or a timestamp such as 2027-03-01T09:00:00Z, but is ${JSON.stringify(at)}`);
+}
+
+const toTaskName = ({ name }: AppContext, job: JobDefinition): string => `${name}:${job.name}`;
+
+/** Copies the payload through JSON, so that the schema validates exactly what the worker will receive. */
+const toEnvelope = ({ name }: JobDefinition, data: unknown): JobEnvelope =>
+  JSON.parse(JSON.stringify({ job: name, data }));
+
+async function buildTask(
+  context: AppContext,
+  job: JobDefinition,
+  body: JobEnvelope,
+): Promise<Omit<NewTask, 'schedule'>> {
+  const payload = await parsePayload(job, body.data);
+  if (!payload.isValid)
+    throw new XcronError(payload.message, { code: 'validation_failed', status: 400, errors: payload.errors });
+  const { name, endpoint } = context;
+  return {
+    ...job.settings,
+    name: toTaskName(context, job),
+    callback: { url: endpoint?.url ?? `xcron://${name}/${job.name}`, body },
+    ...(endpoint === undefined ? {} : { signature: endpoint.signature }),
+  };
+}
+
+async function syncSchedules(
+  context: AppContext,
+  jobs: readonly JobDefinition[],
+  { prune = false, ...options }: SyncOptions,
+): Promise<SyncResult> {
+  const { client } = context;
+  const tag = `app:${context.name}`;
+  const keys: Record<keyof SyncResult, string[]> = { created: [], changed: [], unchanged: [], pruned: [] };
+  const defined = new Set<string>();
+  for (const job of jobs) {
+    if (job.recurrence === null) continue;
+    const { data, ...recurrence } = job.recurrence;
+    const task = await buildTask(context, job, toEnvelope(job, data));
+    const key = toTaskName(context, job);
+    const { result } = await client.put(key, { ...task, ...recurrence, tags: [tag, ...(task.tags ?? [])] }, options);
+    keys[result].push(key);
+    defined.add(key);
+  }
+  if (!prune) return keys;
+  for await (const { id, key, finished_at } of client.list({ tag }, options)) {
+    const [app, , ...jobKey] = key?.split(':') ?? [];
+    const isSchedule = key !== null && app === context.name && jobKey.length === 0;
+    if (!isSchedule || defined.has(key) || finished_at !== null) continue;
+    await client.cancel(id, options);
+    keys.pruned.push(key);
+  }
+  return keys;
+}

@@ -1,0 +1,70 @@
+import { XcronError } from './errors.ts';
+import type { TaskClient } from './job-task-client.ts';
+import type { CallOptions, Execution, Task } from './types.ts';
+
+/** A job that has been written to disk. */
+export interface EnqueuedJob<Result = unknown> {
+  /** The id of the task, for the other methods of the client. */
+  readonly id: string;
+  /** When the job is due. Null if it has already started or finished, was skipped, or is paused. */
+  readonly nextAt: Date | null;
+  /**
+   * Waits for the job and returns its stored result. Throws `JobFailedError` if the job ends without success. By
+   * default there is no timeout. After `timeoutMs`, it throws a `TimeoutError`, and the job continues.
+   */
+  result(options?: CallOptions): Promise<Result>;
+}
+
+/** Thrown by `result()` if the job failed permanently, was cancelled or was skipped. */
+export class JobFailedError extends Error {
+  override readonly name = 'JobFailedError';
+  readonly taskId: string;
+  readonly state: Execution['state'];
+  /** The last run with its attempts, or null if the job never started. */
+  readonly execution: Execution | null;
+
+  constructor(task: Task, execution: Execution | null) {
+    const state = task.state === 'cancelled' ? 'cancelled' : (execution?.state ?? 'skipped');
+    const attempt = execution?.attempts.at(-1);
+    const reason = attempt?.excerpt || attempt?.error;
+    super(`the job ${task.name ?? task.id} ended in the state ${state}${reason ? `: ${reason}` : ''}`);
+    this.taskId = task.id;
+    this.state = state;
+    this.execution = execution;
+  }
+}
+
+/** Shorter than the hedge delay of the node pool, which would otherwise treat the node as unresponsive. */
+const LONG_POLL_WAIT = '2s';
+/** The maximum delay of a timer. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** `task` is the response to the write that enqueued the job. */
+export function toEnqueuedJob(client: TaskClient, task: Task): EnqueuedJob {
+  const { id, next_at, run_count } = task;
+  const firstRun = next_at === null && task.state !== 'paused' ? Math.max(run_count, 1) : run_count + 1;
+  return {
+    id,
+    nextAt: next_at === null ? null : new Date(next_at),
+    result({ signal, timeoutMs } = {}) {
+      const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.min(timeoutMs, TIMER_MS_MAX));
+      return waitForResult(client, id, firstRun, AbortSignal.any([signal, timeout].filter((one) => one !== undefined)));
+    },
+  };
+}
+
+/** Returns the result of the first run from `firstRun` that succeeds. A later run with the same key can supersede it. */
+async function waitForResult(client: TaskClient, id: string, firstRun: number, signal: AbortSignal): Promise<unknown> {
+  let execution: Execution | null = null;
+  for (let run = firstRun; ; ) {
+    const task = await client.get(id, { wait: LONG_POLL_WAIT, signal });
+    if (task === null)
+      throw new XcronError(`the job ${id} is no longer retained`, { code: 'task_not_found', status: 404, task_id: id });
+    for (; run <= task.run_count; run += 1) {
+      execution = await client.execution(id, run, { signal });
+      if (execution?.state === 'succeeded') return execution.result;
+      if (execution?.ended_at === null) break;
+    }
+    if (task.finished_at !== null && run > task.run_count) throw new JobFailedError(task, execution);
+  }
+}
