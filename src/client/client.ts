@@ -169,6 +169,8 @@ export interface Xcron {
   executions(task: TaskName, options?: ReadOptions): AsyncGenerator<Execution, void, undefined>;
   /** Returns one run by its number, or null if it does not exist or was purged. */
   execution(task: TaskName, run: number, options?: ReadOptions): Promise<Execution | null>;
+  /** Returns one run by its id, which a handler receives, or null if it does not exist or was purged. */
+  executionById(id: string, options?: GetOptions): Promise<Execution | null>;
   /** Returns the events of the task itself, oldest first. The newest 50 events are retained. */
   history(task: TaskName, options?: ReadOptions): Promise<readonly TaskRecord[]>;
   /** Lists the runs in progress across all tasks, longest-running first. */
@@ -412,6 +414,8 @@ export function connect(options: ConnectOptions = {}): Xcron {
     executions: (task, options) => paginate(`${pathOf(task)}/executions`, options),
     execution: (task, run, options) =>
       orNull(read(`${pathOf(task)}/executions/${run}`, options), 'execution_not_found'),
+    executionById: (id, options) =>
+      orNull(read(`/v1/executions/${encodeURIComponent(id)}`, options, { wait: options?.wait }), 'execution_not_found'),
     history: async (task, options) => (await read<Page<TaskRecord>>(`${pathOf(task)}/events`, options)).items,
     running: (options) => read(`${base}/running`, options),
     report: ({ id, token: reportToken }, report, options) =>

@@ -49,6 +49,7 @@ test('the client has a working method for every application-facing route', async
     cancelAll: () => xcron.cancelAll({ name: 'x' }),
     executions: () => Array.fromAsync(xcron.executions(failing.id)),
     execution: () => xcron.execution(failing.id, 1),
+    executionById: () => xcron.executionById(`${failing.id}-${api.clock.nowMs()}`),
     history: () => xcron.history(failing.id),
     running: () => xcron.running(),
     report: () => xcron.report({ id: `${job.id}-${api.clock.nowMs()}`, token: '1' }, { status: 'succeeded' }),

@@ -38,6 +38,13 @@ test('jobs run immediately, after a delay and at an instant, and return their re
   assert.equal(await delayed.result(), 'delayed');
 });
 
+test('another process can wait for a run by its id, within a namespace', async (t) => {
+  const { node, job } = await startApp(t, ({ id }) => id);
+  const id = String(await (await job.enqueue('x')).result());
+  assert.equal((await node.client.executionById(id, { wait: '2s' }))?.result, id);
+  assert.equal(await node.client.executionById(`${id}0`), null);
+});
+
 test('a job that is moved into the past runs once and loses its old time', async (t) => {
   const { clock, seen, job } = await startApp(t);
   await job.schedule('old', { key: 'a', at: '2027-03-12T00:00:00Z' });
