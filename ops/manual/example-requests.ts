@@ -150,6 +150,7 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'setTargetCluster', body: { url, concurrency: 16 } });
   await record({ route: 'targetsCluster', show });
   await record({ route: 'retryTargetCluster', body: retry, show });
+  await record({ route: 'pollReceiver', params: ['reports'], body: { id: 'w7-41', take: 1 } });
   await record({ route: 'connectReceiver', params: ['mail'], headers: { connection: 'upgrade', upgrade: 'xcron' } });
 }
 

@@ -154,6 +154,7 @@ export class PendingNode implements SchedulerNode {
     this.#node?.submit(command, context) ?? Promise.resolve(STARTING_OUTCOME);
   submitMany: SchedulerNode['submitMany'] = (commands, context) =>
     this.#node?.submitMany(commands, context) ?? Promise.resolve(commands.map(() => STARTING_OUTCOME));
+  poll: SchedulerNode['poll'] = (...args) => this.#node?.poll(...args) ?? Promise.resolve(STARTING_OUTCOME);
   report: SchedulerNode['report'] = (...args) => this.#node?.report(...args) ?? Promise.resolve(STARTING_OUTCOME);
   dryRun: SchedulerNode['dryRun'] = (...args) => this.#node?.dryRun(...args) ?? unavailableRead();
   readTask: SchedulerNode['readTask'] = (...args) => this.#node?.readTask(...args) ?? unavailableRead();

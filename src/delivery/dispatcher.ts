@@ -27,7 +27,7 @@ import {
   PreclaimTracker,
 } from './in-flight-attempts.ts';
 import { CLAIM_RELEASE_TIMEOUT_MS, OWN_CLAIMS_PAGE_SIZE } from './limits.ts';
-import { createReportToken } from './report-tokens.ts';
+import { createLease, createReportToken } from './report-tokens.ts';
 import { outcomeFreesSlot, ResultReporter, toAttemptOutcome } from './result-reporter.ts';
 
 /**
@@ -40,9 +40,11 @@ interface DispatcherOptions {
   readonly replica: Replica;
   readonly sender: Sender;
   readonly clock: Clock;
-  readonly self: Required<ClaimHolder>;
+  readonly self: ClaimHolder & { readonly instance: string };
   readonly identity: { readonly clusterId: string };
   readonly lease: Lease;
+  /** Times the first leases of workers that poll. */
+  readonly polls?: { forget(key: string): void };
   readonly health: { breakerOf(definition: Task['definition']): object | null };
   readonly planner: Pick<SchedulePlanner, 'resolveCalendars'>;
   /**
@@ -329,6 +331,7 @@ export class Dispatcher {
   #finish(entry: InFlightAttempt, isReplaced = false): void {
     entry.isFinished = true;
     this.#supersede(entry);
+    this.#options.polls?.forget(formatAttemptKey(entry));
     if (isReplaced) this.#options.sender.cancel(formatAttemptKey(entry));
     entry.notifyFinished?.();
   }
@@ -364,6 +367,8 @@ export class Dispatcher {
       trigger === 'manual'
         ? scheduledAtMs
         : plannedFireMs(planner.resolveCalendars(task.definition.schedule), scheduledAtMs);
+    // Claims that were never handed out to a worker are no attempts from its point of view.
+    const number = attempt - (execution.withheld ?? 0);
     if (attempt === 1) this.fires += 1;
     sender.send(
       {
@@ -375,7 +380,7 @@ export class Dispatcher {
         ...(execution.shiftMs === undefined ? {} : { nominalAtMs: scheduledAtMs - execution.shiftMs }),
         ...(task.lastSuccessMs === undefined ? {} : { lastSuccessMs: task.lastSuccessMs }),
         trace: traceOf(task, execution, this.#options.identity.clusterId),
-        attempt,
+        attempt: number,
         term: replica.core.role.context.term,
         url,
         method: callback.method,
@@ -386,7 +391,9 @@ export class Dispatcher {
         ...(report === undefined ? {} : { report }),
         atMostOnce: task.definition.delivery === 'at_most_once',
         timeoutMs,
-        ...(isReceiverUrl(url) ? { deadlineMs: getJobDeadlineMs(task.definition) } : {}),
+        ...(isReceiverUrl(url)
+          ? { deadlineMs: getJobDeadlineMs(task.definition), ...this.#leaseOf(execution, entry) }
+          : {}),
       },
       () => {
         // The attempt may have been superseded, lost its lease or expired while it was queued.
@@ -421,6 +428,15 @@ export class Dispatcher {
     };
   }
 
+  #leaseOf(
+    { executionId, run, attempts }: Execution,
+    { attempt, isUrgent }: InFlightAttempt,
+  ): Pick<CallbackRequest, 'lease'> {
+    const { reportKey } = this.#options.projection.entities.meta();
+    if (reportKey === undefined || attempts.at(-1)?.isPolled !== true) return {};
+    return { lease: { id: createLease(reportKey, executionId, run, attempt), run, attempt, isUrgent } };
+  }
+
   #handleOutcome(entry: InFlightAttempt, report: AttemptReport, outcome: CallbackOutcome): void {
     this.#countOutcome(outcome);
     entry.isEnded = true;
@@ -430,9 +446,12 @@ export class Dispatcher {
   }
 
   #countOutcome(outcome: CallbackOutcome): void {
-    if (outcome.kind === 'response')
-      this.attempts[outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] += 1;
-    else this.attempts[outcome.kind] += 1;
+    if (outcome.kind === 'response') this.countResponse(outcome.status);
+    else if (outcome.kind !== 'leased') this.attempts[outcome.kind === 'lease-expired' ? 'error' : outcome.kind] += 1;
+  }
+
+  countResponse(status: number): void {
+    this.attempts[status >= 200 && status < 300 ? 'succeeded' : 'failed'] += 1;
   }
 }
 

@@ -35,3 +35,21 @@ export const PRECLAIM_POLL_INTERVAL_MS = 200;
 export const REPORT_RETRY_MS = 500;
 /** The page size for reading the open claims when the dispatcher searches for its own. */
 export const OWN_CLAIMS_PAGE_SIZE = 256;
+
+/** How long a worker counts as connected after its last poll, if it had no job and if it had one. */
+export const IDLE_WORKER_PRESENCE_MS = 3_000;
+export const BUSY_WORKER_PRESENCE_MS = 15_000;
+/** A claim that no poll takes within this time is returned to the scheduler. */
+export const JOB_QUEUE_WAIT_MS = 1_000;
+/** Workers whose jobs take at most this long get this much work prefetched, up to `PREFETCH_JOBS_MAX` claims. */
+export const PREFETCH_WINDOW_MS = 100;
+export const PREFETCH_JOBS_MAX = 256;
+/** The jobs of one response, so that it fits into a message between nodes. */
+export const POLL_REPLY_CHARS_MAX = 256 * 1_024;
+/** The limits of the leader: worker names, listed processes per name, waiting polls, and jobs in their first lease. */
+export const POLLED_NAMES_MAX = 1_000;
+export const POLLERS_PER_NAME_MAX = 1_000;
+export const WAITING_POLLS_MAX = 10_000;
+export const LEASED_JOBS_MAX = 20_000;
+/** How many poll ids the leader remembers at least, to ignore duplicated and abandoned polls. */
+export const SEEN_POLL_IDS_MAX = 20_000;

@@ -6,7 +6,7 @@ import type { TaskId } from '../tasks/task.ts';
  * Report tokens authenticate a target's report on the outcome of a run. A token is an HMAC that is valid for one
  * attempt. Every node can create and verify tokens with the key in the replicated state, so tokens are not stored.
  */
-interface ReportTokenSubject {
+export interface ReportTokenSubject {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;
@@ -36,4 +36,20 @@ export function verifyReportToken(
   const subject = { taskId: taskId as TaskId, run: Number(run), attempt: Number(attempt) };
   const expected = signatureOf(key, executionId, subject.run, subject.attempt);
   return timingSafeEqual(Buffer.from(signature), Buffer.from(expected)) ? subject : null;
+}
+
+/** A lease names its execution, and contains the report token of its attempt. */
+export const createLease = (key: string, executionId: ExecutionId, run: number, attempt: number): string =>
+  `${executionId}.${createReportToken(key, executionId, run, attempt)}`;
+
+/** Splits a lease without verifying it. */
+export function parseLease(lease: string): { executionId: string; taskId: TaskId; token: string } | null {
+  const at = lease.indexOf('.');
+  const [executionId, taskId] = EXECUTION_ID.exec(lease.slice(0, at)) ?? [];
+  return executionId === undefined ? null : { executionId, taskId: taskId as TaskId, token: lease.slice(at + 1) };
+}
+
+export function verifyLease(key: string | undefined, lease: string): ReportTokenSubject | null {
+  const parsed = parseLease(lease);
+  return parsed === null ? null : verifyReportToken(key, parsed.executionId, parsed.token);
 }

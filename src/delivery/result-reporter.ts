@@ -9,7 +9,7 @@ import type { CommandId } from '../tasks/command.ts';
 import { buildRunEntityRefs } from '../tasks/entry.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { progressThrottleMs } from '../tasks/job.ts';
-import type { AttemptOutcome } from '../tasks/outcome.ts';
+import { findLeasedAttempt } from '../tasks/lease.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
 import { formatAttemptKey, type InFlightAttempt, isAttemptOpen } from './in-flight-attempts.ts';
@@ -53,7 +53,7 @@ export class ResultReporter {
       }, this.#onReportError);
     };
     // A withheld run is waiting to be reassigned, so its result is not batched.
-    if (report.outcome.kind === 'withheld' || entry.isUrgent) send();
+    if (report.outcome.kind === 'withheld' || entry.isUrgent || entry.isFinished) send();
     else this.#batcher.add(send);
   }
 
@@ -125,7 +125,10 @@ export class ResultReporter {
  * Converts the sender's outcome to the form that is reported to the leader. `isJob` means that the target may accept
  * the run and report later.
  */
-export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): AttemptOutcome {
+export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): AttemptReport['outcome'] {
+  // If the attempt is still open, this node's term has ended, and the lease goes into the log as after a failover.
+  if (outcome.kind === 'leased') return { kind: 'lost' };
+  if (outcome.kind === 'lease-expired') return { kind: 'silent', isHandedOut: true };
   if (outcome.kind === 'withheld') return { kind: 'withheld', changed: IMMEDIATE_RETRY_REASONS.has(outcome.reason) };
   const isAccepted = isJob && outcome.kind === 'response' && outcome.status >= 200 && outcome.status < 300;
   return isAccepted ? { ...outcome, isAccepted } : outcome;
@@ -136,7 +139,7 @@ export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): Atte
  * because a named limit has to count the run until it ends.
  */
 export const outcomeFreesSlot = (outcome: AttemptReport['outcome']): boolean =>
-  outcome.kind === 'response' ? outcome.isAccepted !== true : outcome.kind !== 'job';
+  outcome.kind === 'response' ? outcome.isAccepted !== true : outcome.kind === 'error' || outcome.kind === 'withheld';
 
 export interface ResultHandlerOptions {
   readonly projection: Projection;
@@ -216,7 +219,10 @@ export class ResultHandler {
         if (outcomes.push(outcome) < pairs.length) return;
         // Another execution of the task ended concurrently and changed its notification state first. Decide again after
         // the whole entry is applied.
-        if (outcomes.some(isNotificationConflict)) resolve(Promise.resolve().then(() => this.#decide(report)));
+        // A result is also decided again if a renewal of its lease came first.
+        const isOvertaken = report.outcome.kind === 'result' && outcomes[0]?.kind === 'not-applied';
+        if (isOvertaken || outcomes.some(isNotificationConflict))
+          resolve(Promise.resolve().then(() => this.#decide(report)));
         else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
       };
       for (const pair of pairs) replica.propose(pair, settle);
@@ -244,8 +250,11 @@ export class ResultHandler {
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
     // The task may have been cancelled or removed, or the attempt reclaimed as lost.
-    const acceptsReport = hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
-    if (task === undefined || !acceptsReport) return null;
+    const acceptsReport =
+      outcome.kind === 'heartbeat' || outcome.kind === 'result'
+        ? findLeasedAttempt(execution, attempt) !== undefined
+        : hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
+    if (task === undefined || execution === undefined || !acceptsReport) return null;
     const lastAttempt = execution.attempts.at(-1);
     if (lastAttempt?.number !== attempt) return null;
     // During a leadership transfer nothing is committed, so the claim stays counted. If its node is lost before it

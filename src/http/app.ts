@@ -171,6 +171,7 @@ export function createApp(options: AppOptions): App {
       url: basePath + path.replace(/\{(\w+)\}/g, ':$1'),
       config: { route },
       ...(isBulk === true ? { bodyLimit: BULK_BODY_BYTES_MAX } : {}),
+      ...(route.bodyLimits === undefined ? {} : { bodyLimit: route.bodyLimits.bytes }),
       schema: {
         ...(body === undefined ? {} : { body: bodyOptional === true ? { ...body, type: ['object', 'null'] } : body }),
         ...(query === undefined ? {} : { querystring: query }),
@@ -185,6 +186,7 @@ export function createApp(options: AppOptions): App {
           json: request.json,
           file: request.file,
           runWaiting: (wait) => waitingRequests.run(request.raw.socket, wait),
+          onClosed: (run: () => void): void => void (reply.raw.destroyed ? run() : reply.raw.once('close', run)),
         };
         const execute = (caller: Caller): void =>
           handleRequest(route, apiRequest, handlerDepsFor(caller, params.namespace), (response) => {
@@ -431,8 +433,10 @@ class ApiFailure extends Error {
   }
 }
 
-const selectBodyParser = ({ path, isBulk }: ApiRoute): FastPathRoute['parse'] =>
-  path.startsWith(ORIGINAL_API_PREFIX) ? parseOriginalApiBody : (bytes) => parseJsonBody(bytes, isBulk === true);
+const selectBodyParser = ({ path, isBulk, bodyLimits }: ApiRoute): FastPathRoute['parse'] =>
+  path.startsWith(ORIGINAL_API_PREFIX)
+    ? parseOriginalApiBody
+    : (bytes) => parseJsonBody(bytes, isBulk === true, bodyLimits?.members);
 
 /**
  * Registers the parser for application/json, which HTML forms cannot send, and for the merge-patch type on PATCH. All

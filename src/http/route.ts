@@ -36,6 +36,8 @@ export interface ApiRoute {
   readonly usesReportToken?: true;
   /** Marks a bulk route. Its body may be larger, and the handler validates each task itself. */
   readonly isBulk?: true;
+  /** Replaces the default limits for the size of the body and for the members of each array or object in it. */
+  readonly bodyLimits?: { readonly bytes: number; readonly members: number };
   /** Content types accepted in addition to JSON, with their descriptions. The handler parses every body itself. */
   readonly file?: Readonly<Record<string, string>>;
   /** The request body is optional, as for actions such as "pause". */
@@ -76,6 +78,8 @@ export interface ApiRequest {
   readonly file?: Uint8Array | undefined;
   /** Runs a long wait within the limits of the server (`WaitingRequests.run`). Absent on the fast path. */
   readonly runWaiting?: (wait: (signal: AbortSignal) => Promise<void>) => Promise<boolean>;
+  /** Calls `run` when the client has gone, or when the response has been sent. */
+  readonly onClosed?: (run: () => void) => void;
 }
 
 export interface ApiContext {

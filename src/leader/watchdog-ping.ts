@@ -48,7 +48,7 @@ export class WatchdogPing implements LeaderService {
       createProbeRequest(url, `heartbeat ${this.#pings}`, clock.nowMs(), WATCHDOG_PING_TIMEOUT_MS),
       () => true,
       (outcome) => {
-        if (outcome.kind === 'withheld') return;
+        if (!('endedAtMs' in outcome)) return;
         const isHealthy = outcome.kind === 'response' && outcome.status < 300;
         if (isHealthy === this.#isHealthy) return;
         this.#isHealthy = isHealthy;

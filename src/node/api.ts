@@ -7,6 +7,7 @@ import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import type { BackupInfo } from '../recovery/online-backup.ts';
 import type { Result } from '../result.ts';
+import type { WorkerPoll } from '../rpc/poll-messages.ts';
 import type { Calendars } from '../schedule/types.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
@@ -48,6 +49,8 @@ export interface SchedulerNode {
    * Records a target's report on a run that it accepted earlier. `token` is the report token sent with the callback.
    */
   report(executionId: string, token: string, report: Omit<JobReport, 'kind'>): Promise<ReportOutcome>;
+  /** Executes the poll of a worker: commits its results, renews its leases, and waits for jobs. */
+  poll(poll: WorkerPoll, client: PollClient): Promise<PollOutcome>;
   /** Returns the result that each write would have now, without writing anything. */
   dryRun(
     commands: readonly (CreateTask | PutTask)[],
@@ -464,3 +467,27 @@ export interface NodeMetrics {
 export interface QueueMetrics extends QueueStats {
   readonly oldestAgeMs: number;
 }
+
+/** The connection on which a worker waits for the response to its poll. */
+export interface PollClient {
+  /** Whether the worker's token is still valid. */
+  isAllowed(): boolean;
+  /** Calls `run` when the connection closes or the response has been sent. */
+  onGone(run: () => void): void;
+}
+
+/** A callback that a worker executes under a lease. */
+export interface PolledJob {
+  readonly lease: string;
+  readonly leaseMs: number;
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | null;
+}
+
+export type PollOutcome =
+  | { readonly outcome: 'polled'; readonly jobs: readonly PolledJob[]; readonly stop: readonly string[] }
+  | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason }
+  /** A member of the cluster runs a version without polling. */
+  | { readonly outcome: 'unsupported' };

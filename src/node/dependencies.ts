@@ -81,6 +81,9 @@ export interface NodeDeps {
   readonly snapshots: SnapshotStore;
   readonly transport: Transport;
   readonly sender: Sender;
+  /** The `User-Agent` of the jobs that workers poll, and the clock of their `webhook-timestamp`, as for `sender`. */
+  readonly userAgent?: string;
+  readonly timestampMs?: (() => number) | undefined;
   /** The receivers that are connected to this node. */
   readonly receivers?: LocalWorkers | undefined;
   readonly planner: SchedulePlanner;

@@ -67,6 +67,7 @@ export class Node implements SchedulerNode {
   };
   submit: SchedulerNode['submit'] = (command, context) => this.#node.requests.commandRouter.write(command, context);
   submitMany: SchedulerNode['submitMany'] = (...args) => this.#node.requests.bulkCommandRouter.write(...args);
+  poll: SchedulerNode['poll'] = (...args) => this.#node.pollRelay.poll(...args);
   report: SchedulerNode['report'] = (...args) => this.#node.requests.jobReports.handleReport(...args);
   dryRun: SchedulerNode['dryRun'] = (commands, { by }) => this.#node.requests.dryRun(commands, by);
   readTask: SchedulerNode['readTask'] = (...args) => this.#node.requests.queries.readTask(...args);

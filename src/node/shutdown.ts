@@ -15,6 +15,8 @@ export function shutDown(node: Subsystems, deps: NodeDeps): Promise<void> {
   const isSingleNode = node.isSingleNode();
   const startedAtMs = clock.monotonicMs();
   lifecycle.send('STOP');
+  node.pollRelay.onLeaderChanged();
+  node.pollServer.flushResults();
   compaction.stop();
   node.joinHandler.stop();
   const machine = shutdownMachine.provide({
@@ -52,6 +54,7 @@ export function shutDown(node: Subsystems, deps: NodeDeps): Promise<void> {
         node.lease.stop();
         replica.stop();
         node.leadership.stop();
+        node.polls.clear();
         node.resultHandler.stop();
         node.requests.changeBarrier.stop();
         node.leaderClient.stop();

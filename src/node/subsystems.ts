@@ -11,6 +11,9 @@ import {
   createOutcomeDecider,
   createTaskIdGenerator,
 } from '../delivery/outcome-deciders.ts';
+import { PollQueue } from '../delivery/poll-queue.ts';
+import { PollServer } from '../delivery/poll-server.ts';
+import { createPollingSender } from '../delivery/polling-sender.ts';
 import { createRatePacer } from '../delivery/rate-pacer.ts';
 import { ResultHandler } from '../delivery/result-reporter.ts';
 import { SendLease } from '../delivery/send-lease.ts';
@@ -43,6 +46,7 @@ import { ReceiverCapacity } from '../scheduler/limits/receiver-capacity.ts';
 import { createCalendarPlanner } from '../scheduler/schedule-planner.ts';
 import { Scheduler } from '../scheduler/scheduler.ts';
 import { SenderPool } from '../scheduler/sender-pool.ts';
+import { PollRelay } from '../service/poll-relay.ts';
 import { TokenAuthenticator } from '../service/token-authenticator.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { NodeDeps } from './dependencies.ts';
@@ -152,12 +156,15 @@ export function createSubsystems(deps: NodeDeps) {
     leadership,
     send,
   });
+  const polls = new PollQueue(clock);
+  const pollingSender = createPollingSender({ sender: deps.sender, polls, receivers: deps.receivers });
   const scheduler = new Scheduler({
     self: identity,
     lookAheadMs: deps.lookAheadMs ?? 0,
     queueLimits: deps.queueLimits,
     generateKey: deps.generateKey,
-    sender: deps.sender,
+    sender: pollingSender,
+    polls,
     isSingleNode,
     projection,
     replica,
@@ -182,7 +189,7 @@ export function createSubsystems(deps: NodeDeps) {
   // Delivery
   const onRequestEnded: Scheduler['onRequestEnded'] = (...args) => scheduler.onRequestEnded(...args);
   const sender = createRatePacer({
-    sender: deps.sender,
+    sender: pollingSender,
     clock,
     rateOf: (limit) => meta().limits?.[limit]?.rate,
     rateOwners: scheduler.claimer.rateOwners,
@@ -212,10 +219,13 @@ export function createSubsystems(deps: NodeDeps) {
     httpUrl,
     sender,
     lease,
+    polls,
     report: (report) => resultHandler.report(report),
     onRequestEnded,
     failed,
   });
+  const onResult = (status: number): void => dispatcher.countResponse(status);
+  const pollServer = new PollServer({ clock, projection, replica, leadership, polls, resultHandler, onResult, failed });
 
   // Fencing and readiness
   const fence = createFence({ core, log, dispatcher, lifecycle, setIncarnationFloor: deps.setIncarnationFloor });
@@ -314,6 +324,8 @@ export function createSubsystems(deps: NodeDeps) {
 
   // Client requests and observability
   const tokens = new TokenAuthenticator({ meta, clock, leadership, lease, confirm: readBarrier });
+  const writeUnavailableReason = () =>
+    getWriteUnavailableReason(lifecycle.state, isSingleNode(), readiness.isLeaderUnresponsive);
   const requests = new RequestServices({
     core,
     identity,
@@ -336,8 +348,7 @@ export function createSubsystems(deps: NodeDeps) {
     scheduler,
     leader,
     resultHandler,
-    writeUnavailableReason: () =>
-      getWriteUnavailableReason(lifecycle.state, isSingleNode(), readiness.isLeaderUnresponsive),
+    writeUnavailableReason,
     readUnavailableReason: (consistency) =>
       getReadUnavailableReason(
         lifecycle.state,
@@ -347,6 +358,21 @@ export function createSubsystems(deps: NodeDeps) {
         consistency,
       ),
   });
+  const pollRelay = new PollRelay({
+    ...deps,
+    clock,
+    replica,
+    leadership,
+    lease,
+    resultHandler,
+    nextRpcId,
+    send,
+    failed,
+    server: pollServer,
+    jobReports: requests.jobReports,
+    isAlive: (member) => peers.failureDetector.isAlive(member),
+    unavailableReason: writeUnavailableReason,
+  });
   const observability = new Observability({ identity, core, clock, log, projection, replica, health, tracer, send });
 
   return {
@@ -354,6 +380,7 @@ export function createSubsystems(deps: NodeDeps) {
     ...{ stateRepair, drainer, inFlightLimits, peerStatuses, joinHandler, membershipNotifier, duplicateMonitor },
     ...{ planner, health, receiverCapacity, scheduler, sender, lease, resultHandler, dispatcher, readiness },
     ...{ clockMonitor, notifier, successMonitor, retention, leader, tokens, requests, observability },
+    ...{ polls, pollServer, pollRelay },
     ...{ meta, isSingleNode, nextRpcId, announceIncarnation },
   };
 }

@@ -52,7 +52,7 @@ export function takeTurn(node: Subsystems, time: Input): void {
 
 /** Passes an applied entry to every subsystem that tracks the log. */
 function publishEntry(
-  { scheduler, successMonitor, dispatcher, retention, observability, peers, replica }: Subsystems,
+  { scheduler, successMonitor, dispatcher, pollServer, retention, observability, peers, replica }: Subsystems,
   entry: AppliedEntry,
 ): void {
   const { content, results, index } = entry;
@@ -61,6 +61,7 @@ function publishEntry(
   scheduler.onApplied(content, results);
   successMonitor.onApplied(content, results);
   dispatcher.onApplied(content, results);
+  pollServer.onApplied(content, results);
   retention.deadLetters.applied(content);
   if (replica.core.leading !== null && isUrgentEntry(content)) peers.flushCommitNotifications();
 }

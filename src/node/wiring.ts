@@ -13,6 +13,11 @@ export function startSubsystems(node: Subsystems, deps: NodeDeps, onHealthChange
   node.stateRepair.start(() => scheduler.onStateRepaired());
   node.lease.renewWhile(() => dispatcher.inFlightCount > 0);
   node.receiverCapacity.onChanged = () => scheduler.onWorkersChanged();
+  node.polls.listener = {
+    onConnectionChanged: () => scheduler.onWorkersChanged(),
+    onSlotsFreed: (worker) => scheduler.onWorkerSlotsFreed(worker),
+    onHandedOut: (taskId, run) => scheduler.onHandedOut(taskId, run),
+  };
   peers.listen({
     take: (input) => replica.enqueue(input),
     onMessage: (from, message) => routeMessage(node, from, message),
@@ -26,6 +31,8 @@ export function startSubsystems(node: Subsystems, deps: NodeDeps, onHealthChange
       compaction.stop();
       replica.fail();
       leadership.stop();
+      node.polls.clear();
+      node.pollRelay.onLeaderChanged();
       requests.changeBarrier.stop();
     },
   });
@@ -48,6 +55,8 @@ function createReplicaListener(node: Subsystems, events: NodeEvents): ReplicaLis
       // A removed node gets no updates on the leader. Its last known leader may even be itself.
       leadership.setLeader(role === 'removed' ? null : currentLeader, term);
       leaderClient.leaderChanged();
+      node.pollRelay.onLeaderChanged();
+      if (role !== 'leader') node.polls.clear();
       if (role === 'removed') lifecycle.send('LEADER_LOST');
       events.roleChanged(role, term);
     },
@@ -91,6 +100,11 @@ function routeMessage(node: Subsystems, from: MemberId, message: RpcMessage): vo
       return;
     case 'receiving':
       node.receiverCapacity.onReport(from, message);
+      return;
+    case 'poll':
+    case 'poll-reply':
+    case 'poll-abandoned':
+      node.pollRelay.handleMessage(from, message);
       return;
     case 'state-asked':
     case 'state-told':

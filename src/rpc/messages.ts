@@ -6,7 +6,8 @@ import type { Message, SnapshotMetadata } from '../raft/messages.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
 import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX } from '../replication/limits.ts';
 import type { Command, CommandId } from '../tasks/command.ts';
-import type { JobReport } from '../tasks/job.ts';
+import type { JobOutcome } from '../tasks/job.ts';
+import type { LeaseReport } from '../tasks/lease.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
 import type { AttemptOutcome } from '../tasks/outcome.ts';
 import type { TaskId } from '../tasks/task.ts';
@@ -14,6 +15,7 @@ import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page
 import { BATCH_BYTES_MAX } from '../transport/limits.ts';
 import type { PeerBatch } from '../transport/transport.ts';
 import { HTTP_URL_CHARS_MAX } from './limits.ts';
+import { isPollMessage, type PollMessage } from './poll-messages.ts';
 
 /**
  * An RPC from a node to the leader, separate from Raft. It is retried until there is a response, so it may arrive
@@ -43,7 +45,7 @@ export interface AttemptReport {
   readonly run: number;
   readonly attempt: number;
   /** A target's job report is sent by the node that received it. */
-  readonly outcome: AttemptOutcome | JobReport;
+  readonly outcome: AttemptOutcome | JobOutcome | LeaseReport;
 }
 
 /** The status of a member, as observed by another member. */
@@ -95,6 +97,7 @@ export type RpcMessage =
       readonly span?: TraceTimeRange;
     }
   | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
+  | PollMessage
   | StateChunkRequest
   | StateChunkResponse;
 
@@ -145,6 +148,7 @@ export function parseRpcMessage(rpcMessage: unknown): RpcMessage | null {
   if (typeof rpcMessage !== 'object' || rpcMessage === null) return null;
   const { kind, askId, ask, answer, term, httpUrl, members, incarnation, lastIndex, place, page } =
     rpcMessage as Readonly<Record<string, unknown>>;
+  if (isPollMessage(rpcMessage)) return rpcMessage;
   if (kind === 'trace-asked') {
     const { span = { fromMs: 0, untilMs: 0 } } = rpcMessage as { readonly span?: unknown };
     const isValid = (place === null || isTraceCursor(place)) && hasIntegerFields(span, ['fromMs', 'untilMs']);
@@ -330,4 +334,6 @@ invariant(
 );
 
 /** The connected workers by name: their total concurrency, and since when at least one has been connected. */
-export type ConnectedWorkers = Readonly<Record<string, { readonly places: number; readonly sinceMs: number }>>;
+export type ConnectedWorkers = Readonly<
+  Record<string, { readonly places: number; readonly sinceMs: number; readonly pollers?: number }>
+>;

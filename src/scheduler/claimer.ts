@@ -19,7 +19,7 @@ import { nextPollAtMs, restrictToCurrentSchedule } from '../tasks/due-times.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import type { TaskEvent } from '../tasks/event.ts';
+import type { ClaimHolder, TaskEvent } from '../tasks/event.ts';
 import { addOpenRun } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { decideExpiry } from '../tasks/expiry.ts';
@@ -73,6 +73,9 @@ export interface ClaimerOptions
   readonly router: QueueRouter;
   readonly speeds: PathLatencyTracker;
   readonly workers: WorkerSlots;
+  /** This node, which holds the claims for workers that poll. */
+  readonly self: ClaimHolder;
+  readonly isPolling: (worker: string) => boolean;
 }
 
 type Context = ClaimContext & MisfireContext;
@@ -184,7 +187,8 @@ export class Claimer {
     }
     const due: DueRun = { position, key, task: restrictToCurrentSchedule(stored), execution };
     const worker = parseReceiverName(resolveCallbackUrl(stored.definition));
-    if (worker !== null && workers.of(worker) === 0) health.onNoWorker(stored.definition, context.nowMs);
+    if (worker !== null && workers.of(worker) === 0 && !this.#options.isPolling(worker))
+      health.onNoWorker(stored.definition, context.nowMs);
     const breaker = health.breakerOf(stored.definition);
     const { waitedSinceMs: _, ...baseContext } = context;
     const breakerContext = breaker === null ? context : { ...baseContext, awaySinceMs: breaker.sinceMs };
@@ -325,7 +329,12 @@ export class Claimer {
       (expired && appendNotifications(expired.pair, task, expired.run)) ??
       skipped ??
       (untilMs === null ? null : decidePostpone(task, execution, untilMs)) ??
-      decideReportKey(task, projection.entities.meta(), this.#options);
+      decideReportKey(
+        task,
+        this.#isPolled(resolveCallbackUrl(task.definition)),
+        projection.entities.meta(),
+        this.#options,
+      );
     if (decision === null) this.#startOrEnqueue(due, context);
     else this.#propose(position, decision);
   }
@@ -337,8 +346,11 @@ export class Claimer {
     const key = this.#slotKeyOf(due);
     // With any other `overlap`, that policy decides what happens while an earlier run is in flight.
     const freeForTask = definition.overlap === 'allow' ? limiter.freeForTask(key, taskId) : Number.POSITIVE_INFINITY;
-    const isReplacing = definition.overlap === 'replace' && execution === undefined && limiter.hasClaims(taskId);
-    const free = limiter.free(key, isReplacing ? taskId : null);
+    const mayReplace = definition.overlap === 'replace' && execution === undefined;
+    // A worker that polls only offers the slot of the replaced run after it has been told to stop that run.
+    const replacesLease = mayReplace && task.openRuns.length > 0 && this.#isPolled(key.target);
+    const isReplacing = replacesLease || (mayReplace && limiter.hasClaims(taskId));
+    const free = replacesLease ? limiter.freeInLimit(key, taskId) : limiter.free(key, isReplacing ? taskId : null);
     const isFromSlotQueue = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
     if (freeForTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
     // In its normal queue, a replacing run would wait for the slot that it is about to free (invariant Q5 in
@@ -456,6 +468,22 @@ export class Claimer {
    * cannot reach the target would collect all of its claims.
    */
   #assignSender<Assigned extends ClaimContext>(key: TargetQueueKey, context: Assigned): Assigned {
+    if (!this.#isPolled(key.target)) return this.#chooseSender(key, context);
+    // Other nodes only get the claim for a free worker of the Upgrade protocol. A rate limit stays with one node.
+    const { senders, limiter, self } = this.#options;
+    const isPaced = key.limit !== null && limiter.hasRate(key.limit);
+    const other = isPaced ? null : senders.next((nodeId) => limiter.mayAssign(key, nodeId));
+    if (other !== null && other.nodeId !== self.nodeId) return { ...context, sender: other };
+    const { nodeId, incarnation, instance } = self;
+    return { ...context, sender: { nodeId, incarnation, ...(instance && { instance }), isPolled: true } };
+  }
+
+  #isPolled(url: string): boolean {
+    const worker = parseReceiverName(url);
+    return worker !== null && this.#options.isPolling(worker);
+  }
+
+  #chooseSender<Assigned extends ClaimContext>(key: TargetQueueKey, context: Assigned): Assigned {
     const { senders, limiter, workers } = this.#options;
     const { limit } = key;
     if (limit !== null && limiter.hasRate(limit)) {
@@ -594,14 +622,15 @@ function decideMissingReport(
 }
 
 /**
- * Creates the report key before the first claim of a task with `completion: report`. Returns null if no new key is
+ * Creates the report key before the first claim of a task with `completion: report`, or for a worker that polls. Returns null if no new key is
  * needed.
  */
 function decideReportKey(
   { definition }: Task,
+  isPolled: boolean,
   { reportKey }: StateMeta,
   { generateKey = generateReportKey }: JobDeciders,
 ): LogDecision | null {
-  if (definition.completion === undefined || reportKey !== undefined) return null;
+  if ((definition.completion === undefined && !isPolled) || reportKey !== undefined) return null;
   return { requires: [], events: [{ type: 'ReportKeyChosen', reportKey: generateKey() }], by: 'schedule' };
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../clock.ts';
 import type { Sender } from '../delivery/http/sender.ts';
 import { PathLatencyTracker } from '../delivery/http/slots.ts';
+import type { PollQueue } from '../delivery/poll-queue.ts';
 import { invariant } from '../invariant.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { Configuration } from '../raft/types.ts';
@@ -15,7 +16,7 @@ import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent 
 import type { Execution } from '../tasks/execution.ts';
 import { OPEN_RUNS_MAX } from '../tasks/limits.ts';
 import { isPreclaimed } from '../tasks/preclaim.ts';
-import { isReceiverUrl, parseReceiverName } from '../tasks/receiver.ts';
+import { formatReceiverUrl, isReceiverUrl, parseReceiverName } from '../tasks/receiver.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { classifyAttemptEvent } from './breaker/attempt-result.ts';
 import { Prober } from './breaker/prober.ts';
@@ -83,6 +84,7 @@ interface SchedulerOptions extends JobDeciders {
   readonly health: TargetHealthTracker;
   readonly sender: Pick<Sender, 'send' | 'connect'>;
   readonly receiverCapacity?: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'>;
+  readonly polls?: Pick<PollQueue, 'slotsOf' | 'prefetchOf' | 'isConnected' | 'relaysOf' | 'workers'>;
   readonly failed: (error: Error) => void;
 }
 
@@ -104,6 +106,7 @@ export class Scheduler {
   readonly retries: RetryQueues;
   readonly #workers: WorkerSlots;
   readonly #receiverCapacity: NonNullable<SchedulerOptions['receiverCapacity']>;
+  readonly #polls: NonNullable<SchedulerOptions['polls']>;
   readonly claimer: Claimer;
   /** Follows the leader's term (`machines/leader-term.ts`): claims are counted from `adopting`, and made from `active`. */
   #phase: 'stopped' | 'counting' | 'active' = 'stopped';
@@ -120,7 +123,13 @@ export class Scheduler {
   readonly #timer: DueTimer;
 
   constructor(options: SchedulerOptions) {
-    const { clock, projection, receiverCapacity = NO_RECEIVER_CAPACITY, queueLimits = QUEUE_LIMITS } = options;
+    const {
+      clock,
+      projection,
+      receiverCapacity = NO_RECEIVER_CAPACITY,
+      polls = NO_POLLS,
+      queueLimits = QUEUE_LIMITS,
+    } = options;
     invariant(
       options.lookAheadMs <= LOOK_AHEAD_MAX_MS,
       'I10',
@@ -133,6 +142,7 @@ export class Scheduler {
     this.#self = options.self;
     this.#lookAheadMs = options.lookAheadMs;
     this.#receiverCapacity = receiverCapacity;
+    this.#polls = polls;
     this.#health = options.health;
     this.#prober = new Prober({
       ...options,
@@ -142,9 +152,12 @@ export class Scheduler {
       },
     });
     // Only nodes that are eligible for claims count, even if other nodes have connected workers.
+    const slotsAt = (nodeId: string, worker: string): number =>
+      receiverCapacity.slotsAt(nodeId, worker) + (nodeId === options.self.nodeId ? polls.slotsOf(worker) : 0);
     this.#workers = {
-      at: (nodeId, worker) => receiverCapacity.slotsAt(nodeId, worker),
-      of: (worker) => this.#senders.nodeIds.reduce((sum, nodeId) => sum + receiverCapacity.slotsAt(nodeId, worker), 0),
+      at: slotsAt,
+      of: (worker) => this.#senders.nodeIds.reduce((sum, nodeId) => sum + slotsAt(nodeId, worker), 0),
+      prefetchOf: (worker) => (this.#senders.nodeIds.includes(options.self.nodeId) ? polls.prefetchOf(worker) : 0),
     };
     this.#router = new QueueRouter(this.#speeds, () => clock.monotonicMs());
     this.#limiter = new ConcurrencyLimiter({
@@ -185,6 +198,7 @@ export class Scheduler {
       speeds: this.#speeds,
       blockerOf: (key) => this.#blockerOf(key),
       workers: this.#workers,
+      isPolling: (worker) => polls.isConnected(worker),
     });
     this.#timer = new DueTimer(clock, {
       poll: () => {
@@ -204,7 +218,11 @@ export class Scheduler {
     if (!isTargetQueueKey(key)) return this.#limiter.limitBlocker(key);
     // Without a connected worker, the runs move on to its circuit breaker.
     const worker = parseReceiverName(key.target);
-    return worker !== null && this.#workers.of(worker) === 0 ? null : this.#limiter.blockerOf(key);
+    return worker !== null && !this.#isConnected(worker) ? null : this.#limiter.blockerOf(key);
+  }
+
+  #isConnected(worker: string): boolean {
+    return this.#polls.isConnected(worker) || this.#workers.of(worker) > 0;
   }
 
   #priorityOf(key: QueueKey, isOnTime: boolean): QueuePriority {
@@ -296,16 +314,35 @@ export class Scheduler {
 
   /** The workers that are connected to eligible nodes. */
   get connectedWorkers(): ConnectedWorkers {
-    return this.#receiverCapacity.workersAt(this.#senders.nodeIds);
+    const all = new Map(Object.entries(this.#receiverCapacity.workersAt(this.#senders.nodeIds)));
+    for (const [worker, polling] of Object.entries(this.#polls.workers)) {
+      const { places = 0, sinceMs = Infinity } = all.get(worker) ?? {};
+      all.set(worker, { ...polling, places: polling.places + places, sinceMs: Math.min(polling.sinceMs, sinceMs) });
+    }
+    return Object.fromEntries(all);
+  }
+
+  onWorkerSlotsFreed(worker: string): void {
+    this.#queues.wake(formatReceiverUrl(worker));
+    this.#armTimer();
+  }
+
+  /** A job that a worker has taken holds no slot, because the worker offers only its free ones. */
+  onHandedOut(taskId: TaskId, run: number): void {
+    if (this.#phase === 'stopped') return;
+    this.#limiter.acceptJob(taskId, run);
+    this.#areSendersFull = false;
+  }
+
+  /** The nodes that may still send a run of this task, or deliver it to a worker. */
+  #sendersOf(taskId: TaskId): readonly string[] {
+    return [...this.#limiter.holdersOf(taskId), ...this.#polls.relaysOf(taskId)];
   }
 
   /** Updates circuit breakers and queues after workers have connected or disconnected. */
   onWorkersChanged(): void {
     if (this.#phase !== 'active') return;
-    this.#health.onWorkersChanged(
-      (target) => this.#workers.of(parseReceiverName(target) ?? '') > 0,
-      this.#clock.nowMs(),
-    );
+    this.#health.onWorkersChanged((target) => this.#isConnected(parseReceiverName(target) ?? ''), this.#clock.nowMs());
     this.#queues.wakeWhere(({ target }) => target !== null && isReceiverUrl(target));
     this.#armTimer();
   }
@@ -516,14 +553,14 @@ export class Scheduler {
     if (event.type === 'ExecutionRevived' || (event.type === 'ExecutionRequested' && event.backfill === undefined))
       this.#expedite(event.taskId, event.run);
     if (mayBeFromLostNode(event))
-      this.#formerHolders.recordLost(event.taskId, this.#limiter.holdersOf(event.taskId), this.#clock.monotonicMs());
+      this.#formerHolders.recordLost(event.taskId, this.#sendersOf(event.taskId), this.#clock.monotonicMs());
     switch (event.type) {
       case 'TaskCreated':
         this.#scanner.update(event.taskId, 0, event.nextAtMs);
         return;
       case 'TaskUpdated':
       case 'TaskPaused':
-        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#formerHolders.recordChanged(event.taskId, this.#sendersOf(event.taskId));
         this.#scanner.refresh(event.taskId, 0);
         // The task's open runs may be queued for its previous target.
         this.#scanner.refreshOpenRuns(event.taskId);
@@ -545,7 +582,7 @@ export class Scheduler {
         this.#scanner.refreshOpenRuns(event.taskId);
         return;
       case 'TaskCancelled':
-        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#formerHolders.recordChanged(event.taskId, this.#sendersOf(event.taskId));
         this.#limiter.releaseOthers(event.taskId, this.#self);
         this.#queues.remove(event.taskId, 0);
         this.#removeEndedRuns(event.taskId);
@@ -555,7 +592,7 @@ export class Scheduler {
         if (event.attempt === 1) this.#scanner.refresh(event.taskId, 0);
         return;
       case 'ExecutionsWithdrawn':
-        this.#formerHolders.recordChanged(event.taskId, this.#limiter.holdersOf(event.taskId));
+        this.#formerHolders.recordChanged(event.taskId, this.#sendersOf(event.taskId));
         for (const run of event.runs) {
           this.#limiter.release(event.taskId, run);
           this.#queues.remove(event.taskId, run);
@@ -644,6 +681,7 @@ export class Scheduler {
 const preclaimBatchAtMs = (dueAtMs: number, aheadMs: number): number =>
   dueAtMs - aheadMs + Math.min(aheadMs, PRECLAIM_BATCH_WINDOW_MS);
 
+const NO_POLLS = { slotsOf: () => 0, prefetchOf: () => 0, isConnected: () => false, relaysOf: () => [], workers: {} };
 const NO_RECEIVER_CAPACITY = { slotsAt: () => 0, workersAt: () => ({}) };
 
 /** Whether the event may come from a lost node, which can still send the attempt until its lease expires. */

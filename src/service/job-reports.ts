@@ -67,7 +67,8 @@ export class JobReportHandler {
       const verdict = classifyReport(execution, attempt, report.status);
       if (typeof verdict === 'object') return { outcome: 'late', message: verdict.late };
       if (verdict === 'known' && execution !== undefined) return { outcome: 'taken', execution };
-      const message = report.message === null ? null : await this.#redactMessage(report.message, taskId, token);
+      const message =
+        report.message === null ? null : (await this.createRedactor(taskId, token)).message(report.message);
       isAccepted = await resultHandler.report({ taskId, run, attempt, outcome: { kind: 'job', ...report, message } });
       if (isAccepted && report.status === 'running' && execution !== undefined) {
         // Progress may be written slightly later, batched with the next report.
@@ -81,7 +82,7 @@ export class JobReportHandler {
   /**
    * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
    */
-  async #redactMessage(message: string, taskId: TaskId, token: string): Promise<string> {
+  async createRedactor(taskId: TaskId, token: string): Promise<Record<'text' | 'message', (text: string) => string>> {
     const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
     const definition = (await projection.readTask(taskId))?.definition;
     const { url = '', headers = {} } = definition?.callback ?? {};
@@ -89,8 +90,9 @@ export class JobReportHandler {
       { url, headers, signature: definition?.signature ?? signature ?? undefined },
       secrets,
     );
-    const redacted = redactSecrets(message, revealed.set(REPORT_TOKEN_HEADER, [token]));
-    // Truncate again, because a secret's name can be longer than its value. Truncation may split a surrogate pair.
-    return redacted === message ? message : redacted.slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed();
+    revealed.set(REPORT_TOKEN_HEADER, [token]);
+    const text = (original: string): string => redactSecrets(original, revealed);
+    // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
+    return { text, message: (original) => text(original).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed() };
   }
 }

@@ -13,3 +13,6 @@ export const UNAVAILABLE_RETRY_AFTER_MS = 1_000;
 /** The maximum number and total size of tasks in one bulk RPC to the leader. The leader decides them together. */
 export const RPC_BATCH_TASKS_MAX = 128;
 export const RPC_BATCH_BYTES_MAX = 256 * 1_024;
+/** How long a poll waits for a leader, or for its reply beyond the poll's own wait, before the worker gets a 503. */
+export const POLL_LEADER_WAIT_MS = 2_000;
+export const POLL_RETRY_MS = 50;

@@ -91,6 +91,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     readTask,
     // The report token itself identifies the run.
     report: (...args) => node.report(...args),
+    poll: (...args) => node.poll(...args),
     submit,
     // Submitted individually, because the tags of each task must be checked.
     submitMany: (commands, context) =>

@@ -212,7 +212,19 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
   if (claim?.type !== 'ExecutionClaimed' || events.length > 1 || by !== 'schedule' || requires.length !== 3)
     return null;
   if (due?.type !== 'task-due' || next?.type !== 'run-is-next' || known?.type !== 'task-version') return null;
-  const { taskId, run, executionId, scheduledAtMs, nextAtMs, attempt, nodeId, incarnation, instance, shiftMs } = claim;
+  const {
+    taskId,
+    run,
+    executionId,
+    scheduledAtMs,
+    nextAtMs,
+    attempt,
+    nodeId,
+    incarnation,
+    instance,
+    shiftMs,
+    isPolled,
+  } = claim;
   const isOfTask = due.taskId === taskId && next.taskId === taskId && known.taskId === taskId;
   if (!isOfTask || next.run !== run || due.dueAtMs !== scheduledAtMs || attempt !== 1) return null;
   if (executionId !== formatScheduledExecutionId(taskId, scheduledAtMs)) return null;
@@ -226,6 +238,7 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
     incarnation,
     // JSON.stringify omits undefined properties.
     instance: instance as string,
+    isPolled: isPolled as true,
     shift: (shiftMs && shiftMs / 1_000) as number,
   };
   return { claimed };

@@ -172,6 +172,8 @@ export interface ClaimHolder {
   readonly incarnation: number;
   /** Without the instance, another node with the same name could take over the claim. Since entry version 3. */
   readonly instance?: string;
+  /** A worker that polls may get the attempt, and continues if the node is lost. Since entry version 10. */
+  readonly isPolled?: true;
 }
 interface Claim extends ClaimHolder {
   readonly taskId: TaskId;
@@ -276,6 +278,8 @@ export interface JobAwaited extends AttemptRef {
   /** The response with which the target accepted the run. */
   readonly accepted?: { readonly startedAtMs: number; readonly status: number };
   readonly word?: Omit<JobProgress, 'atMs'>;
+  /** A worker has renewed its lease on the attempt, which it got at this time. Since entry version 10. */
+  readonly leasedAtMs?: number;
 }
 /** The node incarnation that held the claim has ended. */
 export interface AttemptLost extends AttemptRef {

@@ -32,6 +32,7 @@ const openAttempt = (task: Task, number: number, sender: ClaimHolder, atMs: numb
   nodeId: sender.nodeId,
   incarnation: sender.incarnation,
   ...(sender.instance === undefined ? {} : { instance: sender.instance }),
+  ...(sender.isPolled === undefined ? {} : { isPolled: true }),
   version: task.version,
   claimedAtMs: atMs,
   result: 'open',
@@ -165,15 +166,18 @@ export function endAttempt(
 /** Marks the execution as running at its target, which reports the result later. */
 export function markJobRunning(
   execution: Execution,
-  { silentAtMs, accepted, word }: JobAwaited,
+  { silentAtMs, accepted, word, leasedAtMs }: JobAwaited,
   atMs: number,
 ): Execution {
+  // A renewal that follows the worker's result must not shorten the deadline of the accepted job.
+  if (leasedAtMs !== undefined && execution.attempts.at(-1)?.status !== null) return execution;
   return produce(execution, (draft) => {
     draft.state = transitionExecution(execution.state, 'AWAIT');
     draft.nextAttemptAtMs = silentAtMs;
     const attempt = draft.attempts.at(-1);
     if (attempt === undefined) return;
     Object.assign(attempt, accepted);
+    if (leasedAtMs !== undefined) attempt.startedAtMs ??= leasedAtMs;
     if (word !== undefined) attempt.word = { atMs, ...word };
   });
 }
@@ -191,6 +195,7 @@ export function requeueExecution(
     const attempt = draft.attempts.at(-1);
     if (attempt !== undefined) {
       attempt.result = transition === 'LOSE' ? 'lost' : 'withheld';
+      if (transition === 'RELEASE' && attempt.isPolled === true) draft.withheld = (draft.withheld ?? 0) + 1;
       attempt.endedAtMs = atMs;
     }
   });

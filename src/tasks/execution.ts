@@ -46,6 +46,8 @@ export interface Attempt {
   readonly word?: JobProgress;
   /** The target was down, so the failure is not attributed to the run. */
   readonly isAway?: true;
+  /** The attempt was claimed for a worker that polls (lease.ts). Since entry version 10. */
+  readonly isPolled?: true;
 }
 
 /** The remainder of a backfill after this run (backfill.ts). */
@@ -83,6 +85,8 @@ export interface Execution {
    * do not count.
    */
   readonly failures: number;
+  /** The number of claims for workers that poll that were never handed out. Since entry version 10. */
+  readonly withheld?: number;
   /** When the next attempt is due. While the target is working on the run, this is the deadline for its next report. */
   readonly nextAttemptAtMs: number | null;
   readonly createdAtMs: number;

@@ -2,7 +2,12 @@ import { unreachable } from '../invariant.ts';
 import type { LogDecision, Precondition } from './entry.ts';
 import type { JobAwaited } from './event.ts';
 import { type Attempt, type Execution, hasOpenAttempt, type JobProgress } from './execution.ts';
-import { DEFAULT_JOB_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from './limits.ts';
+import {
+  DEFAULT_ATTEMPT_TIMEOUT_MS,
+  DEFAULT_JOB_DEADLINE_MS,
+  JOB_REPORT_GRACE_MS,
+  PROGRESS_INTERVAL_MAX_MS,
+} from './limits.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
 import { decideRetry, type OutcomeContext } from './retry-policy.ts';
 import type { Task, TaskDefinition } from './task.ts';
@@ -18,12 +23,25 @@ export interface JobReport extends Omit<JobProgress, 'atMs'> {
 
 export type JobOutcome =
   | JobReport
-  /** The target did not report within the task's deadline. */
-  | { readonly kind: 'silent' };
+  /** The target did not report in time. `isHandedOut` is set if a worker's first lease has expired. */
+  | { readonly kind: 'silent'; readonly isHandedOut?: true };
 
 export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as const;
 
 export const getJobDeadlineMs = ({ deadlineMs = DEFAULT_JOB_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
+
+/** How long a worker that polls may go without a heartbeat. */
+export const getLeaseMs = ({ timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS }: TaskDefinition): number => timeoutMs;
+
+/** When the attempt of a worker ends, however often its lease is renewed. */
+export const attemptDeadlineAtMs = ({ definition }: Task, { startedAtMs, claimedAtMs }: Attempt): number =>
+  (startedAtMs ?? claimedAtMs) + getJobDeadlineMs(definition);
+
+/** How long the target of this attempt may be silent. */
+const silenceMsOf = (definition: TaskDefinition, attempt: Attempt | undefined): number =>
+  attempt?.isPolled === true && definition.completion === undefined
+    ? getLeaseMs(definition)
+    : getJobDeadlineMs(definition);
 
 /** Decides the consequence of a job report, or of a missed report deadline. */
 export function decideJobOutcome(
@@ -44,10 +62,18 @@ export function decideJobOutcome(
     by: 'job',
   });
   if (outcome.kind === 'silent') {
+    const isLeased = lastAttempt?.isPolled === true && lastAttempt.status === null;
+    const isOverdue = isLeased && nowMs >= attemptDeadlineAtMs(task, lastAttempt);
+    const error = isOverdue ? 'total_timeout' : JOB_ERRORS.silent;
     if (task.definition.delivery === 'at_most_once')
-      return toDecision({ type: 'ExecutionDoubted', ...attemptRef, error: JOB_ERRORS.silent });
-    const excerpt = `no report for ${Math.round(getJobDeadlineMs(task.definition) / 1_000)} s`;
-    const measured = { ...attemptRef, ...times, status: null, error: JOB_ERRORS.silent, excerpt };
+      return toDecision({ type: 'ExecutionDoubted', ...attemptRef, error });
+    const excerpt = isOverdue
+      ? `the job exceeded its deadline of ${Math.round(getJobDeadlineMs(task.definition) / 1_000)} s`
+      : `no ${isLeased ? 'heartbeat' : 'report'} for ${Math.round((isLeased ? getLeaseMs : getJobDeadlineMs)(task.definition) / 1_000)} s`;
+    const measured = { ...attemptRef, ...times, status: null, error, excerpt };
+    // The node was lost with the claim, and no worker has shown up with it, so the job may never have started.
+    if (isLeased && outcome.isHandedOut !== true && lastAttempt.startedAtMs === null && lastAttempt.word === undefined)
+      return toDecision({ type: 'AttemptFailed', ...measured, nextAttemptAtMs: nowMs, isFree: true });
     return toDecision(decideRetry(task, execution, measured, context));
   }
   const { status, progress, message } = outcome;
@@ -77,21 +103,22 @@ export function decideJobOutcome(
 }
 
 /** Creates the event for a job that is still running, which restarts its report deadline. */
-export const createJobAwaited = (
-  { definition }: Task,
+export function createJobAwaited(
+  task: Task,
   { taskId, run, attempts }: Execution,
   nowMs: number,
   details: Pick<JobAwaited, 'accepted' | 'word'>,
-): JobAwaited => ({
-  type: 'JobAwaited',
-  taskId,
-  run,
-  attempt: attempts.at(-1)?.number ?? 0,
-  silentAtMs: nowMs + getJobDeadlineMs(definition),
-  ...details,
-});
+): JobAwaited {
+  const attempt = attempts.at(-1);
+  const isLeased = attempt?.isPolled === true && task.definition.completion === undefined;
+  const silentAtMs = Math.min(
+    nowMs + silenceMsOf(task.definition, attempt),
+    isLeased ? attemptDeadlineAtMs(task, attempt) : Infinity,
+  );
+  return { type: 'JobAwaited', taskId, run, attempt: attempt?.number ?? 0, silentAtMs, ...details };
+}
 
-function requireOpenJob({ taskId, run, state, attempts }: Execution): Precondition {
+export function requireOpenJob({ taskId, run, state, attempts }: Execution): Precondition {
   const type = state === 'running' ? 'job-open' : 'attempt-open';
   return { type, taskId, run, attempt: attempts.at(-1)?.number ?? 0 };
 }
@@ -106,7 +133,8 @@ export function decideDeadlineExtension(
   schedulingSinceMs: number,
   nowMs: number,
 ): LogDecision | null {
-  const silentAtMs = schedulingSinceMs + Math.min(getJobDeadlineMs(task.definition), JOB_REPORT_GRACE_MS);
+  const silentAtMs =
+    schedulingSinceMs + Math.min(silenceMsOf(task.definition, execution.attempts.at(-1)), JOB_REPORT_GRACE_MS);
   // A manually advanced clock, as in an application's tests, stops at each deadline. That is not a period without a
   // leader.
   const isManualClock = execution.nextAttemptAtMs === schedulingSinceMs;

@@ -100,7 +100,9 @@ function toOutcomeEvent(
       };
     case 'lost':
       // The target may have accepted the run and may work on it for hours, so the run must not be resent immediately.
-      if (task.definition.completion === 'report') return createJobAwaited(task, execution, nowMs, {});
+      // A worker that polls continues as well, and renews its lease with the next leader.
+      if (task.definition.completion === 'report' || execution.attempts.at(-1)?.isPolled === true)
+        return createJobAwaited(task, execution, nowMs, {});
       if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...attemptRef, error: 'node_lost' };
       // A preclaimed run keeps its due time, so that it is sent before later runs that were missed with it.
       return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: isPreclaimed(execution) ? notBeforeMs : nowMs };

@@ -14,7 +14,16 @@ const daily = { schedule: '@daily', callback };
  */
 const ROUTES_NOT_IN_CLIENT = [
   ...['originalCreateTask', 'originalDeleteTask', 'originalQueryTask', 'previewSchedule'],
-  ...['connectReceiver', 'readEvents', 'readForecast', 'readStatistics', 'readTrace', 'readLiveness', 'readReadiness'],
+  ...[
+    'pollReceiver',
+    'connectReceiver',
+    'readEvents',
+    'readForecast',
+    'readStatistics',
+    'readTrace',
+    'readLiveness',
+    'readReadiness',
+  ],
   ...['createToken', 'listTokens', 'revokeToken', 'whoAmI'],
 ];
 

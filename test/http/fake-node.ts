@@ -208,6 +208,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     async submitMany(commands, context) {
       return Promise.all(commands.map(async (command) => toBulkItemOutcome(await this.submit(command, context))));
     },
+    poll: async () => ({ outcome: 'polled', jobs: [], stop: [] }),
     report: createFakeReportHandler({ executions: state.executions, taskOf, apply, nowMs: () => clock.nowMs() }),
     dryRun: async (commands, { by }) =>
       read(

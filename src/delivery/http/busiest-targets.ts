@@ -31,7 +31,7 @@ export class TargetRequestCounter {
   #sinceDecay = 0;
 
   record(target: string, outcome: CallbackOutcome): void {
-    if (outcome.kind === 'withheld') return;
+    if (!('endedAtMs' in outcome)) return;
     const counters = this.#byTarget.get(target) ?? this.#addTarget(target);
     const didRespond = outcome.kind === 'response';
     counters.results[!didRespond ? 'error' : outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] +=

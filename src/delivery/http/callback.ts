@@ -44,6 +44,8 @@ export interface CallbackRequest {
    * gap between them.
    */
   readonly deadlineMs?: number;
+  /** Set if a worker that polls may take the request. `attempt` here also counts claims that were never handed out. */
+  readonly lease?: { readonly id: string; readonly run: number; readonly attempt: number; readonly isUrgent: boolean };
 }
 
 export const CALLBACK_ERROR_CODES = [
@@ -110,5 +112,9 @@ export type CallbackOutcome =
       /** False guarantees that the target has not seen the request. True means that it may have. */
       readonly sent: boolean;
     } & Times)
+  /** A worker that polls has the job, and this node no longer times its lease. */
+  | { readonly kind: 'leased' }
+  /** A worker that polls got the job, and did not renew its first lease or has exceeded the deadline. */
+  | { readonly kind: 'lease-expired' }
   /** Nothing was sent. */
   | { readonly kind: 'withheld'; readonly reason: WithheldReason };

@@ -226,7 +226,7 @@ export function createSender(options: SenderOptions): Sender {
           return;
         }
         busiest.record(url.origin, outcome);
-        if (outcome.kind !== 'withheld')
+        if ('endedAtMs' in outcome)
           speeds.record(url.origin, request.url, outcome.endedAtMs - outcome.startedAtMs, clock.monotonicMs());
         try {
           settle(item, outcome);

@@ -103,7 +103,7 @@ const AT_CAPACITY_ERROR = apiError(
 );
 
 /** Callbacks carry secrets, so only admins and receiver tokens for this exact name may connect. */
-function authorizeReceiver(
+export function authorizeReceiver(
   { role, namespace: tokenNamespace, receivers }: Caller,
   name: string,
   pathNamespace?: string,

@@ -21,7 +21,11 @@ const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
  * sent exactly as the client wrote it. A byte-order mark and UTF-16, which Windows tools write, are accepted: both are
  * easy to detect and lossless. With `isBulk`, the handler checks the member count itself.
  */
-export function parseJsonBody(bytes: Buffer, isBulk = false): Result<JsonBody, ApiError> {
+export function parseJsonBody(
+  bytes: Buffer,
+  isBulk = false,
+  membersMax = JSON_MEMBERS_MAX,
+): Result<JsonBody, ApiError> {
   if (bytes.length === 0) return refused(apiError('body_missing', 'Send a JSON object as the body.'));
   const isValidUtf8 = detectEncoding(bytes) === 'utf-8' && isUtf8(bytes);
   const decoded = isValidUtf8 ? bytes.toString('utf8') : decodeText(bytes);
@@ -41,9 +45,9 @@ export function parseJsonBody(bytes: Buffer, isBulk = false): Result<JsonBody, A
   } catch {
     return refused(apiError('json_malformed', describeJsonError(text)));
   }
-  const oversizedPath = isBulk ? null : findOversizedContainer(value);
+  const oversizedPath = isBulk ? null : searchOversized(value, null, 1, membersMax);
   if (oversizedPath !== null) {
-    const message = `must have at most ${JSON_MEMBERS_MAX} members`;
+    const message = `must have at most ${membersMax} members`;
     return refused(fieldError('validation_failed', oversizedPath, message));
   }
   return ok({ text, value });
@@ -74,20 +78,21 @@ const VALIDATED_DEPTH = 3;
  * validation, because reporting 80,000 invalid items individually would block the event loop for too long (invariant
  * I10).
  */
-export const findOversizedContainer = (value: unknown): string | null => searchOversized(value, null, 1);
+export const findOversizedContainer = (value: unknown): string | null =>
+  searchOversized(value, null, 1, JSON_MEMBERS_MAX);
 
 /** Returns the path relative to `value`. The path is built only on failure, to keep valid requests fast. */
-function searchOversized(value: unknown, name: string | null, level: number): string | null {
+function searchOversized(value: unknown, name: string | null, level: number, membersMax: number): string | null {
   if (typeof value !== 'object' || value === null) return null;
   let members = 0;
   for (const key in value) {
     members += 1;
-    if (members > JSON_MEMBERS_MAX) return '';
+    if (members > membersMax) return '';
     const isBody = key === 'body' && (level === 1 || (level === 2 && name === 'callback'));
     if (level === VALIDATED_DEPTH || isBody) continue;
     const inner: unknown = (value as Readonly<Record<string, unknown>>)[key];
     if (typeof inner !== 'object' || inner === null) continue;
-    const found = searchOversized(inner, key, level + 1);
+    const found = searchOversized(inner, key, level + 1, membersMax);
     if (found !== null) return `/${escapeJsonPointer(key)}${found}`;
   }
   return null;

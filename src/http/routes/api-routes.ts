@@ -13,6 +13,7 @@ import { listMissedRoute } from './missed.ts';
 import { occurrenceReportRoute } from './occurrence-report.ts';
 import { originalApiRoutes } from './original-api.ts';
 import { overviewRoutes } from './overview.ts';
+import { pollReceiverRoute } from './polls.ts';
 import { connectReceiverRoute } from './receivers.ts';
 import { reportRunRoute } from './reports.ts';
 import { schedulePreviewRoutes } from './schedule-previews.ts';
@@ -33,6 +34,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   updateTaskRoute,
   ...executionRoutes,
   reportRunRoute,
+  pollReceiverRoute,
   connectReceiverRoute,
   ...failureRoutes,
   listMissedRoute,

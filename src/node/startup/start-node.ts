@@ -218,6 +218,8 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     snapshots,
     transport,
     sender,
+    userAgent,
+    timestampMs: options.timestampMs,
     receivers,
     planner: schedulePlanner,
     clock,

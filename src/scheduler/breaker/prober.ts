@@ -85,7 +85,7 @@ export class Prober {
  * current state.
  */
 function failureOf(outcome: CallbackOutcome, { state, reason }: CircuitBreaker): string | null {
-  if (outcome.kind === 'withheld') return state === 'down' ? reason : null;
+  if (!('endedAtMs' in outcome)) return state === 'down' ? reason : null;
   if (outcome.kind === 'error') return outcome.error;
   return outcome.status >= 500 ? String(outcome.status) : null;
 }

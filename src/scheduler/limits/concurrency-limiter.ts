@@ -3,7 +3,7 @@ import { Heap } from '../../heap-and-queue.ts';
 import type { RunRef } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
-import { isReceiverUrl, parseReceiverName } from '../../tasks/receiver.ts';
+import { parseReceiverName } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { YoungGenerationMap } from '../../young-map.ts';
 import {
@@ -55,6 +55,8 @@ const BACKLOG_SHARE = FREE_SLOT_MULTIPLIER.backlog / (FREE_SLOT_MULTIPLIER.backl
 export interface WorkerSlots {
   of(worker: string): number;
   at(nodeId: string, worker: string): number;
+  /** How many claims may wait for the next polls, beyond the free slots. */
+  prefetchOf?(worker: string): number;
 }
 
 export interface ClusterCapacity {
@@ -181,7 +183,7 @@ export class ConcurrencyLimiter {
   }
 
   limitBlocker(key: LimitKey): WaitReason | null {
-    if (this.#freeInLimit(key, null) > 0) return null;
+    if (this.freeInLimit(key, null) > 0) return null;
     return this.nextTokenAtMs(key) === null ? 'limit_concurrency' : 'rate_limit';
   }
 
@@ -190,7 +192,7 @@ export class ConcurrencyLimiter {
    * not count.
    */
   free(key: TargetQueueKey, replacing: TaskId | null = null): number {
-    return Math.min(this.#freeInPool(key, replacing), this.#freeInLimit(key, replacing));
+    return Math.min(this.#freeInPool(key, replacing), this.freeInLimit(key, replacing));
   }
 
   /**
@@ -461,7 +463,7 @@ export class ConcurrencyLimiter {
     return Math.min(free, Math.max(1, Math.floor(FAILING_LANE_SHARE * concurrency)) - (pool?.failing ?? 0) + replaced);
   }
 
-  #freeInLimit({ limit, lane }: LimitKey, replacing: TaskId | null): number {
+  freeInLimit({ limit, lane }: LimitKey, replacing: TaskId | null): number {
     if (limit === null) return Number.POSITIVE_INFINITY;
     const replaced = this.#countClaims(replacing, (claim) => claim.limit === limit);
     const free = this.#limits.freeSlots(limit, (this.#openByLimit.get(limit) ?? 0) - replaced, this.#monotonicMs);
@@ -471,20 +473,20 @@ export class ConcurrencyLimiter {
   }
 
   /**
-   * Returns the maximum number of claims of a pool: its slots plus a prefetch allowance. Worker pools do not prefetch,
-   * because a worker on another node may become free first.
+   * Returns the maximum number of claims of a pool: its slots plus a prefetch allowance. Workers only get one if they
+   * poll, because otherwise a worker on another node may become free first.
    */
   #claimsMax(key: TargetQueueKey): number {
     const queuedAtSenders = this.#holders.open - this.#slotsHeld;
     const mayQueue =
       !key.needsFreeSlot &&
-      !isReceiverUrl(key.target) &&
       queuedAtSenders < this.#capacity.slots &&
       !this.#options.needsFreeSlot(formatSlotPoolId(key));
     const concurrency = this.#concurrencyOf(key);
-    return (
-      concurrency + (mayQueue ? Math.min(TARGET_QUEUED_CLAIMS_MAX, TARGET_QUEUED_CLAIMS_PER_SLOT * concurrency) : 0)
-    );
+    if (!mayQueue) return concurrency;
+    const worker = parseReceiverName(key.target);
+    if (worker !== null) return concurrency + (this.#options.workers.prefetchOf?.(worker) ?? 0);
+    return concurrency + Math.min(TARGET_QUEUED_CLAIMS_MAX, TARGET_QUEUED_CLAIMS_PER_SLOT * concurrency);
   }
 
   /** Returns how many concurrent requests the eligible nodes may send to this pool. */

@@ -1,0 +1,335 @@
+import type { Clock, Timer } from '../clock.ts';
+import type { ConnectedWorkers } from '../rpc/messages.ts';
+import type { LeasedRequest, WorkerPoll } from '../rpc/poll-messages.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
+import {
+  BUSY_WORKER_PRESENCE_MS,
+  IDLE_WORKER_PRESENCE_MS,
+  JOB_QUEUE_WAIT_MS,
+  LEASED_JOBS_MAX,
+  POLL_REPLY_CHARS_MAX,
+  POLLED_NAMES_MAX,
+  POLLERS_PER_NAME_MAX,
+  PREFETCH_JOBS_MAX,
+  PREFETCH_WINDOW_MS,
+  WAITING_POLLS_MAX,
+} from './limits.ts';
+
+/**
+ * Matches the leader's claims with the polls that wait at it. All polls go to the leader, so a claim is never stranded
+ * at a node that the worker's next request does not reach. A claim holds a slot only until it is handed out, because
+ * each poll states how many slots are free.
+ */
+export interface WaitingPoll extends Pick<WorkerPoll, 'receiver' | 'take' | 'waitMs'> {
+  /** The worker's id and the relay's id of the poll. */
+  readonly ids: readonly string[];
+  /** The node that delivers the response. */
+  readonly relay: string;
+  readonly isReachable: () => boolean;
+  readonly respond: (jobs: readonly LeasedRequest[]) => void;
+}
+
+export interface PollQueueListener {
+  /** The first worker with a name has connected, or the last one has gone. */
+  onConnectionChanged(): void;
+  /** The workers with this name can take more claims. */
+  onSlotsFreed(receiver: string): void;
+  onHandedOut(taskId: TaskId, run: number): void;
+}
+
+interface Job {
+  readonly request: LeasedRequest;
+  readonly mayStillSend: () => boolean;
+  readonly settled: (outcome: CallbackOutcome) => void;
+  readonly queue: WorkerQueue;
+  /** Limits the wait for a poll, and then the first lease. */
+  timer: Timer;
+  handout: { readonly poll: WaitingPoll; readonly atMs: number } | null;
+}
+
+/** The polls and claims of one worker name. */
+interface WorkerQueue {
+  readonly receiver: string;
+  readonly sinceMs: number;
+  readonly polls: Map<WaitingPoll, Timer>;
+  readonly jobs: Set<Job>;
+  readonly pollers: Map<string, { readonly concurrency: number; readonly untilMs: number }>;
+  /** When the most recent jobs were handed out. This and the other times are monotonic. */
+  readonly handedAtMs: number[];
+  /** When a poll last had results that were all quick. */
+  quickAtMs: number;
+  freeSlots: number;
+  presentUntilMs: number;
+  presenceTimer: Timer | null;
+}
+
+export class PollQueue {
+  listener: PollQueueListener | null = null;
+  readonly #clock: Clock;
+  readonly #queues = new Map<string, WorkerQueue>();
+  readonly #byKey = new Map<string, Job>();
+  readonly #byLease = new Map<string, Job>();
+  readonly #handedByTask = new Map<string, Set<Job>>();
+  readonly #changed = new Set<WorkerQueue>();
+  #waitingPolls = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The number of claims that are queued or in their first lease. */
+  get size(): number {
+    return this.#byKey.size;
+  }
+
+  /** A busy worker is connected, although it has no free slot. */
+  isConnected(receiver: string): boolean {
+    return this.#queues.has(receiver);
+  }
+
+  slotsOf(receiver: string): number {
+    return this.#byKey.size < LEASED_JOBS_MAX ? (this.#queues.get(receiver)?.freeSlots ?? 0) : 0;
+  }
+
+  queuedOf(receiver: string): number {
+    return this.#queues.get(receiver)?.jobs.size ?? 0;
+  }
+
+  /**
+   * Returns how many claims may wait beyond the free slots: as many as quick workers have just taken. The queue is only
+   * refilled when half of it is empty, so that many claims share an entry.
+   */
+  prefetchOf(receiver: string): number {
+    const queue = this.#queues.get(receiver);
+    const sinceMs = this.#clock.monotonicMs() - PREFETCH_WINDOW_MS;
+    if (queue === undefined || queue.quickAtMs < sinceMs || this.#byKey.size >= LEASED_JOBS_MAX) return 0;
+    const { handedAtMs, jobs } = queue;
+    while ((handedAtMs[0] ?? sinceMs) < sinceMs) handedAtMs.shift();
+    return 2 * jobs.size > handedAtMs.length ? 0 : handedAtMs.length;
+  }
+
+  get workers(): ConnectedWorkers {
+    const nowMs = this.#clock.monotonicMs();
+    const entries = [...this.#queues.values()].map(({ receiver, sinceMs, pollers }) => {
+      const present = [...pollers.values()].filter(({ untilMs }) => untilMs > nowMs);
+      const places = present.reduce((sum, { concurrency }) => sum + concurrency, 0);
+      return [receiver, { places, sinceMs, pollers: present.length }] as const;
+    });
+    return Object.fromEntries(entries);
+  }
+
+  /** The nodes that may still deliver a job of this task. */
+  relaysOf(taskId: TaskId): readonly string[] {
+    return [...(this.#handedByTask.get(taskId) ?? [])].flatMap(({ handout }) => handout?.poll.relay ?? []);
+  }
+
+  /** Returns a job that is in its first lease. */
+  findLeased(lease: string): { readonly request: LeasedRequest; readonly startedAtMs: number } | undefined {
+    const job = this.#byLease.get(lease);
+    return job?.handout == null ? undefined : { request: job.request, startedAtMs: job.handout.atMs };
+  }
+
+  hasCapacityFor(receiver: string): boolean {
+    return (
+      this.#waitingPolls < WAITING_POLLS_MAX && (this.#queues.has(receiver) || this.#queues.size < POLLED_NAMES_MAX)
+    );
+  }
+
+  /** Records that a worker is connected, and how fast its jobs are. Returns a function to call when the poll ends. */
+  recordPoll({ receiver, worker, concurrency, running, results, waitMs }: WorkerPoll): (jobs: number) => void {
+    const queue = this.#queueOf(receiver);
+    const nowMs = this.#clock.monotonicMs();
+    if (results.length > 0)
+      queue.quickAtMs = results.every(({ tookMs }) => tookMs <= PREFETCH_WINDOW_MS) ? nowMs : -Infinity;
+    const markPresent = (forMs: number): void => {
+      const untilMs = this.#clock.monotonicMs() + forMs;
+      const { pollers } = queue;
+      if (pollers.size >= POLLERS_PER_NAME_MAX)
+        for (const [id, poller] of pollers) if (poller.untilMs <= nowMs) pollers.delete(id);
+      if (pollers.size < POLLERS_PER_NAME_MAX || pollers.has(worker)) pollers.set(worker, { concurrency, untilMs });
+      queue.presentUntilMs = untilMs;
+    };
+    markPresent(waitMs + IDLE_WORKER_PRESENCE_MS);
+    return (jobs) => markPresent(jobs + running.length > 0 ? BUSY_WORKER_PRESENCE_MS : IDLE_WORKER_PRESENCE_MS);
+  }
+
+  #queueOf(receiver: string): WorkerQueue {
+    const known = this.#queues.get(receiver);
+    if (known !== undefined) return known;
+    const queue: WorkerQueue = {
+      receiver,
+      sinceMs: this.#clock.nowMs(),
+      polls: new Map(),
+      jobs: new Set(),
+      pollers: new Map(),
+      handedAtMs: [],
+      quickAtMs: -Infinity,
+      freeSlots: 0,
+      presentUntilMs: 0,
+      presenceTimer: null,
+    };
+    this.#queues.set(receiver, queue);
+    this.#watchPresence(queue);
+    this.listener?.onConnectionChanged();
+    return queue;
+  }
+
+  #watchPresence(queue: WorkerQueue): void {
+    queue.presenceTimer = this.#clock.setTimer(IDLE_WORKER_PRESENCE_MS, () => {
+      const isPresent = queue.polls.size + queue.jobs.size > 0 || queue.presentUntilMs > this.#clock.monotonicMs();
+      if (isPresent) return this.#watchPresence(queue);
+      this.#queues.delete(queue.receiver);
+      this.listener?.onConnectionChanged();
+    });
+  }
+
+  /** Adds a poll that waits for jobs. Returns a function that ends it without any. */
+  wait(poll: WaitingPoll): () => void {
+    const queue = this.#queueOf(poll.receiver);
+    const end = (): void => this.#respond(queue, poll, []);
+    queue.polls.set(poll, this.#clock.setTimer(poll.waitMs, end));
+    queue.freeSlots += poll.take;
+    this.#waitingPolls += 1;
+    if (poll.take > 0) this.#matchSoon(queue);
+    return end;
+  }
+
+  #respond(queue: WorkerQueue, poll: WaitingPoll, jobs: readonly LeasedRequest[]): void {
+    queue.polls.get(poll)?.cancel();
+    if (!queue.polls.delete(poll)) return;
+    queue.freeSlots -= poll.take;
+    this.#waitingPolls -= 1;
+    poll.respond(jobs);
+  }
+
+  /** Queues a claim. `settled` is called exactly once, and never synchronously. */
+  add(receiver: string, claim: Pick<Job, 'request' | 'mayStillSend' | 'settled'>): void {
+    const queue = this.#queueOf(receiver);
+    const timer = this.#clock.setTimer(JOB_QUEUE_WAIT_MS, () => this.#withhold(job, 'no_receiver'));
+    const job: Job = { ...claim, queue, timer, handout: null };
+    this.#byKey.set(claim.request.key, job);
+    this.#byLease.set(claim.request.lease.id, job);
+    queue.jobs.add(job);
+    this.#matchSoon(queue);
+  }
+
+  /** Waits for a microtask, so that all claims of one entry share a response. */
+  #matchSoon(queue: WorkerQueue): void {
+    if (this.#changed.size === 0) queueMicrotask(() => this.#match());
+    this.#changed.add(queue);
+  }
+
+  #match(): void {
+    for (const queue of this.#changed) {
+      for (const poll of queue.polls.keys()) {
+        if (queue.jobs.size === 0) break;
+        if (poll.take > 0) this.#fill(queue, poll);
+      }
+      if (queue.freeSlots > 0 || this.prefetchOf(queue.receiver) > 0) this.listener?.onSlotsFreed(queue.receiver);
+    }
+    this.#changed.clear();
+  }
+
+  #fill(queue: WorkerQueue, poll: WaitingPoll): void {
+    const jobs: LeasedRequest[] = [];
+    const isReachable = poll.isReachable();
+    let chars = 0;
+    for (const job of isReachable ? queue.jobs : []) {
+      chars += estimateChars(job.request);
+      if (jobs.length === poll.take || (jobs.length > 0 && chars > POLL_REPLY_CHARS_MAX)) break;
+      if (job.mayStillSend()) jobs.push(this.#handOut(job, poll));
+      else this.#withhold(job, 'may_not_send');
+    }
+    if (jobs.length > 0 || !isReachable) this.#respond(queue, poll, jobs);
+  }
+
+  #handOut(job: Job, poll: WaitingPoll): LeasedRequest {
+    const { queue, request } = job;
+    queue.jobs.delete(job);
+    if (queue.handedAtMs.push(this.#clock.monotonicMs()) > PREFETCH_JOBS_MAX) queue.handedAtMs.shift();
+    job.handout = { poll, atMs: this.#clock.nowMs() };
+    this.#handedByTask.set(request.taskId, (this.#handedByTask.get(request.taskId) ?? new Set()).add(job));
+    this.#timeLease(job, job.handout.atMs);
+    this.listener?.onHandedOut(request.taskId as TaskId, request.lease.run);
+    return request;
+  }
+
+  #timeLease(job: Job, startedAtMs: number): void {
+    const { timeoutMs, deadlineMs = Infinity } = job.request;
+    const leftMs = startedAtMs + deadlineMs - this.#clock.nowMs();
+    job.timer.cancel();
+    job.timer = this.#clock.setTimer(Math.max(0, Math.min(timeoutMs, leftMs)), () =>
+      this.#settle(job, { kind: 'lease-expired' }),
+    );
+  }
+
+  /** Restarts the first lease of a job, until the renewal is in the log. */
+  renew(lease: string): void {
+    const job = this.#byLease.get(lease);
+    if (job?.handout != null) this.#timeLease(job, job.handout.atMs);
+  }
+
+  #settle(job: Job, outcome: CallbackOutcome): void {
+    const { key, lease, taskId } = job.request;
+    if (!this.#byKey.delete(key)) return;
+    this.#byLease.delete(lease.id);
+    job.timer.cancel();
+    job.queue.jobs.delete(job);
+    const handed = this.#handedByTask.get(taskId);
+    if (handed?.delete(job) === true && handed.size === 0) this.#handedByTask.delete(taskId);
+    queueMicrotask(() => job.settled(outcome));
+  }
+
+  #withhold(job: Job, reason: WithheldReason): void {
+    this.#settle(job, { kind: 'withheld', reason });
+  }
+
+  /** Withholds a claim that is still queued. */
+  withhold(key: string): void {
+    const job = this.#byKey.get(key);
+    if (job?.handout === null) this.#withhold(job, 'may_not_send');
+  }
+
+  /** Stops timing a job, because the state shows that its attempt has ended or that its lease is in the log. */
+  forget(key: string): void {
+    const job = this.#byKey.get(key);
+    if (job?.handout != null) this.#settle(job, { kind: 'leased' });
+  }
+
+  /** Takes back jobs that were handed out and will not start. */
+  release(leases: readonly string[]): void {
+    for (const lease of leases) {
+      const job = this.#byLease.get(lease);
+      if (job !== undefined) this.#withhold(job, 'given_back');
+    }
+  }
+
+  /** Ends the polls with these ids, and takes back their jobs, because no worker will read the responses. */
+  abandon(receiver: string | null, ids: ReadonlySet<string>): void {
+    const matches = (poll: WaitingPoll): boolean =>
+      (receiver ?? poll.receiver) === poll.receiver && poll.ids.some((id) => ids.has(id));
+    for (const queue of this.#queues.values())
+      for (const poll of queue.polls.keys()) if (matches(poll)) this.#respond(queue, poll, []);
+    for (const job of this.#byKey.values())
+      if (job.handout !== null && matches(job.handout.poll)) this.#withhold(job, 'given_back');
+  }
+
+  /** Ends all polls when the term ends. The leases of running jobs go into the log, so nothing waits for those jobs. */
+  clear(): void {
+    for (const queue of this.#queues.values()) {
+      for (const poll of queue.polls.keys()) this.#respond(queue, poll, []);
+      queue.presenceTimer?.cancel();
+    }
+    this.#queues.clear();
+    for (const job of this.#byKey.values())
+      this.#settle(job, job.handout === null ? { kind: 'withheld', reason: 'given_back' } : { kind: 'leased' });
+  }
+}
+
+/** An upper estimate of a request's length as JSON, in which every character of the body may be escaped once. */
+function estimateChars({ body, url, headers }: LeasedRequest): number {
+  let chars = 600 + url.length + 2 * (body?.length ?? 0);
+  for (const name in headers) chars += name.length + 2 * (headers[name]?.length ?? 0) + 6;
+  return chars;
+}

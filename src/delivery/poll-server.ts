@@ -1,0 +1,176 @@
+import type { Clock } from '../clock.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { LeasedRequest, PollReply, WorkerPoll } from '../rpc/poll-messages.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
+import { classifyLease } from '../tasks/lease.ts';
+import type { TaskId } from '../tasks/task.ts';
+import { SEEN_POLL_IDS_MAX } from './limits.ts';
+import type { PollQueue, WaitingPoll } from './poll-queue.ts';
+import { type ReportTokenSubject, verifyLease } from './report-tokens.ts';
+import { ResultBatcher, type ResultHandler } from './result-reporter.ts';
+
+interface PollServerOptions {
+  readonly clock: Clock;
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly leadership: LeadershipTracker;
+  readonly polls: PollQueue;
+  readonly resultHandler: ResultHandler;
+  readonly onResult: (status: number) => void;
+  readonly failed: (error: Error) => void;
+}
+
+export type PollRoute = Pick<WaitingPoll, 'relay' | 'isReachable'> & { readonly pollId: string };
+
+const NOT_LEADING: PollReply = { kind: 'not-leading' };
+
+/**
+ * Executes polls on the leader: commits results, renews leases, and waits for jobs or for a lease to end. It keeps no
+ * session, so a worker's next poll can go to a new leader.
+ */
+export class PollServer {
+  readonly #options: PollServerOptions;
+  readonly #batcher: ResultBatcher;
+  /** The checks of the leases that waiting polls list, by task. */
+  readonly #watchers = new Map<TaskId, Set<() => void>>();
+  /** The ids of polls that were executed or abandoned, in two generations. Messages can be duplicated or reordered. */
+  #seen = [new Set<string>(), new Set<string>()] as const;
+
+  constructor(options: PollServerOptions) {
+    this.#options = options;
+    this.#batcher = new ResultBatcher(options.clock);
+  }
+
+  /** Resolves to null for a duplicate, which gets no reply. */
+  async execute(poll: WorkerPoll, { pollId, ...route }: PollRoute): Promise<PollReply | null> {
+    const { leadership, polls, replica } = this.#options;
+    if (this.#wasSeen(pollId)) return null;
+    this.#markSeen(pollId);
+    if (!leadership.mayDecide) return NOT_LEADING;
+    const { receiver, take, waitMs } = poll;
+    if (!polls.hasCapacityFor(receiver)) return { kind: 'overloaded' };
+    const toWorkerId = (id: string): string => `${receiver} ${id}`;
+    if (poll.lost.length > 0) this.#abandon(receiver, poll.lost.map(toWorkerId));
+    polls.release(poll.released);
+    // While prefetched jobs are waiting, the worker gets them at once, and its results share a later entry.
+    const mayBatch = take > 0 && polls.queuedOf(receiver) > 0;
+    const isBatched =
+      mayBatch && poll.results.every(({ lease }) => polls.findLeased(lease)?.request.lease.isUrgent === false);
+    const committed = this.#commitResults(poll, isBatched);
+    const ids = [pollId, toWorkerId(poll.id)];
+    const stop = new Set<string>();
+    const isWaiting = take + waitMs + poll.running.length > 0 && !this.#wasSeen(toWorkerId(poll.id));
+    const { jobs, index } = isWaiting
+      ? await this.#wait(poll, { ...route, ids, receiver, take, waitMs }, stop)
+      : { jobs: [], index: replica.appliedIndex };
+    if ((isBatched && jobs.length > 0) || (await committed)) return { kind: 'polled', jobs, stop: [...stop], index };
+    polls.release(jobs.map(({ lease }) => lease.id));
+    return NOT_LEADING;
+  }
+
+  async #wait(poll: WorkerPoll, waiting: Omit<WaitingPoll, 'respond'>, stop: Set<string>) {
+    const { polls, replica, failed } = this.#options;
+    const onEnded = polls.recordPoll(poll);
+    const { promise, resolve } = Promise.withResolvers<{ jobs: readonly LeasedRequest[]; index: number }>();
+    const end = polls.wait({ ...waiting, respond: (jobs) => resolve({ jobs, index: replica.appliedIndex }) });
+    const watches = poll.running.map((lease) => {
+      const subject = this.#subjectOf(lease);
+      const check = async (mayRenew: boolean): Promise<void> => {
+        if (subject !== null && (await this.#isHeld(lease, subject, mayRenew))) return;
+        stop.add(lease);
+        end();
+      };
+      const recheck = (): void => void check(false).catch(failed);
+      if (subject !== null)
+        this.#watchers.set(subject.taskId, (this.#watchers.get(subject.taskId) ?? new Set()).add(recheck));
+      return { subject, recheck, checked: check(true).catch(failed) };
+    });
+    const response = await promise;
+    for (const { subject, recheck } of watches) {
+      const watchers = subject === null ? undefined : this.#watchers.get(subject.taskId);
+      if (subject !== null && watchers?.delete(recheck) && watchers.size === 0) this.#watchers.delete(subject.taskId);
+    }
+    if (watches.length > 0) await Promise.all(watches.map(({ checked }) => checked));
+    onEnded(response.jobs.length);
+    return response;
+  }
+
+  /** Returns whether the lease is still valid, and renews it if needed. */
+  async #isHeld(lease: string, subject: ReportTokenSubject, mayRenew: boolean): Promise<boolean> {
+    const { projection, clock, polls, resultHandler, leadership, failed } = this.#options;
+    const { taskId, run, attempt } = subject;
+    const [task, execution] = await Promise.all([projection.readTask(taskId), projection.readExecution(taskId, run)]);
+    // A deposed leader may not know an attempt that its successor has handed out.
+    if (!leadership.mayDecide || (task !== undefined && task.runCount < run)) return true;
+    if ((execution?.attempts.at(-1)?.number ?? attempt) < attempt) return true;
+    const state = classifyLease(task, execution, attempt, clock.nowMs());
+    if (state !== 'renew' || !mayRenew) return state !== 'ended';
+    polls.renew(lease);
+    const { startedAtMs } = polls.findLeased(lease) ?? {};
+    const outcome = { kind: 'heartbeat', ...(startedAtMs === undefined ? {} : { startedAtMs }) } as const;
+    resultHandler.decide({ ...subject, outcome }).catch(failed);
+    return true;
+  }
+
+  /** Resolves to whether all results are committed. A result for an attempt that has ended is ignored. */
+  #commitResults({ results }: WorkerPoll, isBatched: boolean): Promise<boolean> | true {
+    const { resultHandler, onResult, failed } = this.#options;
+    if (results.length === 0) return true;
+    return new Promise((resolve) => {
+      const commit = (): void => {
+        const decided = results.map(({ lease, ...result }) => {
+          const subject = this.#subjectOf(lease);
+          if (subject === null) return true;
+          onResult(result.status);
+          return resultHandler.decide({ ...subject, outcome: { kind: 'result', ...result } });
+        });
+        Promise.all(decided).then((all) => resolve(!all.includes(false)), failed);
+      };
+      if (isBatched) this.#batcher.add(commit);
+      else commit();
+    });
+  }
+
+  #subjectOf(lease: string): ReportTokenSubject | null {
+    const { polls, projection } = this.#options;
+    const known = polls.findLeased(lease)?.request;
+    if (known === undefined) return verifyLease(projection.entities.meta().reportKey, lease);
+    return { taskId: known.taskId as TaskId, run: known.lease.run, attempt: known.lease.attempt };
+  }
+
+  /** Takes back the jobs that a relay will not deliver: those with these leases, or all of the poll. */
+  onAbandoned(pollId: string, leases?: readonly string[]): void {
+    if (leases === undefined) this.#abandon(null, [pollId]);
+    else this.#options.polls.release(leases);
+  }
+
+  #abandon(receiver: string | null, ids: readonly string[]): void {
+    for (const id of ids) this.#markSeen(id);
+    this.#options.polls.abandon(receiver, new Set(ids));
+  }
+
+  #wasSeen(id: string): boolean {
+    return this.#seen[0].has(id) || this.#seen[1].has(id);
+  }
+
+  #markSeen(id: string): void {
+    if (this.#seen[0].add(id).size >= SEEN_POLL_IDS_MAX) this.#seen = [new Set(), this.#seen[0]];
+  }
+
+  /** Commits the batched results now, because their workers consider them delivered. */
+  flushResults(): void {
+    this.#batcher.flush();
+  }
+
+  onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
+    if (this.#watchers.size === 0) return;
+    const checks = new Set<() => void>();
+    for (const [index, { events }] of pairs.entries())
+      for (const event of results[index]?.applied === true ? events : [])
+        if ('taskId' in event && event.type !== 'JobAwaited' && event.type !== 'ExecutionClaimed')
+          for (const recheck of this.#watchers.get(event.taskId) ?? []) checks.add(recheck);
+    for (const recheck of checks) queueMicrotask(recheck);
+  }
+}

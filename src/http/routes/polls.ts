@@ -1,0 +1,104 @@
+import { type Static, Type } from 'typebox';
+import type { WorkerPoll } from '../../rpc/poll-messages.ts';
+import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
+import { qualifyReceiverName } from '../../tasks/receiver.ts';
+import { authorizeReceiver, RECEIVER_NAME_PATTERN, RECEIVERS_PATH } from '../connections/receiver-upgrade.ts';
+import { apiError, unavailableError } from '../responses/api-error.ts';
+import type { ApiRoute } from '../route.ts';
+
+const ITEMS_MAX = 1_000;
+/** A poll is relayed to the leader in one message. */
+const POLL_BODY_BYTES_MAX = 256 * 1_024;
+const RETRY_AFTER_MS = 1_000;
+
+const id = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
+const count = (maximum: number, description: string) =>
+  Type.Optional(Type.Integer({ minimum: 0, maximum, description }));
+const leases = (description: string) => Type.Optional(Type.Array(id('A lease.'), { maxItems: ITEMS_MAX, description }));
+
+const resultSchema = Type.Object({
+  lease: id('The lease of the job.'),
+  status: Type.Integer({ minimum: 200, maximum: 599, description: 'It means what the status of a callback means.' }),
+  text: Type.Optional(
+    Type.String({ description: `An error message. The first ${JOB_MESSAGE_CHARS_MAX} characters are stored.` }),
+  ),
+  retry_after_ms: count(Number.MAX_SAFE_INTEGER, 'The minimum delay before the next attempt.'),
+  took_ms: count(Number.MAX_SAFE_INTEGER, 'How long the handler ran.'),
+  output: Type.Optional(
+    Type.String({ description: 'JSON text of up to 16 KiB, which is stored with a succeeded run.' }),
+  ),
+});
+
+const pollBody = Type.Object({
+  id: id('Unique for each request.'),
+  worker: Type.Optional(id('Identifies the worker process, for statistics.')),
+  concurrency: count(1_000_000, 'The total slots of the worker process, for statistics.'),
+  take: count(ITEMS_MAX, 'The number of free slots.'),
+  wait_ms: count(25_000, 'How long to wait for jobs, or for a listed lease to end.'),
+  running: leases('Renews the leases of running jobs. List each job at least every third of its `lease_ms`.'),
+  results: Type.Optional(
+    Type.Array(resultSchema, { maxItems: ITEMS_MAX, description: 'The results of finished jobs.' }),
+  ),
+  released: leases('Jobs that were received and will not start.'),
+  lost: Type.Optional(
+    Type.Array(id('A request id.'), {
+      maxItems: 100,
+      description: 'Requests whose response the worker will never read.',
+    }),
+  ),
+});
+
+const jobSchema = Type.Object({
+  lease: Type.String(),
+  lease_ms: Type.Integer(),
+  method: Type.String(),
+  path: Type.String(),
+  headers: Type.Record(Type.String(), Type.String()),
+  body: Type.Unsafe<string | null>({ type: ['string', 'null'] }),
+});
+
+export const pollReceiverRoute: ApiRoute = {
+  id: 'pollReceiver',
+  method: 'POST',
+  path: `${RECEIVERS_PATH}{name}/poll`,
+  summary: 'Take jobs for the URL `xcron://NAME/…`, renew their leases, and report their results',
+  role: 'receiver',
+  params: { name: Type.String({ pattern: RECEIVER_NAME_PATTERN, description: 'The name of the worker.' }) },
+  body: pollBody,
+  bodyLimits: { bytes: POLL_BODY_BYTES_MAX, members: ITEMS_MAX },
+  success: {
+    status: 200,
+    description: 'New jobs, and the leases of the jobs that have to stop.',
+    schema: Type.Object({ jobs: Type.Array(jobSchema), stop: Type.Array(Type.String()) }),
+  },
+  errors: ['feature_level_too_low'],
+  async handle({ params: { name = '', namespace }, json, onClosed }, { node, caller }) {
+    const refusal = authorizeReceiver(caller, name, namespace);
+    if (refusal !== null) return refusal;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const poll = toWorkerPoll(qualifyReceiverName(namespace, name), json.value as Static<typeof pollBody>);
+    const polled = await node.poll(poll, { isAllowed: () => caller.isStillValid(), onGone: (run) => onClosed?.(run) });
+    if (polled.outcome === 'unavailable') return unavailableError(polled.reason, RETRY_AFTER_MS);
+    if (polled.outcome === 'unsupported')
+      return apiError(
+        'feature_level_too_low',
+        'a member of the cluster still runs a version without polling: finish the upgrade first',
+      );
+    const jobs = polled.jobs.map(({ lease, leaseMs, ...request }) => ({ lease, lease_ms: leaseMs, ...request }));
+    return { status: 200, body: JSON.stringify({ jobs, stop: polled.stop }) };
+  },
+};
+
+function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPoll {
+  const { worker = '', take = 0, wait_ms: waitMs = 0, running = [], released = [], lost = [] } = body;
+  const results = (body.results ?? []).map(({ lease, status, text, retry_after_ms = null, took_ms = 0, output }) => ({
+    lease,
+    status,
+    excerpt: text ? text.slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed() : null,
+    retryAfterMs: retry_after_ms,
+    tookMs: took_ms,
+    ...(output === undefined ? {} : { output }),
+  }));
+  const { concurrency = take + running.length } = body;
+  return { receiver, id: body.id, worker, concurrency, take, waitMs, running, results, released, lost };
+}

@@ -1,0 +1,58 @@
+import type { CallbackRequest } from '../delivery/http/callback.ts';
+import type { LogIndex } from '../raft/types.ts';
+import type { WorkerResult } from '../tasks/lease.ts';
+
+/** The messages with which a node relays the poll of a worker to the leader. Since entry version 10. */
+
+export interface WorkerPoll {
+  /** The worker name, including its namespace. */
+  readonly receiver: string;
+  /** The worker's id for this request. */
+  readonly id: string;
+  /** Identifies the worker process, for statistics. */
+  readonly worker: string;
+  readonly concurrency: number;
+  /** The number of free slots. */
+  readonly take: number;
+  readonly waitMs: number;
+  /** The leases of the jobs that the worker is running. */
+  readonly running: readonly string[];
+  readonly results: readonly (WorkerResult & { readonly lease: string })[];
+  /** The leases of jobs that the worker has received and will not start. */
+  readonly released: readonly string[];
+  /** The ids of polls whose response the worker will never read. */
+  readonly lost: readonly string[];
+}
+
+export type LeasedRequest = CallbackRequest & Required<Pick<CallbackRequest, 'lease'>>;
+
+export type PollReply =
+  /** The requests still have placeholders instead of secrets. `index` is the leader's applied index. */
+  | {
+      readonly kind: 'polled';
+      readonly jobs: readonly LeasedRequest[];
+      readonly stop: readonly string[];
+      readonly index: LogIndex;
+    }
+  /** The node is not the leader or could not commit the results. It has handed out nothing. */
+  | { readonly kind: 'not-leading' }
+  | { readonly kind: 'overloaded' };
+
+export type PollMessage =
+  | { readonly kind: 'poll'; readonly pollId: string; readonly poll: WorkerPoll }
+  | { readonly kind: 'poll-reply'; readonly pollId: string; readonly reply: PollReply }
+  /** The relay will not deliver the jobs of this poll, or only those with these leases. */
+  | { readonly kind: 'poll-abandoned'; readonly pollId: string; readonly leases?: readonly string[] };
+
+export function isPollMessage(message: object): message is PollMessage {
+  const { kind, pollId, poll, reply, leases = [] } = message as Partial<Record<string, unknown>>;
+  if (typeof pollId !== 'string') return false;
+  if (kind === 'poll-abandoned') return Array.isArray(leases);
+  if (kind === 'poll-reply') {
+    const { kind: replyKind, jobs, stop } = (reply ?? {}) as Partial<Record<string, unknown>>;
+    return replyKind === 'polled' ? [jobs, stop].every(Array.isArray) : typeof replyKind === 'string';
+  }
+  const { receiver, take, waitMs, running, results, released, lost } = (poll ?? {}) as Partial<WorkerPoll>;
+  const hasLists = [running, results, released, lost].every(Array.isArray);
+  return kind === 'poll' && typeof receiver === 'string' && [take, waitMs].every(Number.isSafeInteger) && hasLists;
+}

@@ -1,0 +1,221 @@
+import type { Clock } from '../clock.ts';
+import { buildRequestHeaders } from '../delivery/http/callback-headers.ts';
+import { createCachingUrlParser } from '../delivery/http/callback-url.ts';
+import { interpolateAndSign, needsSecrets } from '../delivery/http/interpolate-secrets.ts';
+import { EMPTY_SECRET_STORE } from '../delivery/http/secrets.ts';
+import type { PollServer } from '../delivery/poll-server.ts';
+import { parseLease } from '../delivery/report-tokens.ts';
+import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { SendLease } from '../delivery/send-lease.ts';
+import type { PollClient, PolledJob, PollOutcome, UnavailableReason } from '../node/api.ts';
+import type { NodeDeps } from '../node/dependencies.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import type { MemberId } from '../raft/types.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { Replica } from '../replication/replica.ts';
+import { type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import type { LeasedRequest, PollMessage, PollReply, WorkerPoll } from '../rpc/poll-messages.ts';
+import { buildRunEntityRefs } from '../tasks/entry.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import { findLeasedAttempt } from '../tasks/lease.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { JobReportHandler } from './job-reports.ts';
+import { POLL_LEADER_WAIT_MS, POLL_RETRY_MS } from './limits.ts';
+
+interface PollRelayOptions extends Pick<NodeDeps, 'projection' | 'secrets' | 'userAgent' | 'timestampMs'> {
+  readonly clock: Clock;
+  readonly replica: Replica;
+  readonly leadership: LeadershipTracker;
+  readonly lease: SendLease;
+  readonly server: PollServer;
+  readonly resultHandler: ResultHandler;
+  readonly jobReports: JobReportHandler;
+  readonly nextRpcId: () => string;
+  readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+  readonly isAlive: (member: MemberId) => boolean;
+  readonly unavailableReason: () => UnavailableReason | null;
+  readonly failed: (error: Error) => void;
+}
+
+/** A poll that one leader is executing. */
+interface Attempt {
+  readonly pollId: string;
+  readonly leader: MemberId;
+}
+
+/**
+ * Serves the polls of workers on any node. It passes each poll to the leader, and adds this node's secrets to the jobs
+ * in the reply, so secrets never travel between nodes. It delivers jobs under the same rule as a sender (I6): while it
+ * holds the send lease, and unless its state shows that the task has changed.
+ */
+export class PollRelay {
+  readonly #options: PollRelayOptions;
+  readonly #pending = new Map<string, Attempt & { readonly settle: (reply: PollReply | null) => void }>();
+  readonly #parseUrl = createCachingUrlParser();
+
+  constructor(options: PollRelayOptions) {
+    this.#options = options;
+  }
+
+  async poll(received: WorkerPoll, client: PollClient): Promise<PollOutcome> {
+    const { clock, replica, leadership, unavailableReason, nextRpcId } = this.#options;
+    const untilMs = clock.monotonicMs() + received.waitMs;
+    const hasTexts = received.results.some(({ excerpt, output }) => excerpt !== null || output !== undefined);
+    const poll = hasTexts ? await this.#redact(received) : received;
+    let current: Attempt | null = null;
+    let isGone = false;
+    client.onGone(() => {
+      isGone = true;
+      if (current !== null) this.#cancel(current.pollId);
+    });
+    // A failover is hidden from the worker: the next leader gets the same poll.
+    for (let failedAtMs: number | null = null; !isGone; await leadership.waitForChange(POLL_RETRY_MS)) {
+      const reason = unavailableReason();
+      if (reason !== null) return { outcome: 'unavailable', reason };
+      const { leader } = leadership;
+      if (leader !== null && featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.polling)
+        return { outcome: 'unsupported' };
+      if (leader !== null) {
+        current = { pollId: nextRpcId(), leader };
+        const waitMs = Math.max(0, Math.round(untilMs - clock.monotonicMs()));
+        const reply = await this.#request(current, { ...poll, waitMs });
+        if (reply?.kind === 'polled') return this.#deliver(current, reply, () => !isGone && client.isAllowed());
+        if (reply?.kind === 'overloaded') return { outcome: 'unavailable', reason: 'overloaded' };
+      }
+      failedAtMs ??= clock.monotonicMs();
+      if (clock.monotonicMs() > Math.min(failedAtMs, untilMs) + POLL_LEADER_WAIT_MS) break;
+    }
+    return { outcome: 'unavailable', reason: 'no_leader' };
+  }
+
+  /** Workers often quote the whole request in an error, and its headers can contain secrets. */
+  async #redact(poll: WorkerPoll): Promise<WorkerPoll> {
+    const { jobReports } = this.#options;
+    const results = poll.results.map(async (result) => {
+      const { taskId, token } = parseLease(result.lease) ?? {};
+      if (taskId === undefined || token === undefined || (result.excerpt === null && result.output === undefined))
+        return result;
+      const redact = await jobReports.createRedactor(taskId, token);
+      const { excerpt, output } = result;
+      const redacted = { ...result, excerpt: excerpt === null ? null : redact.message(excerpt) };
+      return output === undefined ? redacted : { ...redacted, output: redact.text(output) };
+    });
+    return { ...poll, results: await Promise.all(results) };
+  }
+
+  /** Resolves to null if the poll is cancelled or times out. The leader is then told to take back its jobs. */
+  #request(attempt: Attempt, poll: WorkerPoll): Promise<PollReply | null> {
+    const { clock, replica, server, send, failed } = this.#options;
+    const { pollId, leader } = attempt;
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(poll.waitMs + POLL_LEADER_WAIT_MS, () => this.#cancel(pollId));
+      const settle = (reply: PollReply | null): void => {
+        timer.cancel();
+        this.#pending.delete(pollId);
+        resolve(reply);
+      };
+      this.#pending.set(pollId, { ...attempt, settle });
+      if (leader !== replica.core.self) return send(leader, toSizedRpcMessage({ kind: 'poll', pollId, poll }));
+      const route = { pollId, relay: nodeIdOf(leader), isReachable: () => true };
+      server.execute(poll, route).then((reply) => this.#pending.get(pollId)?.settle(reply), failed);
+    });
+  }
+
+  #cancel(pollId: string): void {
+    const pending = this.#pending.get(pollId);
+    if (pending === undefined) return;
+    pending.settle(null);
+    this.#abandon(pending);
+  }
+
+  #abandon({ pollId, leader }: Attempt, leases?: readonly string[]): void {
+    const { replica, server, send } = this.#options;
+    if (leader === replica.core.self) server.onAbandoned(pollId, leases);
+    else send(leader, toSizedRpcMessage({ kind: 'poll-abandoned', pollId, ...(leases && { leases }) }));
+  }
+
+  /** Ends the polls that wait at a former leader, or all of them if this node no longer serves polls. */
+  onLeaderChanged(): void {
+    const { leadership, unavailableReason } = this.#options;
+    for (const { pollId, leader } of this.#pending.values())
+      if (leader !== leadership.leader || unavailableReason() !== null) this.#cancel(pollId);
+  }
+
+  handleMessage(from: MemberId, message: PollMessage): void {
+    const { server, send, isAlive, failed } = this.#options;
+    const { pollId } = message;
+    if (message.kind === 'poll-reply') this.#pending.get(pollId)?.settle(message.reply);
+    else if (message.kind === 'poll-abandoned') server.onAbandoned(pollId, message.leases);
+    else
+      server
+        .execute(message.poll, { pollId, relay: nodeIdOf(from), isReachable: () => isAlive(from) })
+        .then((reply) => {
+          if (reply !== null) send(from, toSizedRpcMessage({ kind: 'poll-reply', pollId, reply }));
+        }, failed);
+  }
+
+  async #deliver(
+    attempt: Attempt,
+    { jobs: requests, stop, index }: Extract<PollReply, { kind: 'polled' }>,
+    isAllowed: () => boolean,
+  ): Promise<PollOutcome> {
+    const { lease, replica, projection } = this.#options;
+    if (requests.length === 0) return { outcome: 'polled', jobs: [], stop };
+    if (!lease.renewIfNeeded()) await lease.acquire();
+    const refs = requests.flatMap(({ taskId, lease: { run } }) => buildRunEntityRefs(taskId as TaskId, run));
+    if (replica.appliedIndex > index && projection.findMissing(refs).length > 0) await projection.load(refs, false);
+    const mayDeliver = lease.isHeld && isAllowed();
+    const [jobs, withheld]: [PolledJob[], string[]] = [[], []];
+    for (const request of requests) {
+      // The leader has checked the job against its state. Only a later entry can have changed that.
+      const isCurrent = mayDeliver && (replica.appliedIndex <= index || this.#isUnchanged(request));
+      const job = isCurrent ? this.#toJob(request) : null;
+      if (job !== null) jobs.push(job);
+      else if (!isCurrent) withheld.push(request.lease.id);
+    }
+    if (withheld.length > 0) this.#abandon(attempt, withheld);
+    return { outcome: 'polled', jobs, stop };
+  }
+
+  #isUnchanged({ taskId: id, lease: { run, attempt } }: LeasedRequest): boolean {
+    const { projection } = this.#options;
+    const taskId = id as TaskId;
+    if (projection.findMissing(buildRunEntityRefs(taskId, run)).length > 0) return false;
+    const { entities } = projection;
+    const claimed = findLeasedAttempt(entities.execution(taskId, run), attempt);
+    return (
+      claimed !== undefined && claimed.version === entities.task(taskId)?.version && !entities.meta().schedulingPaused
+    );
+  }
+
+  /** Builds the job. If a secret is missing on this node, the attempt fails as a callback would. */
+  #toJob(request: LeasedRequest): PolledJob | null {
+    const {
+      clock,
+      secrets = EMPTY_SECRET_STORE,
+      userAgent = 'xcron',
+      timestampMs,
+      resultHandler,
+      failed,
+    } = this.#options;
+    const { lease, taskId, method, body, timeoutMs } = request;
+    const atMs = timestampMs?.() ?? clock.nowMs();
+    const url = this.#parseUrl(request.url);
+    const path = url.ok ? url.value.path : '/';
+    const built = needsSecrets(request)
+      ? interpolateAndSign(request, path, atMs, userAgent, secrets)
+      : ({ ok: true, value: { path, wire: buildRequestHeaders(request, atMs, userAgent) } } as const);
+    if (!built.ok) {
+      const times = { startedAtMs: clock.nowMs(), endedAtMs: clock.nowMs() };
+      const outcome = { kind: 'error', error: 'secret_missing', detail: built.error, sent: false, ...times } as const;
+      resultHandler.report({ taskId: taskId as TaskId, run: lease.run, attempt: lease.attempt, outcome }).catch(failed);
+      return null;
+    }
+    const { wire } = built.value;
+    const headers: Record<string, string> = Object.create(null);
+    for (let at = 0; at < wire.length; at += 2) headers[(wire[at] ?? '').toLowerCase()] = wire[at + 1] ?? '';
+    return { lease: lease.id, leaseMs: timeoutMs, method, path: built.value.path, headers, body };
+  }
+}
+
+const nodeIdOf = (member: MemberId): string => member.split('/')[0] ?? '';

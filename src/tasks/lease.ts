@@ -1,0 +1,75 @@
+import type { LogDecision } from './entry.ts';
+import { type Attempt, type Execution, hasOpenAttempt } from './execution.ts';
+import { attemptDeadlineAtMs, createJobAwaited, getLeaseMs, requireOpenJob } from './job.ts';
+import { decideOutcome } from './outcome.ts';
+import type { OutcomeContext } from './retry-policy.ts';
+import type { Task } from './task.ts';
+
+/**
+ * Leases of workers that poll. The leader times the first lease of an attempt in memory, so a short job costs no more
+ * events than a callback. The first renewal makes the run `running`, and from then on it depends on no node.
+ */
+export type LeaseReport =
+  /** `startedAtMs` is when the job was handed out, if the leader knows that. */
+  { readonly kind: 'heartbeat'; readonly startedAtMs?: number } | ({ readonly kind: 'result' } & WorkerResult);
+
+export interface WorkerResult {
+  /** It means what the status of an HTTP response means. */
+  readonly status: number;
+  readonly retryAfterMs: number | null;
+  readonly excerpt: string | null;
+  readonly tookMs: number;
+  /** JSON text that is stored with a succeeded run. */
+  readonly output?: string;
+}
+
+/** A lease is renewed in the log once this share of it is used. Workers send heartbeats after a third. */
+const RENEW_AFTER_SHARE = 1 / 4;
+
+/** Returns the attempt if a worker still holds its lease. With `completion: report`, the lease ends with the result. */
+export function findLeasedAttempt(execution: Execution | undefined, number: number): Attempt | undefined {
+  const attempt = execution?.attempts.at(-1);
+  const isOpen = hasOpenAttempt(execution) || execution?.state === 'running';
+  return isOpen && attempt?.number === number && attempt.status === null ? attempt : undefined;
+}
+
+export function classifyLease(
+  task: Task | undefined,
+  execution: Execution | undefined,
+  number: number,
+  nowMs: number,
+): 'valid' | 'renew' | 'ended' {
+  const attempt = findLeasedAttempt(execution, number);
+  if (task === undefined || attempt === undefined) return 'ended';
+  const deadlineAtMs = attemptDeadlineAtMs(task, attempt);
+  if (nowMs >= deadlineAtMs) return 'ended';
+  const leaseMs = getLeaseMs(task.definition);
+  const expiresAtMs = execution?.nextAttemptAtMs ?? attempt.claimedAtMs + leaseMs;
+  // After a failover, the first heartbeat shows that the job has reached a worker.
+  if (execution?.state === 'running' && attempt.startedAtMs === null) return 'renew';
+  return expiresAtMs < deadlineAtMs && expiresAtMs - nowMs < (1 - RENEW_AFTER_SHARE) * leaseMs ? 'renew' : 'valid';
+}
+
+export function decideLeaseReport(
+  task: Task,
+  execution: Execution,
+  report: LeaseReport,
+  context: OutcomeContext,
+): readonly LogDecision[] {
+  const { nowMs } = context;
+  const requires = [requireOpenJob(execution)];
+  const attempt = execution.attempts.at(-1) as Attempt;
+  if (report.kind === 'heartbeat') {
+    const startedAtMs = attempt.startedAtMs ?? report.startedAtMs ?? attempt.claimedAtMs;
+    const deadlineAtMs = attemptDeadlineAtMs(task, { ...attempt, startedAtMs });
+    const silentAtMs = Math.min(nowMs + getLeaseMs(task.definition), deadlineAtMs);
+    const event = { ...createJobAwaited(task, execution, nowMs, {}), silentAtMs, leasedAtMs: startedAtMs };
+    return [{ requires, events: [event], by: 'job' }];
+  }
+  const { tookMs, ...result } = report;
+  const isAccepted = task.definition.completion === 'report' && result.status < 300;
+  const startedAtMs = attempt.startedAtMs ?? Math.min(nowMs, Math.max(attempt.claimedAtMs, nowMs - tookMs));
+  const outcome = { ...result, kind: 'response', startedAtMs, endedAtMs: nowMs } as const;
+  const decisions = decideOutcome(task, execution, isAccepted ? { ...outcome, isAccepted } : outcome, context);
+  return decisions.map((decision, at) => (at === 0 ? { ...decision, requires } : decision));
+}

@@ -1,0 +1,158 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import type { PolledJob } from '../../src/node/api.ts';
+import type { WorkerPoll } from '../../src/rpc/poll-messages.ts';
+import { serveCluster } from '../support/served-cluster.ts';
+
+const START_MS = Date.UTC(2027, 0, 1);
+
+/** A cluster of three, and a worker that polls at a follower. */
+async function start(t: TestContext) {
+  const served = await serveCluster(['n1', 'n2', 'n3'], START_MS);
+  t.after(() => served.stop());
+  const { clock, cluster, request } = served;
+  await clock.advance(1_000);
+  let count = 0;
+  const lastId = () => `poll-${count}`;
+  async function poll(fields: Partial<WorkerPoll>) {
+    count += 1;
+    const lists = { running: [], results: [], released: [], lost: [] };
+    const sent = {
+      receiver: 'mail',
+      id: lastId(),
+      worker: 'w',
+      concurrency: 1,
+      take: 0,
+      waitMs: 0,
+      ...lists,
+      ...fields,
+    };
+    const follower = cluster.nodes().find((node) => node !== cluster.leader());
+    let outcome: Awaited<ReturnType<NonNullable<typeof follower>['node']['poll']>> | undefined;
+    void follower?.node.poll(sent, { isAllowed: () => true, onGone: () => {} }).then((polled) => (outcome = polled));
+    while (outcome === undefined) await clock.advance(5);
+    assert.equal(outcome.outcome, 'polled');
+    return outcome as { jobs: readonly PolledJob[]; stop: readonly string[] };
+  }
+  async function take(fields: Partial<WorkerPoll> = {}): Promise<PolledJob> {
+    const [job] = (await poll({ take: 1, waitMs: 10_000, ...fields })).jobs;
+    assert.ok(job, 'the poll got no job');
+    return job;
+  }
+  const toResult = ({ lease }: PolledJob, status = 204) => ({
+    lease,
+    status,
+    retryAfterMs: null,
+    excerpt: null,
+    tookMs: 1,
+  });
+  async function create(fields: object = {}): Promise<string> {
+    const json = { schedule: 'now', timeout: '3s', callback: { url: 'xcron://mail/send' }, ...fields };
+    const response = await request('POST', '/v1/tasks', { json });
+    assert.equal(response.status, 201, response.text);
+    return response.json.id;
+  }
+  const readRun = async (id: string) => (await request('GET', `/v1/tasks/${id}/executions`)).json.items.at(-1);
+  /** Sends heartbeats for this long, and returns whether the job was told to stop. */
+  async function work({ lease }: PolledJob, forMs: number): Promise<boolean> {
+    for (const untilMs = clock.nowMs() + forMs; clock.nowMs() < untilMs; )
+      if ((await poll({ running: [lease], waitMs: 1_000 })).stop.includes(lease)) return true;
+    return false;
+  }
+  return { ...served, poll, take, toResult, create, readRun, work, lastId };
+}
+
+test('a job that outlasts its timeout and a failover runs once', async (t) => {
+  const { create, take, work, loseLeader, poll, toResult, readRun } = await start(t);
+  const id = await create({ delivery: 'at_most_once' });
+  const job = await take();
+  assert.deepEqual([job.path, job.leaseMs, job.headers['xcron-attempt']], ['/send', 3_000, '1']);
+  await loseLeader();
+  assert.equal(await work(job, 8_000), false);
+  await poll({ results: [toResult(job)] });
+  const { state, attempts } = await readRun(id);
+  assert.deepEqual([state, attempts.length], ['succeeded', 1]);
+});
+
+test('a job that kills its worker uses up its attempts, with or without a heartbeat', async (t) => {
+  const { create, take, work, clock, readRun } = await start(t);
+  const id = await create({ retry: { attempts: 2 } });
+  await take();
+  const second = await take();
+  assert.equal(second.headers['xcron-attempt'], '2');
+  await work(second, 2_000);
+  await clock.advance(4_000);
+  const { state, attempts } = await readRun(id);
+  assert.deepEqual([state, ...attempts.map(({ error }) => error)], ['failed', 'job_silent', 'job_silent']);
+});
+
+test('a lost response and a released job are no attempts', async (t) => {
+  const { create, take, lastId, poll, toResult, readRun } = await start(t);
+  const id = await create({ delivery: 'at_most_once' });
+  await take();
+  const second = await take({ lost: [lastId()] });
+  const third = await take({ released: [second.lease] });
+  assert.equal(third.headers['xcron-attempt'], '1');
+  // Only the result of the current lease counts.
+  await poll({ results: [toResult(second, 500), toResult(third)] });
+  assert.equal((await readRun(id)).state, 'succeeded');
+});
+
+test('the deadline ends an attempt whose worker keeps sending heartbeats', async (t) => {
+  const { create, take, work, clock, readRun } = await start(t);
+  const id = await create({ deadline: '5s', retry: { attempts: 1 } });
+  const job = await take();
+  assert.deepEqual([await work(job, 4_000), await work(job, 2_000)], [false, true]);
+  await clock.advance(500);
+  const { state, attempts } = await readRun(id);
+  assert.deepEqual([state, attempts[0].error], ['failed', 'total_timeout']);
+});
+
+test('a cancellation ends the poll that lists the job', async (t) => {
+  const { create, take, poll, request, clock } = await start(t);
+  const id = await create({ timeout: '30s' });
+  const { lease } = await take();
+  const sinceMs = clock.nowMs();
+  const [{ stop }] = await Promise.all([
+    poll({ running: [lease], waitMs: 10_000 }),
+    request('DELETE', `/v1/tasks/${id}`),
+  ]);
+  assert.deepEqual(stop, [lease]);
+  assert.ok(clock.nowMs() - sinceMs < 5_000);
+});
+
+test('overlap: replace stops the job of a worker that has no free slot', async (t) => {
+  const { create, take, work, toResult } = await start(t);
+  await create({ schedule: '@every 5s', overlap: 'replace' });
+  const first = await take();
+  assert.equal(await work(first, 7_000), true);
+  const second = await take({ results: [toResult(first, 500)] });
+  assert.notEqual(second.headers['webhook-id'], first.headers['webhook-id']);
+});
+
+test('a named limit counts jobs until their results arrive', async (t) => {
+  const { create, take, poll, toResult, request } = await start(t);
+  assert.equal((await request('POST', '/v1/cluster/set-limit', { json: { name: 'db', concurrency: 1 } })).status, 200);
+  for (let count = 0; count < 2; count += 1) await create({ limit: 'db', timeout: '30s' });
+  const first = await take({ take: 4 });
+  assert.deepEqual((await poll({ take: 3, waitMs: 1_000, running: [first.lease] })).jobs, []);
+  await take({ results: [toResult(first)] });
+});
+
+test('prefetched jobs are not delivered after their tasks are paused', async (t) => {
+  const { create, take, poll, toResult, request } = await start(t);
+  for (let count = 0; count < 20; count += 1) await create({ timeout: '30s' });
+  let job = await take();
+  for (let count = 0; count < 8; count += 1) job = await take({ results: [toResult(job)] });
+  assert.equal((await request('POST', '/v1/cluster/pause', { json: {} })).status, 200);
+  assert.deepEqual((await poll({ take: 20, waitMs: 500, results: [toResult(job)] })).jobs, []);
+});
+
+test('a poll can list a thousand leases, and forged ones are told to stop', async (t) => {
+  const { request } = await start(t);
+  const running = Array.from({ length: 1_000 }, (_, at) => `1-1.${at}.1.forged`);
+  const response = await request('POST', '/v1/receivers/mail/poll', { json: { id: 'a', running, wait_ms: 5_000 } });
+  assert.deepEqual(response.json, { jobs: [], stop: running });
+  const tooMany = await request('POST', '/v1/receivers/mail/poll', { json: { id: 'b', running: [...running, 'x'] } });
+  assert.equal(tooMany.json.code, 'validation_failed');
+});
