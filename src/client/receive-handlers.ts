@@ -20,7 +20,7 @@ function createRunExecutor(handler: (run: ReceivedRun) => unknown, onError: Erro
     if (!hasWarned && isFailedResponse(returned)) {
       hasWarned = true;
       onError(
-        `xcron: the handler for ${job.path} returned a Response with status ${returned.status}, but the run succeeded, ` +
+        `xcron: a handler returned a Response with status ${returned.status}, but the run succeeded, ` +
           'because return values are ignored. Throw an error to fail a run, or pass { fetch: handler } to receive.',
         null,
       );

@@ -79,7 +79,8 @@ export const catchHandlerErrors =
       if (!isExpected) {
         const run = toReceivedRun(job, cancellation);
         const stack = readProperty(error, 'stack') ?? describeError(error);
-        onError(`xcron: attempt ${run.attempt} of run ${run.id} (${run.path}) failed: ${stack}`, null, { error, run });
+        // The message omits the path, which can contain secrets.
+        onError(`xcron: attempt ${run.attempt} of run ${run.id} failed: ${stack}`, null, { error, run });
       }
       return toFailedResult(error);
     }

@@ -124,8 +124,11 @@ export class Poller {
 
   /** Stops taking jobs. Heartbeats and results continue. */
   drain(): void {
+    if (this.#state !== 'running') return;
     this.#state = 'draining';
-    for (const poll of this.#polls) if (poll.kind === 'offer') this.#abandon(poll);
+    for (const poll of this.#polls) if (poll.kind !== 'heartbeat') this.#abandon(poll);
+    clearTimeout(this.#backoffTimer ?? undefined);
+    this.#backoffTimer = null;
     this.#scheduleDispatch();
   }
 
@@ -275,10 +278,11 @@ export class Poller {
     // A node would reject the same results again, which would block all later ones.
     this.#abandon(poll, failure.code === 'validation_failed' ? EMPTY_BATCH : poll.batch);
     this.#isConnected = false;
-    const isUnsupported = failure.code === 'route_not_found' || failure.code === 'feature_level_too_low';
+    const isUnsupported =
+      this.#state === 'running' && (failure.code === 'route_not_found' || failure.code === 'feature_level_too_low');
     const backoffMs = isUnsupported ? UNSUPPORTED_RETRY_MS : this.#failover.recordFailure(poll.node, failure);
     for (const other of this.#polls) if (other.node !== this.#failover.node) this.#abandon(other);
-    if (isUnsupported && this.#state === 'running') this.#options.onUnsupported();
+    if (isUnsupported) this.#options.onUnsupported();
     this.#retryAfter(Math.min(backoffMs, shortestLeaseMs(this.#running.values()) / 8));
     this.#options.onProgress();
   }

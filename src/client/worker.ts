@@ -10,6 +10,7 @@ const DEFAULT_URL = 'http://127.0.0.1:8000';
 const ABORT_GRACE_MS = 1_000;
 /** How long a shutdown tries to deliver the last results. */
 const FLUSH_TIMEOUT_MS = 5_000;
+const CONCURRENCY_MAX = 1_000_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Starts a worker whose handler returns a result. A thrown error is reported to the hook and mapped to a status. */
@@ -47,8 +48,8 @@ class Worker {
   constructor(options: ReceiveOptions, createExecutor: (onError: ErrorHook) => Executor) {
     const { name, token, namespace, url = DEFAULT_URL } = options;
     const concurrency = Math.floor(options.concurrency ?? options.atOnce ?? 1);
-    if (!Number.isSafeInteger(concurrency) || concurrency < 0)
-      throw new TypeError(`concurrency is ${options.concurrency ?? options.atOnce}; allowed: a number of slots`);
+    if (!Number.isSafeInteger(concurrency) || concurrency < 0 || concurrency > CONCURRENCY_MAX)
+      throw new TypeError(`concurrency is ${options.concurrency ?? options.atOnce}; allowed: up to ${CONCURRENCY_MAX}`);
     const urls = parseNodeUrls(url);
     const namespacePath = namespace === undefined ? '' : `namespaces/${encodeURIComponent(namespace)}/`;
     const path = `/v1/${namespacePath}receivers/${encodeURIComponent(name)}`;
