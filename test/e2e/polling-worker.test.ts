@@ -1,0 +1,304 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
+import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
+import { type AddressInfo, connect as connectSocket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Duplex } from 'node:stream';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import {
+  connect,
+  type Execution,
+  type NewTask,
+  NonRetryableError,
+  type ReceivedRun,
+  type ReceiveOptions,
+  RetryAfterError,
+  receive,
+  type Xcron,
+} from '../../src/client/client.ts';
+import { startWorker } from '../../src/client/worker.ts';
+import { serveInProcess, type TestNode } from './in-process-node.ts';
+import { until } from './node-process.ts';
+
+type ProxyMode = 'forward' | 'freeze' | 'lose-jobs' | 'lose-results' | 'route_not_found' | 'feature_level_too_low';
+
+/** A proxy whose mode decides what happens to polls. It always forwards upgrades. */
+async function startProxy(t: TestContext, target: string, mode: ProxyMode = 'forward') {
+  const proxy = { url: '', mode, polls: [] as string[], upgrades: new Set<Duplex>(), cutConnections: () => {} };
+  const server = createServer(async (incoming, response) => {
+    let body = '';
+    incoming.on('data', (chunk) => {
+      body += chunk;
+    });
+    await new Promise((resolve) => incoming.once('end', resolve));
+    proxy.polls.push(body);
+    if (proxy.mode === 'freeze') return;
+    if (proxy.mode === 'route_not_found' || proxy.mode === 'feature_level_too_low') {
+      response.writeHead(proxy.mode === 'route_not_found' ? 404 : 409).end(JSON.stringify({ code: proxy.mode }));
+      return;
+    }
+    const failOnce = (): void => {
+      proxy.mode = 'forward';
+      response.writeHead(503).end('upstream reset');
+    };
+    if (proxy.mode === 'lose-results' && body.includes('"status"')) return failOnce();
+    const options = { method: 'POST', headers: { 'content-type': 'application/json' }, agent: false };
+    const upstream = request(`${target}${incoming.url}`, options, (reply) => {
+      let text = '';
+      reply.on('data', (chunk) => {
+        text += chunk;
+      });
+      reply.on('end', () => {
+        if (proxy.mode === 'lose-jobs' && text.includes('"lease"')) failOnce();
+        else if (proxy.mode !== 'freeze') response.writeHead(reply.statusCode ?? 502).end(text);
+      });
+    });
+    response.once('close', () => upstream.destroy());
+    upstream.on('error', () => response.destroy()).end(body);
+  });
+  server.on('upgrade', ({ url }, socket) => {
+    const upstream = connectSocket(Number(new URL(target).port), '127.0.0.1');
+    upstream.write(`POST ${url} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: xcron\r\n\r\n`);
+    proxy.upgrades.add(socket);
+    socket.pipe(upstream).pipe(socket);
+    const close = (): void => {
+      proxy.upgrades.delete(socket);
+      socket.destroy();
+      upstream.destroy();
+    };
+    for (const side of [socket, upstream]) side.on('error', close).on('close', close);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  proxy.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  proxy.cutConnections = () => server.closeAllConnections();
+  t.after(() => server.close().closeAllConnections());
+  return proxy;
+}
+
+describe('a polling worker', { concurrency: true }, () => {
+  const directory = mkdtempSync(join(tmpdir(), 'xcron-polling-worker-'));
+  let node: TestNode;
+  let client: Xcron;
+  before(async () => {
+    node = await serveInProcess(directory, {});
+    client = connect({ url: node.url });
+  });
+  after(async () => {
+    await node?.kill('SIGTERM');
+    removeOwn(directory);
+  });
+
+  function start(t: TestContext, options: ReceiveOptions, handler: Parameters<typeof receive>[1] | object) {
+    const errors: string[] = [];
+    const onError = (message: string): void => void errors.push(message);
+    const worker = receive({ url: node.url, onError, ...options }, handler as Parameters<typeof receive>[1]);
+    t.after(() => worker.stop({ timeout: 0 }));
+    return { ...worker, errors };
+  }
+  const enqueue = async (url: string, more: Partial<NewTask> = {}): Promise<string> =>
+    (await client.create({ schedule: 'now', callback: { url: `xcron://${url}` }, ...more })).id;
+  const waitFor = (condition: () => boolean): Promise<void> => until(condition, () => String(condition), 30_000);
+  async function waitForRun(id: string, isReached = (run: Execution) => run.ended_at !== null): Promise<Execution> {
+    let runs: Execution[] = [];
+    const check = async (): Promise<boolean> => {
+      runs = await Array.fromAsync(client.executions(id));
+      return runs.some(isReached);
+    };
+    await until(check, () => JSON.stringify(runs), 30_000);
+    return runs[0] as Execution;
+  }
+  const hasResponse = (run: Execution): boolean => typeof run.attempts[0]?.status === 'number';
+  const summarize = ({ state, attempts }: Execution) => [state, ...attempts.map(({ status }) => status)];
+  const aborted = async (signal: AbortSignal): Promise<void> => void (signal.aborted || (await once(signal, 'abort')));
+
+  for (const mode of ['forward', 'route_not_found', 'feature_level_too_low'] as const)
+    test(`maps thrown errors to statuses and reports their stacks (${mode})`, async (t) => {
+      const proxy = await startProxy(t, node.url, mode);
+      const name = `errors-${mode.replaceAll('_', '-')}`;
+      const thrown: Record<string, Error> = {
+        '/fatal': new NonRetryableError('no such customer'),
+        '/later': new RetryAfterError('10m'),
+        '/bug': new TypeError('x'.repeat(5_000)),
+      };
+      const reports: unknown[] = [];
+      const onError: ReceiveOptions['onError'] = (message, status, failure) => {
+        const error = thrown[failure?.run.path ?? ''];
+        reports.push([status, failure?.error === error, message.endsWith(`${error?.stack}`)]);
+        throw new Error('a hook that throws does not end the worker');
+      };
+      await start(t, { name, url: proxy.url, onError }, ({ path }: ReceivedRun) => Promise.reject(thrown[path])).ready;
+      const fatal = await waitForRun(await enqueue(`${name}/fatal`));
+      assert.deepEqual([...summarize(fatal), fatal.attempts[0]?.excerpt], ['failed', 422, 'no such customer']);
+      const later = await waitForRun(await enqueue(`${name}/later`), hasResponse);
+      assert.ok(Date.parse(later.next_attempt_at ?? '') - Date.parse(later.scheduled_at) >= 600_000);
+      assert.deepEqual(summarize(await waitForRun(await enqueue(`${name}/bug`, { retry: { attempts: 1 } }))), [
+        'failed',
+        500,
+      ]);
+      assert.deepEqual(reports, Array(3).fill([null, true, true]));
+      assert.equal(proxy.upgrades.size, mode === 'forward' ? 0 : 1);
+    });
+
+  test('warns once about a returned failed Response', async (t) => {
+    const { errors } = start(t, { name: 'ignored' }, () => new Response('no', { status: 422 }));
+    for (const id of [await enqueue('ignored/a'), await enqueue('ignored/b')])
+      assert.equal((await waitForRun(id)).state, 'succeeded');
+    assert.equal(errors.length, 1);
+    assert.match(errors.join(), /Response with status 422/);
+  });
+
+  test('stores an output, and drops one that is too large without losing the result', async (t) => {
+    const errors: string[] = [];
+    const options = { url: node.url, name: 'output', onError: (message: string) => errors.push(message) };
+    const worker = startWorker(options, async ({ path }) => ({
+      status: 200,
+      output: JSON.stringify('ä'.repeat(path === '/small' ? 1 : 9_000)),
+    }));
+    t.after(() => worker.stop());
+    assert.equal(Reflect.get(await waitForRun(await enqueue('output/small')), 'result'), 'ä');
+    assert.equal((await waitForRun(await enqueue('output/large'))).state, 'succeeded');
+    assert.match(errors.join(), /up to 16 KiB/);
+  });
+
+  const cancellable = {
+    function: (work: (cancelled: Promise<unknown>) => Promise<void>) => (run: ReceivedRun) => work(aborted(run.signal)),
+    fetch: (work: (cancelled: Promise<unknown>) => Promise<void>) => ({
+      fetch: ({ signal }: Request) => work(aborted(signal)).then(() => new Response()),
+    }),
+    listener:
+      (work: (cancelled: Promise<unknown>) => Promise<void>) => (_request: IncomingMessage, response: ServerResponse) =>
+        work(once(response, 'close')).then(() => response.end()),
+  };
+  for (const [kind, createHandler] of Object.entries(cancellable))
+    test(`cancels a ${kind} handler, and frees its slot only when it returns`, async (t) => {
+      const name = `cancel-${kind}`;
+      const events: string[] = [];
+      const mayReturn = Promise.withResolvers<void>();
+      const handler = createHandler(async (cancelled) => {
+        if (events.push('started') > 1) return;
+        await cancelled;
+        events.push('cancelled');
+        await mayReturn.promise;
+        events.push('returned');
+      });
+      const { errors } = start(t, { name }, handler);
+      const first = await enqueue(`${name}/first`);
+      await waitFor(() => events.length === 1);
+      const second = await enqueue(`${name}/second`);
+      await client.cancel(first);
+      await waitFor(() => events.length >= 2);
+      // Another worker completes a run in the meantime, so a free slot would have been used.
+      start(t, { name: `${name}-other` }, () => {});
+      await waitForRun(await enqueue(`${name}-other/`));
+      mayReturn.resolve();
+      assert.equal((await waitForRun(second)).state, 'succeeded');
+      assert.deepEqual([events, errors], [['started', 'cancelled', 'returned', 'started'], []]);
+    });
+
+  test('renews a lease through cut connections until the deadline aborts the handler', async (t) => {
+    const proxy = await startProxy(t, node.url);
+    const signals: AbortSignal[] = [];
+    start(t, { name: 'long', url: proxy.url, concurrency: 2 }, ({ signal }: ReceivedRun) => {
+      signals.push(signal);
+      return aborted(signal);
+    });
+    const id = await enqueue('long/', { timeout: '3s', deadline: '6s', retry: { attempts: 1 } });
+    await waitFor(() => proxy.polls.some((poll) => poll.includes('"running"')));
+    proxy.cutConnections();
+    assert.deepEqual(
+      (await waitForRun(id)).attempts.map(({ error }) => error),
+      ['total_timeout'],
+    );
+    await waitFor(() => signals[0]?.aborted === true);
+    assert.equal(signals.length, 1);
+  });
+
+  for (const mode of ['lose-jobs', 'lose-results'] as const)
+    test(`runs an at_most_once job once and logs nothing after one 503 (${mode})`, async (t) => {
+      const proxy = await startProxy(t, node.url, mode);
+      const attempts: number[] = [];
+      const { errors } = start(t, { name: mode, url: proxy.url }, (run: ReceivedRun) => attempts.push(run.attempt));
+      const { state } = await waitForRun(await enqueue(`${mode}/`, { delivery: 'at_most_once', timeout: '5m' }));
+      assert.deepEqual([state, attempts, errors, proxy.mode], ['succeeded', [1], [], 'forward']);
+    });
+
+  test('fails over from a frozen node before the lease of a running job expires', async (t) => {
+    const [first, second] = [await startProxy(t, node.url), await startProxy(t, node.url)];
+    start(t, { name: 'frozen', url: [first.url, second.url] }, async () => {
+      first.mode = 'freeze';
+      await waitFor(() => second.polls.some((poll) => poll.includes('"running"')));
+    });
+    assert.deepEqual(summarize(await waitForRun(await enqueue('frozen/', { timeout: '6s' }))), ['succeeded', 204]);
+  });
+
+  test('stop aborts handlers after its timeout, delivers their results, and leaves a hung handler behind', async (t) => {
+    let started = 0;
+    const worker = start(t, { name: 'stop', concurrency: 2 }, async ({ path, signal }: ReceivedRun) => {
+      started += 1;
+      await (path === '/hung' ? new Promise(() => {}) : aborted(signal));
+      signal.throwIfAborted();
+    });
+    const id = await enqueue('stop/cooperative');
+    await enqueue('stop/hung');
+    await waitFor(() => started === 2);
+    await worker.stop({ timeout: '10ms' });
+    const [run] = await Array.fromAsync(client.executions(id));
+    assert.deepEqual([run?.attempts[0]?.status, run?.attempts[0]?.excerpt], [500, 'the worker is stopping']);
+    assert.deepEqual(worker.errors, ['xcron: the worker stop stopped with unreported runs: 1']);
+  });
+
+  test('stop returns when the only node is frozen', async (t) => {
+    const proxy = await startProxy(t, node.url);
+    const worker = start(t, { name: 'cut-off', url: proxy.url }, () => {
+      proxy.mode = 'freeze';
+    });
+    await enqueue('cut-off/');
+    await waitFor(() => proxy.mode === 'freeze');
+    await worker.stop();
+    assert.match(worker.errors.join(), /unreported runs: 1/);
+  });
+
+  test('releases the other jobs of a response if a handler stops the worker', async (t) => {
+    const ids = await Promise.all([1, 2, 3].map(() => enqueue('release/', { delivery: 'at_most_once' })));
+    const attempts: string[] = [];
+    const worker = start(t, { name: 'release', concurrency: 3 }, (run: ReceivedRun) => {
+      attempts.push(`first ${run.attempt}`);
+      void worker.stop();
+    });
+    await waitFor(() => attempts.length > 0);
+    start(t, { name: 'release' }, (run: ReceivedRun) => attempts.push(`second ${run.attempt}`));
+    for (const id of ids) assert.equal((await waitForRun(id)).state, 'succeeded');
+    assert.deepEqual(attempts, ['first 1', 'second 1', 'second 1']);
+  });
+
+  test('returns from the upgrade protocol to polling without exceeding its concurrency', async (t) => {
+    const proxy = await startProxy(t, node.url, 'route_not_found');
+    const events: string[] = [];
+    const { errors } = start(t, { name: 'upgraded', url: proxy.url }, async ({ path }: ReceivedRun) => {
+      events.push(`start ${path}`);
+      proxy.mode = 'forward';
+      await waitFor(() => proxy.polls.length > 1);
+      events.push(`end ${path}`);
+    });
+    await enqueue('upgraded/old');
+    await waitFor(() => events.length > 0);
+    const id = await enqueue('upgraded/new');
+    await waitFor(() => events.length === 4);
+    assert.equal((await waitForRun(id)).state, 'succeeded');
+    await waitFor(() => proxy.upgrades.size === 0 && proxy.polls.some((poll) => poll.includes('"take":1')));
+    assert.deepEqual([events, errors], [['start /old', 'end /old', 'start /new', 'end /new'], []]);
+  });
+
+  test('works with only fetch', async (t) => {
+    const builtins = t.mock.method(process, 'getBuiltinModule', () => undefined);
+    const worker = start(t, { name: 'edge' }, () => {});
+    builtins.mock.restore();
+    assert.ok(builtins.mock.callCount() > 0);
+    assert.equal((await waitForRun(await enqueue('edge/'))).state, 'succeeded');
+    await worker.stop();
+    assert.deepEqual(worker.errors, []);
+  });
+});
