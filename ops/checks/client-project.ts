@@ -8,7 +8,7 @@ import { stageClientPackage } from '../package/client-package.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { cleanEnvironment } from './clean-environment.ts';
 
-const COMMAND_TIMEOUT_MS = 300_000;
+const COMMAND_TIMEOUT_MS = 120_000;
 
 /** A user's project in a temporary directory, into which npm installs `xcron-client`. */
 export class ClientProject {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';
-import { connect } from '../../src/client/client.ts';
+import { connect, defineJob } from '../../src/client/client.ts';
 import { captureChildOutput, type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { reservePort } from '../scripts/ports.ts';
 import { ClientProject } from './client-project.ts';
@@ -100,9 +100,12 @@ describe('the client package on other runtimes', () => {
           ${exercise(node.url, runtime)}
           export const PUT = async () => Response.json(await exercise());
           export async function POST(request) {
-            const body = await request.text();
-            const { json } = await ${verify}({ headers: request.headers, body, secret: '${SECRET}' });
-            return Response.json(json, { headers: { 'xcron-result': 'json' } });
+            const body = await request.clone().text();
+            const { attempt } = await ${verify}({ headers: request.headers, body, secret: '${SECRET}' });
+            const echo = defineJob('echo', { run: ({ data }) => ({ data, attempt }) });
+            const endpoint = { url: request.url, signature: 'hook' };
+            const app = connect({ url: '${node.url}' }).app('web', { echo }, { endpoint });
+            return app.handler({ secret: '${SECRET}' })(request);
           }`,
       });
     const build = captureChildOutput(spawn('next', ['build'], { cwd: project.directory, env: project.environment }));
@@ -121,8 +124,10 @@ describe('the client package on other runtimes', () => {
       const response = await fetch(url, { method: 'PUT', signal: AbortSignal.timeout(60_000) });
       assert.equal(response.status, 200, server.output());
       assert.deepEqual(await response.json(), EXPECTED);
-      const { id } = await client.create({ schedule: 'now', callback: { url, body: { runtime }, signature: 'hook' } });
-      await until(async () => (await client.get(id))?.state === 'completed', server.output);
+      const echo = defineJob('echo', { run: (): unknown => assert.fail('the route runs this job') });
+      const app = client.app('web', { echo }, { endpoint: { url, signature: 'hook' } });
+      const job = await app.echo.enqueue(runtime);
+      assert.deepEqual(await job.result({ timeoutMs: 30_000 }), { data: runtime, attempt: 1 });
       assert.equal((await fetch(url, { method: 'POST', body: '{}' })).ok, false);
     }
   });
