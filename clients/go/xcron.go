@@ -1096,7 +1096,8 @@ func (d *dispatcher) sendHeartbeats() time.Duration {
 	for _, job := range jobs {
 		job.isListed = true
 	}
-	d.startPoll(&poll{wait: shortest(pollWait, shortestLease(jobs, nil)/4), jobs: jobs})
+	// A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
+	d.startPoll(&poll{wait: shortest(pollWait, shortestLease(jobs, nil)/10*3), jobs: jobs})
 	return d.sendHeartbeats()
 }
 

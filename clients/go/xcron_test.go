@@ -348,7 +348,7 @@ func Test503IsRetriedOnlyIfUnexecutedOrIdempotent(t *testing.T) {
 	equal(t, IsCode(via(proxy.URL).Call(ctx, "POST", path, struct{}{}, nil, false), "upstream_reset"), true)
 	equal(t, via(follower.URL).Call(ctx, "POST", path, struct{}{}, nil, false), nil)
 	equal(t, must(nodes.Get(ctx, task.ID)).NextAt.Year(), task.NextAt.Year()+2)
-	equal(t, must(via(proxy.URL).Pause(ctx, task.ID)).State, "paused")
+	equal(t, must(via(proxy.URL).Create(ctx, yearly)).State, "scheduled")
 }
 
 func TestHeartbeatsRenewTheLeaseOverHTTP2(t *testing.T) {
@@ -362,8 +362,8 @@ func TestHeartbeatsRenewTheLeaseOverHTTP2(t *testing.T) {
 		newProxy().ServeHTTP(response, request)
 	})
 	startWorker(t, address, Worker{Name: "long", Handler: func(run Run) error {
-		// The worker sends four heartbeats per lease.
-		for heartbeats.Load() < 6 && run.Context().Err() == nil {
+		// The fifth heartbeat follows the end of the first lease.
+		for heartbeats.Load() < 5 && run.Context().Err() == nil {
 			sleep(run.Context(), 10*time.Millisecond)
 		}
 		return nil

@@ -234,7 +234,7 @@ class Nodes(unittest.TestCase):
         with serving(Proxy) as proxy, serving(Follower) as follower:
             self.assertRaises(xcron.XcronError, xcron.Client([proxy, URL], token=TOKEN).skip, task["id"])
             after = xcron.Client([follower, URL], token=TOKEN).skip(task["id"])
-            self.assertEqual(xcron.Client([proxy, URL], token=TOKEN).pause(task["id"])["state"], "paused")
+            self.assertEqual(xcron.Client([proxy, URL], token=TOKEN).create(YEARLY)["state"], "scheduled")
         assert after is not None and task["next_at"] is not None
         self.assertEqual(after.year, task["next_at"].year + 2)
 

@@ -701,7 +701,8 @@ class Receiver:
         jobs = [job for job, delay in delays.items() if job.started_at + delay / 2 <= now][:_BATCH_MAX]
         for job in jobs:
             job.is_listed = True
-        self._start_poll(_Poll(wait=min(_POLL_WAIT_SECONDS, *(job.lease_seconds / 4 for job in jobs)), jobs=jobs))
+        # A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
+        self._start_poll(_Poll(wait=min(_POLL_WAIT_SECONDS, *(job.lease_seconds * 0.3 for job in jobs)), jobs=jobs))
         return self._send_heartbeats(now)
 
     def _take_reports(self) -> Sequence[_Report]:
