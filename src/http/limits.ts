@@ -197,3 +197,7 @@ export const WAIT_MS_MAX = 25_000;
 export const WAITING_REQUESTS_MAX = 2_048;
 /** How many of a task's newest runs are searched for an execution id. */
 export const EXECUTION_ID_SCAN_MAX = 1_000;
+
+/** A node keeps its upgraded worker connections while it is unready for less than this, as during a failover. */
+export const UPGRADE_UNREADY_GRACE_MS = 5_000;
+export const UPGRADE_GATE_POLL_INTERVAL_MS = 1_000;

@@ -15,6 +15,7 @@ import { type Certificate, watchCertificate } from './connections/certificates.t
 import { createFastPath, createResponseSerializer } from './connections/fast-path.ts';
 import { closeWithError } from './connections/malformed.ts';
 import { handleReceiverUpgrades, type ReceiverConnections } from './connections/receiver-upgrade.ts';
+import { UpgradeGate } from './connections/upgrade-gate.ts';
 import { createWriteBatcher, findConnectionToEvict } from './connections/write-batcher.ts';
 import {
   CONNECTION_CHECK_INTERVAL_MS,
@@ -167,6 +168,14 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     socket.once('close', () => open.delete(socket));
   });
 
+  const upgradeGate = new UpgradeGate({
+    clock,
+    isReady: () => node.health().ready,
+    isDrained() {
+      const { nodeId, members } = node.status();
+      return members.some((member) => member.nodeId === nodeId && member.drained);
+    },
+  });
   const { receivers } = options;
   if (receivers !== undefined)
     handleReceiverUpgrades({
@@ -175,6 +184,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       basePath,
       authenticator,
       receivers,
+      gate: upgradeGate,
       returnToHttp: (socket) => toHttp.call(server, socket),
       onUpgraded: (socket) => open.delete(socket),
     });
@@ -190,6 +200,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     closing = true;
     pollTimer?.cancel();
     certificateWatcher?.stop();
+    upgradeGate.stop();
     if (server.listening) server.close();
     endStreams();
     closeIdle();
@@ -222,6 +233,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
         });
       });
       certificateWatcher?.start();
+      if (receivers !== undefined && !closing) upgradeGate.start();
       authenticator.setBoundHost(host);
       const { address, port: boundPort } = server.address() as AddressInfo;
       authenticator.setBoundHost(address);

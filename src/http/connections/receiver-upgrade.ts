@@ -7,6 +7,7 @@ import type { Authenticator, Caller } from '../auth/authenticate.ts';
 import { TOKEN_POLL_INTERVAL_MS } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import { closeWithError } from './malformed.ts';
+import type { UpgradeGate } from './upgrade-gate.ts';
 
 /**
  * Accepts connections from workers (`receivers` in the API), which have no URL and get their callbacks over a
@@ -35,6 +36,7 @@ interface ReceiverUpgradeOptions {
   readonly basePath: string;
   readonly authenticator: Authenticator;
   readonly receivers: ReceiverConnections;
+  readonly gate: UpgradeGate;
   /** Returns a connection that requested another protocol to the HTTP server, with the upgrade headers removed. */
   readonly returnToHttp: (socket: Socket) => void;
   /** Called when a connection is upgraded and no longer belongs to the HTTP server. */
@@ -47,6 +49,7 @@ export function handleReceiverUpgrades({
   basePath,
   authenticator,
   receivers,
+  gate,
   returnToHttp,
   onUpgraded,
 }: ReceiverUpgradeOptions): void {
@@ -67,7 +70,9 @@ export function handleReceiverUpgrades({
       return;
     }
     const error =
-      authorizeReceiver(authResult, name, namespace) ?? (receivers.hasCapacityFor(receiver) ? null : AT_CAPACITY_ERROR);
+      authorizeReceiver(authResult, name, namespace) ??
+      gate.check() ??
+      (receivers.hasCapacityFor(receiver) ? null : AT_CAPACITY_ERROR);
     if (error !== null) {
       closeWithError(socket, error);
       return;
@@ -77,6 +82,7 @@ export function handleReceiverUpgrades({
     if (head.length > 0) socket.unshift(head);
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${PROTOCOL}\r\n\r\n`);
     const end = receivers.join(receiver, socket, () => authResult.isStillValid());
+    if (!socket.destroyed) socket.once('close', gate.track(end));
     if (authResult.isRevocable) pollToken(request, socket, end);
   });
 
