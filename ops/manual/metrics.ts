@@ -11,6 +11,7 @@ const STUB_NODE = {
   health: () => ({}),
   status: () => ({}),
   queueMetrics: () => [{}],
+  workerMetrics: () => [{}],
   metrics: () => ({
     attempts: COUNTS,
     targets: [{ results: COUNTS }],

@@ -52,6 +52,10 @@ tests:
       - { series: 'xcron_lateness_seconds_bucket{job="xcron",instance="n1",le="+Inf"}', values: "0+620x60" }
       - { series: 'xcron_parked{job="xcron",instance="n1"}', values: "2000+0x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://api.example",kind="first_attempt",blocked_by="node_concurrency"}', values: "0+60x60" }
+      - { series: 'xcron_worker_queue_oldest_age_seconds{job="xcron",instance="n1",worker="missing"}', values: "0+60x60" }
+      - { series: 'xcron_worker_slots{job="xcron",instance="n1",worker="missing"}', values: "0+0x60" }
+      - { series: 'xcron_worker_queue_oldest_age_seconds{job="xcron",instance="n1",worker="busy"}', values: "0+60x60" }
+      - { series: 'xcron_worker_slots{job="xcron",instance="n1",worker="busy"}', values: "8+0x60" }
       - { series: 'xcron_target_waiting_runs{job="xcron",instance="n1",target="https://api.example/billing"}', values: "0+5x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="succeeded"}', values: "0+60x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="failed"}', values: "0+20x60" }
@@ -85,6 +89,7 @@ tests:
           - { labels: '{alertname="XcronQueueStarved"}', value: 1 }
           - { labels: '{alertname="XcronQueueBehind"}', value: 1 }
           - { labels: '{alertname="XcronTargetDown"}', value: 1 }
+          - { labels: '{alertname="XcronWorkersMissing"}', value: 1 }
           - { labels: '{alertname="XcronAttemptsFail"}', value: 1 }
           - { labels: '{alertname="XcronDeadLetters"}', value: 1 }
           - { labels: '{alertname="XcronLogSlow"}', value: 1 }

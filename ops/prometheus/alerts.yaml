@@ -88,6 +88,18 @@ groups:
           summary: "{{ $labels.target }} is down, and {{ $value }} runs are waiting"
           description: "Run `xcron target list` for the reason, and restore the target. Then `xcron target retry URL` sends the waiting runs immediately."
 
+      - alert: XcronWorkersMissing
+        # XcronQueueBehind covers workers that are connected but too slow.
+        expr: |
+          max by (job, worker, task_namespace) (
+            xcron_worker_queue_oldest_age_seconds{job="xcron"} > 60 and xcron_worker_slots{job="xcron"} == 0
+          )
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "no worker is connected as {{ $labels.worker }}, and its oldest run is {{ $value | humanizeDuration }} overdue"
+          description: "Start the workers, and check their logs and tokens. `xcron target list` shows the backlog and the pollers of each name."
+
       - alert: XcronAttemptsFail
         expr: |
           sum by (job) (rate(xcron_attempts_total{job="xcron",result=~"failed|error"}[10m]))

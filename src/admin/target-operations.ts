@@ -1,5 +1,5 @@
 import { type Static, Type } from 'typebox';
-import type { QueueBacklog, TargetStatus, TargetStatusList } from '../node/api.ts';
+import type { QueueBacklog, TargetStatus, TargetStatusList, WorkerBacklog } from '../node/api.ts';
 import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../scheduler/queues/queue-kinds.ts';
 import { type AdminOperation, adminSuccess, adminUnavailable } from './operation.ts';
 
@@ -62,6 +62,21 @@ const targetSchema = Type.Object(
         {
           ...noAdditionalProperties,
           description: 'The connected workers of `xcron://NAME`. Absent if there are none.',
+        },
+      ),
+    ),
+    worker: Type.Optional(
+      Type.Object(
+        {
+          depth: Type.Integer({ minimum: 0, description: 'The number of due runs that wait for this worker name.' }),
+          oldest_scheduled_at: nullable<string>('string', 'When the oldest of these runs was due.'),
+          pollers: Type.Integer({ minimum: 0, description: 'The number of worker processes that poll.' }),
+          slots: Type.Integer({ minimum: 0, description: 'The total concurrency of the connected workers.' }),
+        },
+        {
+          ...noAdditionalProperties,
+          description:
+            'The backlog of `xcron://NAME` over all of its paths, whether or not a worker is connected. Absent for other targets, and in the response to a retry.',
         },
       ),
     ),
@@ -128,20 +143,30 @@ const toBacklogJson = ({ queued, queues }: QueueBacklog) => ({
   })),
 });
 
+const toWorkerJson = ({ depth, oldestDueAtMs, pollers, slots }: WorkerBacklog) => ({
+  depth,
+  oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
+  pollers,
+  slots,
+});
+
 const toTargetListJson = ({ targets, overflow, isCut }: TargetStatusList): Static<typeof listSchema> => ({
-  items: targets.map(({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, backlog }) => ({
-    target,
-    state,
-    since: toIsoOrNull(sinceMs),
-    reason,
-    waiting,
-    oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
-    concurrency,
-    ...(connected === undefined
-      ? {}
-      : { connected: { places: connected.places, since: new Date(connected.sinceMs).toISOString() } }),
-    ...(backlog === undefined ? {} : toBacklogJson(backlog)),
-  })),
+  items: targets.map(
+    ({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, worker, backlog }) => ({
+      target,
+      state,
+      since: toIsoOrNull(sinceMs),
+      reason,
+      waiting,
+      oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
+      concurrency,
+      ...(connected === undefined
+        ? {}
+        : { connected: { places: connected.places, since: new Date(connected.sinceMs).toISOString() } }),
+      ...(worker === undefined ? {} : { worker: toWorkerJson(worker) }),
+      ...(backlog === undefined ? {} : toBacklogJson(backlog)),
+    }),
+  ),
   ...(overflow === undefined ? {} : { overflow: toBacklogJson(overflow) }),
   more: isCut,
 });

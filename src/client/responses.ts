@@ -606,6 +606,20 @@ export interface Target {
     readonly since: string;
   };
   /**
+   * The backlog of `xcron://NAME` over all of its paths, whether or not a worker is connected. Absent for other
+   * targets, and in the response to a retry.
+   */
+  readonly worker?: {
+    /** The number of due runs that wait for this worker name. */
+    readonly depth: number;
+    /** When the oldest of these runs was due. */
+    readonly oldest_scheduled_at: string | null;
+    /** The number of worker processes that poll. */
+    readonly pollers: number;
+    /** The total concurrency of the connected workers. */
+    readonly slots: number;
+  };
+  /**
    * The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the
    * response to a retry, and while the leader runs a version without queues.
    */

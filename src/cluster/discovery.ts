@@ -191,6 +191,7 @@ export class PendingNode implements SchedulerNode {
     this.#node?.waitUntilIdle(untilMs) ?? Promise.resolve(null);
   status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
   metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
+  workerMetrics: SchedulerNode['workerMetrics'] = () => this.#node?.workerMetrics() ?? [];
   queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
 
   statistics: SchedulerNode['statistics'] = (window) =>

@@ -152,6 +152,8 @@ export interface SchedulerNode {
   metrics(): NodeMetrics;
   /** Returns the largest and the oldest queues; none on a follower. Unlike `metrics`, this visits every queue. */
   queueMetrics(): readonly QueueMetrics[];
+  /** Returns the backlogs of a limited number of worker names. Empty unless this node is the leader. */
+  workerMetrics(): readonly WorkerMetrics[];
   /**
    * For use with a manually advanced clock. Waits until every callback that is due now has been sent and has a
    * response. Returns the next due time, or null if that is after `untilMs`.
@@ -255,7 +257,18 @@ export interface QueueBacklog {
   readonly queues: readonly Omit<QueueStats, 'target'>[];
 }
 
+/** The due runs and the connected workers of one worker name. */
+export interface WorkerBacklog {
+  readonly depth: number;
+  readonly oldestDueAtMs: number | null;
+  /** The number of worker processes that poll. Workers of the Upgrade protocol count only in `slots`. */
+  readonly pollers: number;
+  readonly slots: number;
+}
+
 export interface TargetStatus {
+  /** Set for `xcron://NAME`. It includes the queues of the name's paths. */
+  readonly worker?: WorkerBacklog;
   /** The target's name, in the same form as in `Outage`. */
   readonly target: string;
   readonly state: TargetState;
@@ -491,3 +504,10 @@ export type PollOutcome =
   | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason }
   /** A member of the cluster runs a version without polling. */
   | { readonly outcome: 'unsupported' };
+
+export interface WorkerMetrics extends WorkerBacklog {
+  readonly name: string;
+  /** Empty if the name is in no namespace. */
+  readonly namespace: string;
+  readonly oldestAgeMs: number;
+}

@@ -3,11 +3,20 @@ import type { EventFeed } from '../observability/events/event-feed.ts';
 import { collectMetrics } from '../observability/metrics.ts';
 import { selectQueueMetrics } from '../observability/queue-metrics.ts';
 import type { Tracer } from '../observability/tracer.ts';
+import { selectWorkerMetrics, sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
-import type { ClusterStatus, NodeHealth, NodeMetrics, OverviewService, QueueMetrics, SchedulerNode } from './api.ts';
+import type {
+  ClusterStatus,
+  NodeHealth,
+  NodeMetrics,
+  OverviewService,
+  QueueMetrics,
+  SchedulerNode,
+  WorkerMetrics,
+} from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
 import { buildHealth, describeRecoveryWait } from './health.ts';
 import { shutDown } from './shutdown.ts';
@@ -164,6 +173,12 @@ export class Node implements SchedulerNode {
       scheduler,
       dispatcher,
     });
+  }
+
+  workerMetrics(): readonly WorkerMetrics[] {
+    const { core, scheduler, clock } = this.#node;
+    if (core.leading === null) return [];
+    return selectWorkerMetrics(sumWorkerBacklogs(scheduler.queueStats(), scheduler.connectedWorkers), clock.nowMs());
   }
 
   queueMetrics(): readonly QueueMetrics[] {

@@ -187,6 +187,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     health: () => node.health(),
     status: () => node.status(),
     metrics: () => node.metrics(),
+    workerMetrics: () => node.workerMetrics(),
     queueMetrics: () => node.queueMetrics(),
     waitUntilIdle: (untilMs) => node.waitUntilIdle(untilMs),
     stop: () => node.stop(),

@@ -1,4 +1,5 @@
 import type { QueueBacklog, ReadOutcome, TargetStatus, TargetStatusList, UnavailableReason } from '../node/api.ts';
+import { sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { ok } from '../result.ts';
@@ -84,7 +85,15 @@ export function buildTargetList(
   const getDepth = (target: string | null): number => sumDepths(queuesByTarget.get(target) ?? []);
   const byDepth = (one: string, other: string): number => getDepth(other) - getDepth(one);
 
-  const configured = [...new Set([...connected.keys(), ...Object.keys(settings)])].filter(isUp);
+  const workerBacklogs = new Map(
+    [...sumWorkerBacklogs(queues, connectedWorkers)].map(([receiver, backlog]) => [
+      formatReceiverUrl(receiver),
+      backlog,
+    ]),
+  );
+  // A worker name is listed even if only its paths have queues.
+  const workerNames = [...workerBacklogs.keys()].filter((name) => connected.has(name) || !queuesByTarget.has(name));
+  const configured = [...new Set([...workerNames, ...Object.keys(settings)])].filter(isUp);
   const backlogged: { readonly target: string; readonly depth: number }[] = [];
   for (const [target, own] of queuesByTarget) if (isUp(target)) backlogged.push({ target, depth: sumDepths(own) });
   backlogged.sort((one, other) => other.depth - one.depth);
@@ -97,10 +106,12 @@ export function buildTargetList(
   const candidates = [...listTripped(tripped), ...[...up].sort(byDepth).map((target) => ({ ...UP, target }))].map(
     (one) => {
       const worker = connected.get(one.target);
+      const workerBacklog = workerBacklogs.get(one.target);
       return {
         ...one,
         concurrency: settings[one.target]?.concurrency ?? null,
         ...(worker === undefined ? {} : { connected: worker }),
+        ...(workerBacklog === undefined ? {} : { worker: workerBacklog }),
         backlog: { queued: getDepth(one.target), queues: [] },
       };
     },

@@ -11,6 +11,7 @@ import { EMPTY_FEED_COUNTERS, UNAVAILABLE_FEED } from '../../src/observability/e
 import { selectQueueMetrics } from '../../src/observability/queue-metrics.ts';
 import { StatisticsCollector } from '../../src/observability/statistics.ts';
 import { Tracer } from '../../src/observability/tracer.ts';
+import { selectWorkerMetrics, sumWorkerBacklogs } from '../../src/observability/worker-backlog.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
 import { createKeyTakenRefusal } from '../../src/replication/task-by-key.ts';
 import { refused } from '../../src/result.ts';
@@ -343,6 +344,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       retention: state.meta().retention ?? {},
     }),
     metrics: () => METRICS,
+    workerMetrics: () => selectWorkerMetrics(sumWorkerBacklogs(queues, {}), clock.nowMs()),
     queueMetrics: () => selectQueueMetrics(queues, clock.nowMs()),
     stop: async () => {},
   };

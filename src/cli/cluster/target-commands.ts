@@ -90,7 +90,9 @@ const COLUMNS = ['TARGET', 'STATE', 'SINCE', 'REASON', 'WAITING', 'OLDEST', 'CON
 
 const QUEUE_COLUMNS = ['TARGET', 'NAMESPACE', 'LIMIT', 'QUEUE', 'DEPTH', 'OLDEST', 'BLOCKED BY'];
 
-/** Formats the tables of targets, of their queues and of health checks. An empty table is omitted. */
+const WORKER_COLUMNS = ['WORKER', 'DEPTH', 'OLDEST', 'POLLERS', 'SLOTS'];
+
+/** Formats the tables of targets, of worker names, of queues and of health checks. An empty table is omitted. */
 function formatTables(targets: readonly unknown[], overflow: unknown, healthChecks: unknown): readonly string[] {
   const queueRows = [
     ...targets.flatMap((target) => formatQueueRows(getStringField(target, 'target'), target)),
@@ -103,11 +105,19 @@ function formatTables(targets: readonly unknown[], overflow: unknown, healthChec
   ]);
   return [
     { columns: COLUMNS, rows: targets.map(formatTargetRow) },
+    { columns: WORKER_COLUMNS, rows: targets.flatMap(formatWorkerRows) },
     { columns: QUEUE_COLUMNS, rows: queueRows },
     { columns: ['PREFIX', 'HEALTH CHECK'], rows: checkRows },
   ]
     .filter(({ rows }) => rows.length > 0)
     .flatMap(({ columns, rows }, index) => [...(index === 0 ? [] : ['']), ...formatTable(columns, rows)]);
+}
+
+function formatWorkerRows(target: unknown): readonly (readonly string[])[] {
+  const worker = getJsonField(target, 'worker');
+  if (worker === undefined) return [];
+  const cells = ['depth', 'oldest_scheduled_at', 'pollers', 'slots'].map((name) => getStringField(worker, name));
+  return [[getStringField(target, 'target'), ...cells].map((cell) => escapeControlCharacters(cell) || '-')];
 }
 
 /** The response contains only the largest queues, so a last row accounts for the rest of the backlog. */

@@ -2,7 +2,7 @@ import { statfs } from 'node:fs/promises';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { Type } from 'typebox';
 import type { Histogram } from '../../histogram.ts';
-import type { NodeMetrics, QueueMetrics, SchedulerNode } from '../../node/api.ts';
+import type { NodeMetrics, QueueMetrics, SchedulerNode, WorkerMetrics } from '../../node/api.ts';
 import type { ApiRoute } from '../route.ts';
 
 /**
@@ -245,8 +245,27 @@ export function createMetricsRegistry(
         labels: { ...labelQueue(queue), blocked_by: queue.blockedBy ?? 'none' },
       })),
   );
+  const readWorkers = cachePerScrape(() => node.workerMetrics());
+  for (const [name, help, read] of WORKER_GAUGES)
+    registerMetric(registry, name, 'gauge', `${help} Only the leader exports it.`, () =>
+      readWorkers().map((worker) => ({
+        value: read(worker),
+        labels: { worker: worker.name, task_namespace: worker.namespace },
+      })),
+    );
   return registry;
 }
+
+const WORKER_GAUGES: readonly (readonly [name: string, help: string, read: (worker: WorkerMetrics) => number])[] = [
+  ['xcron_worker_queue_depth', 'Due runs that wait for each worker name.', ({ depth }) => depth],
+  [
+    'xcron_worker_queue_oldest_age_seconds',
+    'How overdue the oldest waiting run of each worker name is.',
+    ({ oldestAgeMs }) => oldestAgeMs / 1_000,
+  ],
+  ['xcron_worker_pollers', 'Worker processes that poll under each name.', ({ pollers }) => pollers],
+  ['xcron_worker_slots', 'Total concurrency of the connected workers of each name.', ({ slots }) => slots],
+];
 
 /** Memoizes `read` for one scrape. All metrics of a scrape are collected in the same event loop iteration. */
 function cachePerScrape<T extends object>(read: () => T): () => T {

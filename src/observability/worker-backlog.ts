@@ -1,0 +1,45 @@
+import type { WorkerBacklog, WorkerMetrics } from '../node/api.ts';
+import type { ConnectedWorkers } from '../rpc/messages.ts';
+import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import { parseReceiverName } from '../tasks/receiver.ts';
+
+/** Each exported name adds time series, so only this many are selected by depth, and as many by age. */
+export const METRICS_WORKER_NAMES_MAX = 100;
+
+const NO_BACKLOG: WorkerBacklog = { depth: 0, oldestDueAtMs: null, pollers: 0, slots: 0 };
+
+/** Sums the queues of each worker name over its paths, limits and circuit breakers. The keys include the namespace. */
+export function sumWorkerBacklogs(
+  queues: readonly QueueStats[],
+  connected: ConnectedWorkers,
+): ReadonlyMap<string, WorkerBacklog> {
+  const backlogs = new Map<string, WorkerBacklog>();
+  for (const [receiver, { places: slots, pollers = 0 }] of Object.entries(connected))
+    backlogs.set(receiver, { ...NO_BACKLOG, pollers, slots });
+  for (const { target, depth, oldestDueAtMs } of queues) {
+    const receiver = parseReceiverName(target ?? '');
+    if (receiver === null) continue;
+    const known = backlogs.get(receiver) ?? NO_BACKLOG;
+    backlogs.set(receiver, {
+      ...known,
+      depth: known.depth + depth,
+      oldestDueAtMs: Math.min(known.oldestDueAtMs ?? oldestDueAtMs, oldestDueAtMs),
+    });
+  }
+  return backlogs;
+}
+
+/** Selects the names with the largest and with the oldest backlogs. Idle workers fill the rest of the quota. */
+export function selectWorkerMetrics(
+  backlogs: ReadonlyMap<string, WorkerBacklog>,
+  nowMs: number,
+): readonly WorkerMetrics[] {
+  const all = [...backlogs].map(([receiver, backlog]): WorkerMetrics => {
+    const [name = '', ...namespace] = receiver.split('.');
+    const oldestAgeMs = Math.max(0, nowMs - (backlog.oldestDueAtMs ?? nowMs));
+    return { ...backlog, name, namespace: namespace.join('.'), oldestAgeMs };
+  });
+  const topBy = (field: 'depth' | 'oldestAgeMs'): readonly WorkerMetrics[] =>
+    all.toSorted((one, other) => other[field] - one[field]).slice(0, METRICS_WORKER_NAMES_MAX);
+  return [...new Set([...topBy('depth'), ...topBy('oldestAgeMs')])];
+}
