@@ -191,8 +191,6 @@ invariant(
   'the header timeout must be shorter than the request timeout',
 );
 
-/** The longest `wait` of a read. It is below the idle timeout of common proxies and load balancers. */
-export const WAIT_MS_MAX = 25_000;
 /** The maximum number of waiting reads. It leaves half of the connections to other requests. */
 export const WAITING_REQUESTS_MAX = 2_048;
 /** How many of a task's newest runs are searched for an execution id. */

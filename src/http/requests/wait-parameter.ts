@@ -1,22 +1,24 @@
 import { Type } from 'typebox';
-import { DURATION_PATTERN, parseDuration, serializeDuration } from '../../duration.ts';
+import { parseDuration } from '../../duration.ts';
 import type { Consistency } from '../../node/api.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { WAIT_MS_MAX } from '../limits.ts';
-import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiContext, ApiRequest } from '../route.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from './shared-parameters.ts';
 
 /** The `wait` query parameter, which turns the read of a task or a run into a long poll. */
+
+/** At most 25 seconds, which is below the idle timeout of common proxies and load balancers. */
+const WAIT_PATTERN = '^(?:(?:1?[0-9]|2[0-5])s|(?:1?[0-9]{1,4}|2[0-4][0-9]{3}|25000)ms)$';
 
 export const waitQuerySchema = Type.Object(
   {
     ...CONSISTENCY_PARAMETER,
     wait: Type.Optional(
       Type.String({
-        pattern: DURATION_PATTERN,
-        maxLength: 12,
-        description: `a duration such as 25s, at most ${serializeDuration(WAIT_MS_MAX)}. The response is delayed until the task or run has finished or the time is over, and has the state at that time.`,
+        pattern: WAIT_PATTERN,
+        description:
+          'a duration of at most 25s, such as 10s or 500ms. The response is delayed until the task or run has finished or the time is over, and has the state at that time.',
       }),
     ),
   },
@@ -37,8 +39,6 @@ export async function waitUntilFinished<T extends { readonly taskId: TaskId }>(
   { current, read, isFinished }: Awaited<T>,
 ): Promise<T | ApiError> {
   const waitMs = parseDuration(query.wait ?? '') ?? 0;
-  if (waitMs > WAIT_MS_MAX)
-    return fieldError('validation_failed', '/wait', `must be at most ${serializeDuration(WAIT_MS_MAX)}`);
   if (waitMs === 0 || runWaiting === undefined || isFinished(current)) return current;
   const wasAdmitted = await runWaiting(async (signal) => {
     let isOver = false;
