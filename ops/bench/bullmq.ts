@@ -19,22 +19,13 @@ import {
  */
 const PACKAGES = ['bullmq@6.7.12', 'ioredis@5'];
 const WORKER_FLAG = '--work';
-const ONLY_ADD_FLAG = '--only-add';
-export const CONCURRENCY = 64;
+const CONCURRENCY = 64;
 const YEAR_MS = 365 * 86_400_000;
 const RETRIES = { attempts: 5, backoff: { type: 'exponential', delay: 1_000 } };
 
-if (process.argv[2] === WORKER_FLAG)
-  await runQueueProcess(process.argv[3] ?? '', Number(process.argv[4]), process.argv[5] !== ONLY_ADD_FLAG);
+if (process.argv[2] === WORKER_FLAG) await runQueueProcess(process.argv[3] ?? '', Number(process.argv[4]));
 
-/** Calls `handle` for the jobs that `startBullMqQueue` adds, with a concurrency of 64. */
-export async function consumeBullMq(folder: string, port: number, handle: (job: JobBatch) => void): Promise<void> {
-  const { Worker } = createRequire(join(folder, 'package.json'))('bullmq') as BullMqModule;
-  const options = { connection: { host: '127.0.0.1', port }, concurrency: CONCURRENCY };
-  await new Worker('calls', async ({ data }) => handle(data), options).waitUntilReady();
-}
-
-/** The part of BullMQ's API that this file uses. */
+/** The part of BullMQ's API that the benchmarks use. */
 interface BullMqModule {
   readonly Queue: new (
     name: string,
@@ -42,16 +33,20 @@ interface BullMqModule {
   ) => {
     add(name: string, data: object, options: object): Promise<unknown>;
     addBulk(jobs: readonly object[]): Promise<unknown>;
+    getCompletedCount(): Promise<number>;
+    close(): Promise<void>;
   };
-  readonly Worker: new (
+  readonly Worker: new <Data>(
     name: string,
-    handle: (job: { readonly data: JobBatch }) => Promise<void>,
+    handle: (job: { readonly data: Data }) => Promise<void>,
     options: object,
-  ) => { waitUntilReady(): Promise<unknown> };
+  ) => { waitUntilReady(): Promise<unknown>; close(): Promise<void> };
 }
 
-async function runQueueProcess(folder: string, port: number, hasWorker: boolean): Promise<void> {
-  const { Queue, Worker } = createRequire(join(folder, 'package.json'))('bullmq') as BullMqModule;
+export const loadBullMq = (folder: string): BullMqModule => createRequire(join(folder, 'package.json'))('bullmq');
+
+async function runQueueProcess(folder: string, port: number): Promise<void> {
+  const { Queue, Worker } = loadBullMq(folder);
   const connection = { host: '127.0.0.1', port };
   const queue = new Queue('calls', { connection });
   let pool: Pool | null = null;
@@ -63,8 +58,10 @@ async function runQueueProcess(folder: string, port: number, hasWorker: boolean)
     await response.dump();
     if (statusCode >= 300) throw new Error(`status ${statusCode}`);
   };
-  if (hasWorker)
-    await new Worker('calls', ({ data }) => call(data), { connection, concurrency: CONCURRENCY }).waitUntilReady();
+  await new Worker<JobBatch>('calls', ({ data }) => call(data), {
+    connection,
+    concurrency: CONCURRENCY,
+  }).waitUntilReady();
 
   async function addEach(concurrency: number, seconds: number): Promise<number> {
     const data = { url: 'http://127.0.0.1:9/run', body: '{"report":"daily","n":1}' };
@@ -88,7 +85,7 @@ async function runQueueProcess(folder: string, port: number, hasWorker: boolean)
 }
 
 export async function startBullMq(cleanup: AsyncDisposableStack, redis: string): Promise<QueueProcess> {
-  return startBullMqQueue(cleanup, await startRedis(cleanup, redis));
+  return startQueueProcess(cleanup, import.meta.filename, [WORKER_FLAG, ...(await startRedis(cleanup, redis))]);
 }
 
 /** The directory with the installed packages, and the port of Redis. */
@@ -102,11 +99,3 @@ export async function startRedis(cleanup: AsyncDisposableStack, redis: string): 
   spawnServer(cleanup, redis, [...flags, '--appendonly', 'yes', '--appendfsync', 'always']);
   return [folder, port];
 }
-
-/** Starts a queue process. With `onlyAdd`, it runs no worker, so the jobs wait for a worker in another process. */
-export const startBullMqQueue = (
-  cleanup: AsyncDisposableStack,
-  location: RedisLocation,
-  onlyAdd = false,
-): Promise<QueueProcess> =>
-  startQueueProcess(cleanup, import.meta.filename, [WORKER_FLAG, ...location, ...(onlyAdd ? [ONLY_ADD_FLAG] : [])]);

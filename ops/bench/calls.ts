@@ -26,7 +26,7 @@ if (process.argv[2] === RECEIVER_FLAG) receive();
 /**
  * Returns a function that records the lateness of a call from its due time. The parent process receives the statistics.
  */
-export function createLatenessRecorder(): (dueAtMs: number) => void {
+function createLatenessRecorder(): (dueAtMs: number) => void {
   let expected = 0;
   let lateMs: number[] = [];
   process.on('message', (count: number) => {
@@ -59,16 +59,8 @@ function receive(): void {
   });
 }
 
-export const startTarget = (cleanup: AsyncDisposableStack): Promise<BenchTarget> =>
-  startRecorderProcess(cleanup, import.meta.filename, [RECEIVER_FLAG]);
-
-/** Forks `file`, which must call `createLatenessRecorder` and send its port, or 0 if it has none. */
-export async function startRecorderProcess(
-  cleanup: AsyncDisposableStack,
-  file: string,
-  args: readonly string[],
-): Promise<BenchTarget> {
-  const receiver = fork(file, args);
+export async function startTarget(cleanup: AsyncDisposableStack): Promise<BenchTarget> {
+  const receiver = fork(import.meta.filename, [RECEIVER_FLAG]);
   cleanup.defer(() => receiver.disconnect());
   const nextMessage = <T>(): Promise<T> =>
     new Promise((resolve) => receiver.once('message', (message) => resolve(message as T)));

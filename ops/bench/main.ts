@@ -15,12 +15,14 @@ import { benchWorkers } from './workers.ts';
 /**
  * `npm run bench` runs all benchmarks, and `npm run bench -- create` runs one. Each figure is printed with a reference:
  * an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the rows about bulk
- * creation. All arguments after `backlog` go to that benchmark. `--one-node` and `--three-nodes` select the topology of
- * `retries`.
+ * creation. All arguments after `backlog` or `workers` go to that benchmark. `--one-node` and `--three-nodes` select
+ * the topology of `retries`.
  */
 const ONLY_BULK_FLAG = '--bulk';
 const args = process.argv.slice(2);
-const backlogArgs = args.includes('backlog') ? args.splice(args.indexOf('backlog') + 1) : [];
+const optionsIndex = args.findIndex((arg) => arg === 'backlog' || arg === 'workers') + 1;
+const options = optionsIndex > 0 ? args.splice(optionsIndex) : [];
+const optionsOf = (name: string): readonly string[] => (args.at(-1) === name ? options : []);
 const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   counts: benchCounts,
   core: benchCore,
@@ -28,14 +30,14 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   create: benchCreate,
   lateness: () => benchLateness(),
   million: () => benchMillion(),
-  backlog: () => benchBacklog(backlogArgs),
+  backlog: () => benchBacklog(optionsOf('backlog')),
   retries: () => benchRetries(args),
   peers: () => benchPeers(process.argv.includes(ONLY_BULK_FLAG)),
   recovery: benchRecovery,
   report: benchReport,
   ledger: benchLedger,
   tracing: benchTracing,
-  workers: benchWorkers,
+  workers: () => benchWorkers(optionsOf('workers')),
 };
 
 const selected = args.filter((arg) => arg !== ONLY_BULK_FLAG && !TOPOLOGY_FLAGS.includes(arg));

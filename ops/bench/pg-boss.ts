@@ -7,14 +7,7 @@ import { promisify } from 'node:util';
 import { reservePort } from '../scripts/ports.ts';
 import { findProgram } from '../scripts/system-tools.ts';
 import { createTempDir, spawnServer } from './own-servers.ts';
-import {
-  addInBatches,
-  installPackages,
-  type JobBatch,
-  type QueueProcess,
-  serveCommands,
-  startQueueProcess,
-} from './queue-process.ts';
+import { addInBatches, installPackages, type QueueProcess, serveCommands, startQueueProcess } from './queue-process.ts';
 
 /** pg-boss on PostgreSQL with default settings, which flush every commit to disk. Only job creation is measured. */
 const PACKAGES = ['pg-boss@12.40.0'];
@@ -32,11 +25,6 @@ interface PgBossModule {
     start(): Promise<unknown>;
     createQueue(name: string): Promise<void>;
     insert(name: string, jobs: readonly object[]): Promise<unknown>;
-    work(
-      name: string,
-      options: object,
-      handle: (jobs: readonly { readonly data: JobBatch }[]) => Promise<void>,
-    ): Promise<unknown>;
   };
 }
 
@@ -48,14 +36,6 @@ async function openBoss(folder: string, port: number) {
   await boss.start();
   await boss.createQueue(QUEUE);
   return boss;
-}
-
-/** Calls `handle` for the jobs that `startPgBoss` adds, in batches of 64, polling as often as pg-boss allows. */
-export async function consumePgBoss(folder: string, port: number, handle: (job: JobBatch) => void): Promise<void> {
-  const boss = await openBoss(folder, port);
-  await boss.work(QUEUE, { batchSize: 64, pollingIntervalSeconds: 0.5 }, async (jobs) => {
-    for (const { data } of jobs) handle(data);
-  });
 }
 
 async function insert(folder: string, port: number): Promise<void> {
@@ -83,11 +63,8 @@ async function findPostgresAccount(): Promise<{ readonly uid: number; readonly g
   return { uid: await idOf('-u'), gid: await idOf('-g') };
 }
 
-/** Starts PostgreSQL and a pg-boss producer. `location` holds the arguments for `consumePgBoss`. */
-export async function startPgBoss(
-  cleanup: AsyncDisposableStack,
-  initdb: string,
-): Promise<QueueProcess & { readonly location: readonly [folder: string, port: string] }> {
+/** Starts PostgreSQL and a pg-boss producer. */
+export async function startPgBoss(cleanup: AsyncDisposableStack, initdb: string): Promise<QueueProcess> {
   const folder = createTempDir(cleanup, 'pg-boss');
   await installPackages(folder, PACKAGES);
   const data = createTempDir(cleanup, 'postgres');
@@ -110,6 +87,5 @@ export async function startPgBoss(
     });
     server.once('exit', () => fail(new Error(`PostgreSQL ended:\n${output}`)));
   });
-  const location = [folder, String(port)] as const;
-  return { ...(await startQueueProcess(cleanup, import.meta.filename, [CLIENT_FLAG, ...location])), location };
+  return startQueueProcess(cleanup, import.meta.filename, [CLIENT_FLAG, folder, String(port)]);
 }

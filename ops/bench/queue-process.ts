@@ -21,21 +21,21 @@ export interface JobBatch {
 /** The most tasks that one request to `/v1/tasks/bulk` accepts. */
 export const BULK_BATCH_SIZE = 1_000;
 
-export interface QueueProcess {
-  /** Runs a command and resolves to the number of jobs accepted per second. */
-  measure(command: QueueCommand): Promise<number>;
+export interface QueueProcess<Command = QueueCommand> {
+  /** Runs a command and resolves to the number of jobs per second. */
+  measure(command: Command): Promise<number>;
 }
 
 export async function installPackages(folder: string, packages: readonly string[]): Promise<void> {
   await promisify(execFile)('npm', ['install', '--prefix', folder, '--no-audit', '--no-fund', ...packages]);
 }
 
-/** Forks `file` with these arguments. The file must call `serveCommands`. */
-export async function startQueueProcess(
+/** Forks `file` with these arguments. The file sends one message when it is ready, and one for each command. */
+export async function startQueueProcess<Command extends object = QueueCommand>(
   cleanup: AsyncDisposableStack,
   file: string,
   args: readonly string[],
-): Promise<QueueProcess> {
+): Promise<QueueProcess<Command>> {
   const child = fork(file, args);
   const ended = once(child, 'exit');
   cleanup.defer(async () => {
