@@ -998,7 +998,10 @@ async def _await_handler(job: _Job, returned: object) -> BaseException | None:
 
 def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
     with closing(loop):
-        loop.run_forever()
+        while True:
+            # A task that a handler has created can raise SystemExit, which interrupts the loop.
+            with suppress(SystemExit):
+                return loop.run_forever()
 
 
 def _log_error(error: BaseException, run: Run | None) -> None:
