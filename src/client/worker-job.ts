@@ -87,7 +87,7 @@ export const catchHandlerErrors =
   };
 
 /** Maps a thrown value to a status. Names count too, because a program can load both the ESM and the CommonJS build. */
-export function toFailedResult(error: unknown): JobResult {
+function toFailedResult(error: unknown): JobResult {
   const text = describeError(error);
   const name = readProperty(error, 'name');
   if (error instanceof NonRetryableError || name === 'NonRetryableError') return { status: 422, text };

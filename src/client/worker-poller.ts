@@ -62,6 +62,10 @@ interface OpenPoll {
 type Timer = ReturnType<typeof setTimeout>;
 
 const WAIT_MS_MAX = 10_000;
+/** An offer that carries results returns sooner, because they count as undelivered until then. */
+const RESULTS_WAIT_MS_MAX = 500;
+/** A node requires a heartbeat within a third of the lease, and ignores one before a quarter. */
+const HEARTBEAT_LEASE_SHARE = 0.3;
 /** How much longer than its wait a poll may take. The margin shrinks with the lease, to leave time for a failover. */
 const RESPONSE_MARGIN_MS_MAX = 5_000;
 const RESPONSE_MARGIN_MS_MIN = 500;
@@ -187,7 +191,8 @@ export class Poller {
   #send(kind: PollKind, take: number, batch: OutboxBatch, listed: readonly RunningJob[]): void {
     // Only the response confirms results and heartbeats, so it must arrive well within their leases.
     const leaseMs = Math.min(shortestLeaseMs(batch.results), shortestLeaseMs(listed));
-    const waitMs = kind === 'flush' ? 0 : Math.floor(Math.min(WAIT_MS_MAX, leaseMs / 4));
+    const waitMsMax = batch.results.length > 0 ? RESULTS_WAIT_MS_MAX : WAIT_MS_MAX;
+    const waitMs = kind === 'flush' ? 0 : Math.floor(Math.min(waitMsMax, leaseMs * HEARTBEAT_LEASE_SHARE));
     const marginMsMax = this.#state === 'running' ? RESPONSE_MARGIN_MS_MAX : RESPONSE_MARGIN_STOPPING_MS;
     const timeoutMs = waitMs + Math.min(marginMsMax, Math.max(RESPONSE_MARGIN_MS_MIN, Math.floor(leaseMs / 6)));
     this.#pollCount += 1;

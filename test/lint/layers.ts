@@ -61,9 +61,9 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   cli: { values: [...PURE, ...SUBSYSTEMS, 'http', 'admin', 'legacy', 'client'], types: [], packages: 'any' },
   // Runs a node inside another program, and composes it in the same way as the CLI.
   embedded: { values: [...SUBSYSTEMS, 'cli', 'client', 'http'], types: [], packages: 'any' },
-  // Other programs import these layers, which must not load any other xcron code. Only a program that receives
-  // callbacks loads Node's built-in modules.
-  client: { values: [], types: [], packages: ['node:http', 'node:https', 'node:stream'] },
+  // Other programs import these layers, which must not load any other xcron code. The client loads Node's built-in
+  // modules on demand, where they exist.
+  client: { values: [], types: [], packages: ['node:diagnostics_channel', 'node:http', 'node:https', 'node:stream'] },
   webhook: { values: [], types: [], packages: 'any' },
   // Runs in the browser, and only talks to the node over HTTP.
   ui: {
