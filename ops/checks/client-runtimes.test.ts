@@ -1,6 +1,6 @@
 /**
  * Runs the client package on other runtimes and tools, against a real node. CI omits this check, because it installs
- * about 1 GB and builds a Next.js application: `npx node --test ops/checks/client-runtimes.test.ts`.
+ * several large packages and builds a Next.js application: `npx node --test ops/checks/client-runtimes.test.ts`.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

@@ -46,9 +46,16 @@ export function toEnqueuedJob(client: TaskClient, task: Task): EnqueuedJob {
   return {
     id,
     nextAt: next_at === null ? null : new Date(next_at),
-    result({ signal, timeoutMs } = {}) {
+    async result({ signal, timeoutMs } = {}) {
       const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.min(timeoutMs, TIMER_MS_MAX));
-      return waitForResult(client, id, firstRun, AbortSignal.any([signal, timeout].filter((one) => one !== undefined)));
+      // The Edge runtime of Next.js has no AbortSignal.any.
+      const either = new AbortController();
+      const abort = (): void => either.abort(signal?.aborted ? signal.reason : timeout?.reason);
+      signal?.throwIfAborted();
+      for (const source of [signal, timeout]) source?.addEventListener('abort', abort);
+      return waitForResult(client, id, firstRun, either.signal).finally(() => {
+        for (const source of [signal, timeout]) source?.removeEventListener('abort', abort);
+      });
     },
   };
 }

@@ -48,6 +48,8 @@ export async function startWithInProcessApps(
   const receivers = { ...options.receivers };
   const node = await start({ ...options, receivers });
   const startWorker: WorkerStarter = async ({ name, concurrency = 1, onError }, runJob) => {
+    if (process.versions.deno !== undefined)
+      throw new Error('work() cannot use a movable clock on Deno, which lacks in-process workers: use Node.js');
     const registry = REGISTRIES.get(receivers);
     const receiver = qualifyReceiverName(options.namespace, name);
     if (!registry?.hasCapacityFor(receiver)) throw new Error('the node has stopped, or has too many worker slots');

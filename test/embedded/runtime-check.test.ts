@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { startNode } from '../../src/embedded/embedded.ts';
+import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 
 for (const api of ['setTimeout', 'setImmediate'] as const)
   test(`startNode rejects a fake ${api}, and recommends the movable clock`, async (t) => {
@@ -28,3 +28,11 @@ for (const [runtime, message] of Object.entries({ bun: /cannot run on Bun/, deno
     t.after(() => Reflect.deleteProperty(process.versions, runtime));
     await assert.rejects(startNode({ receivers: { billing() {} } }), message);
   });
+
+test('work() rejects a movable clock on Deno', async (t) => {
+  const node = await startNode({ clock: movableClock() });
+  t.after(() => node.stop());
+  Object.defineProperty(process.versions, 'deno', { value: '2.0.0', configurable: true });
+  t.after(() => Reflect.deleteProperty(process.versions, 'deno'));
+  await assert.rejects(node.client.app('billing', {}).work(), /movable clock on Deno/);
+});
