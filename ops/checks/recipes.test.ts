@@ -277,7 +277,7 @@ describe('the recipes in the docs', () => {
     await queue.upsertJobScheduler('poll', { every: 90_000 }, { name: 'poll' });
     await queue.close();
     for (const _ of ['first', 'second']) await reader.runProgram('from-bullmq.mjs', { 6379: port });
-    const { schedule, callback } = await taskOf(`mail-${job.id}`);
+    const { schedule, callback } = await taskOf(`mail:welcome:${job.id}`);
     assert.equal(Date.parse(schedule), job.timestamp + DAY_MS);
     assert.match(callback.url, /\/mail\/welcome$/);
     assert.deepEqual(callback.body, { job: 'welcome', data: { to: 'zoe' } });
@@ -289,7 +289,7 @@ describe('the recipes in the docs', () => {
     const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
     assert.equal((await taskOf('mail-local')).timezone, timeZone);
     assert.equal((await taskOf('mail-poll')).schedule, '@every 90000ms');
-    assert.equal((await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('mail-')).length, 4);
+    assert.equal((await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('mail')).length, 4);
   });
 
   test('the Dkron recipe converts Dkron jobs to tasks', async (t) => {

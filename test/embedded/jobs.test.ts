@@ -108,6 +108,39 @@ test('a key whose run is in flight gets one more run, which starts after the fir
   assert.deepEqual([await first.result(), await second.result(), seen.length], ['1', '3', 2]);
 });
 
+test('a keyed enqueue replaces a run that waits for its retry', async (t) => {
+  const { clock, seen, job } = await startApp(t, ({ data }) => {
+    if (data === 'old') throw new RetryAfterError('10m');
+    return data;
+  });
+  const old = await job.enqueue('old', { key: 'a' });
+  await clock.advance('1m');
+  await job.enqueue('new', { key: 'a' });
+  await clock.advance('1h');
+  assert.deepEqual([await old.result(), seen], ['new', ['old 10T12:00:00', 'new 10T12:01:00']]);
+});
+
+for (const clock of [undefined, movableClock(START)]) {
+  test(`cancel aborts the signal of a running job ${clock ? 'with' : 'without'} a movable clock`, async (t) => {
+    const node = await startNode(clock && { clock });
+    const [started, aborted] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+    const slow = defineJob('slow', {
+      async run({ signal }) {
+        started.resolve();
+        aborted.resolve(await once(signal, 'abort'));
+      },
+    });
+    const app = node.client.app('app', { slow });
+    const worker = await app.work();
+    t.after(() => worker.stop({ timeout: 0 }).then(node.stop));
+    const job = await app.slow.enqueue(undefined, { key: 'a' });
+    await started.promise;
+    assert.equal(await app.slow.cancel('a'), true);
+    await aborted.promise;
+    await assert.rejects(job.result(), { state: 'cancelled' });
+  });
+}
+
 test('with concurrent producers and a polling worker, a run starts after every keyed enqueue', async (t) => {
   const node = await startNode();
   let [version, running, runningMax] = [0, 0, 0];
