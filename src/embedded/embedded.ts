@@ -1,3 +1,4 @@
+import { stopWorkersWithNode } from './app-workers.ts';
 import { createMovableClock } from './movable-clock.ts';
 import { findRuntimeProblem } from './runtime-check.ts';
 import type { CreateMovableClock, StartNode } from './types.ts';
@@ -9,9 +10,9 @@ export const startNode: StartNode = async (options = {}) => {
   const problem = await findRuntimeProblem(options);
   if (problem !== null) throw new Error(problem);
   const { runEmbeddedNode } = await import('./run.ts');
-  if (options.clock === undefined) return runEmbeddedNode(options);
+  if (options.clock === undefined) return stopWorkersWithNode(await runEmbeddedNode(options));
   const { startWithInProcessApps } = await import('./in-process-receiver.ts');
-  return startWithInProcessApps(runEmbeddedNode, options);
+  return stopWorkersWithNode(await startWithInProcessApps(runEmbeddedNode, options));
 };
 
 export const movableClock: CreateMovableClock = createMovableClock;

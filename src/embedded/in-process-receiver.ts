@@ -4,6 +4,7 @@ import { parseDurationMs } from '../client/duration.ts';
 import { createApp, type WorkerStarter } from '../client/job-app.ts';
 import { createJobExecutor } from '../client/job-handler.ts';
 import { createCallbackServer, type Handler } from '../client/receive.ts';
+import type { Cancellation } from '../client/worker-job.ts';
 import { type CallbackServer, serveCallbacks } from '../client/worker-upgrade.ts';
 import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
 import type { EmbeddedNode, NodeOptions } from './types.ts';
@@ -47,13 +48,20 @@ export async function startWithInProcessApps(
 ): Promise<EmbeddedNode> {
   const receivers = { ...options.receivers };
   const node = await start({ ...options, receivers });
+  /** The task id of each running job. */
+  const running = new Map<Cancellation, string | undefined>();
   const startWorker: WorkerStarter = async ({ name, concurrency = 1, onError }, runJob) => {
     if (process.versions.deno !== undefined)
       throw new Error('work() cannot use a movable clock on Deno, which lacks in-process workers: use Node.js');
     const registry = REGISTRIES.get(receivers);
     const receiver = qualifyReceiverName(options.namespace, name);
     if (!registry?.hasCapacityFor(receiver)) throw new Error('the node has stopped, or has too many worker slots');
-    const worker = new InProcessWorker(registry, receiver, serveCallbacks(createJobExecutor(runJob, onError)));
+    const execute = createJobExecutor(runJob, onError);
+    const server = serveCallbacks((job, cancellation) => {
+      running.set(cancellation, job.headers['xcron-task-id']);
+      return execute(job, cancellation).finally(() => running.delete(cancellation));
+    });
+    const worker = new InProcessWorker(registry, receiver, server);
     await worker.start(concurrency);
     return {
       ready: Promise.resolve(),
@@ -63,6 +71,13 @@ export async function startWithInProcessApps(
   const client: EmbeddedNode['client'] = {
     ...node.client,
     app: (name, jobs, appOptions) => createApp({ ...appOptions, client, name }, jobs, startWorker),
+    // The node notifies only polling workers of a cancellation.
+    async cancel(task, callOptions) {
+      const cancelled = await node.client.cancel(task, callOptions);
+      for (const [cancellation, taskId] of running)
+        if (taskId === cancelled.id) cancellation.abort('the run was cancelled');
+      return cancelled;
+    },
   };
   return { ...node, client };
 }

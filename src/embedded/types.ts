@@ -57,8 +57,8 @@ export interface EmbeddedNode {
   /** A client for this node, the same as one from `xcron/client`. */
   readonly client: Xcron;
   /**
-   * Shuts down gracefully: waits for in-flight callbacks, and then closes everything. It is safe to call more than
-   * once. Afterwards, calls of `client` fail immediately with the code `node_stopped`.
+   * Shuts down gracefully: stops the workers of its apps, waits for in-flight callbacks, and then closes everything.
+   * It is safe to call more than once. Afterwards, calls of `client` fail immediately with the code `node_stopped`.
    */
   stop(): Promise<void>;
 }

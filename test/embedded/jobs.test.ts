@@ -194,6 +194,28 @@ test('stop() of an in-process worker aborts its job after the timeout', async (t
   await until(() => isAborted, seen.join.bind(seen));
 });
 
+test('stopping an embedded node lets its polling worker deliver the running job', async () => {
+  const node = await startNode();
+  const [started, proceed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const errors: string[] = [];
+  const slow = defineJob('slow', {
+    async run() {
+      started.resolve();
+      await proceed.promise;
+      await node.client.get({ key: 'any' });
+    },
+  });
+  const app = node.client.app('app', { slow });
+  await app.work({ onError: (message) => errors.push(message) });
+  await app.slow.enqueue();
+  await started.promise;
+  const stopped = node.stop();
+  proceed.resolve();
+  await stopped;
+  assert.deepEqual(errors, []);
+  await assert.rejects(app.work(), { code: 'node_stopped' });
+});
+
 test('a schema validates the payload on both sides, and transforms it once', async (t) => {
   const node = await startNode();
   t.after(node.stop);
