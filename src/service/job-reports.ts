@@ -1,7 +1,7 @@
 import type { Clock } from '../clock.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
 import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
-import { redactSecrets } from '../delivery/http/redact-secrets.ts';
+import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from '../delivery/http/secrets.ts';
 import { verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
@@ -91,8 +91,11 @@ export class JobReportHandler {
       secrets,
     );
     revealed.set(REPORT_TOKEN_HEADER, [token]);
-    const text = (original: string): string => redactSecrets(original, revealed);
+    const text = (original: string): string => redactResult(original, revealed);
     // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
-    return { text, message: (original) => text(original).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed() };
+    return {
+      text,
+      message: (original) => redactSecrets(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
+    };
   }
 }

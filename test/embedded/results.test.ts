@@ -82,8 +82,35 @@ test('a read with wait returns when the task or run finishes, or with the curren
 test('a shutdown ends a wait with an error that sends the client to another node', async (t) => {
   const { node, callback, get } = await setUp(t);
   const { id } = await node.client.create({ schedule: 'in 1 hour', callback });
-  const waiting = get(`/tasks/${id}?wait=25s`).then(async (response) => [response.status, (await response.json()).code]);
+  const waiting = get(`/tasks/${id}?wait=25s`).then(async (response) => [
+    response.status,
+    (await response.json()).code,
+  ]);
   await get(`/tasks/${id}?wait=50ms`);
   await node.stop();
   assert.deepEqual(await waiting, [503, 'stopping']);
+});
+
+test('the output of a polling worker is stored or rejected like a response body, and the worker counts as a poller', async (t) => {
+  const { node, callback, get } = await setUp(t);
+  let polls = 0;
+  const poll = async (fields: object) => {
+    polls += 1;
+    const body = JSON.stringify({ id: `w-${polls}`, worker: 'w', concurrency: 3, ...fields });
+    const headers = { 'content-type': 'application/json' };
+    return (await fetch(`${node.url}/v1/receivers/mail/poll`, { method: 'POST', headers, body })).json();
+  };
+  const run = async (output: string) => {
+    const polled = poll({ take: 1, wait_ms: 20_000 });
+    await node.client.create({ schedule: 'now', callback: { ...callback, url: 'xcron://mail/' } });
+    const [{ lease, headers }] = (await polled).jobs;
+    await poll({ results: [{ lease, status: 204, output }] });
+    const { result, attempts } = await (await get(`/executions/${headers['webhook-id']}?wait=25s`)).json();
+    return attempts.at(-1).error ?? result;
+  };
+  assert.deepEqual(await run(`["${SECRET}"]`), [formatSecretReference('api')]);
+  assert.equal(await run('1234'), 1234);
+  assert.equal(await run(JSON.stringify('é'.repeat(RESULT_BYTES_MAX / 2))), 'result_invalid');
+  const { items } = await (await get('/targets')).json();
+  assert.deepEqual(items[0].worker, { depth: 0, oldest_scheduled_at: null, pollers: 1, slots: 3 });
 });
