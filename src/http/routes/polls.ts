@@ -49,12 +49,12 @@ const pollBody = Type.Object({
 });
 
 const jobSchema = Type.Object({
-  lease: Type.String(),
-  lease_ms: Type.Integer(),
-  method: Type.String(),
-  path: Type.String(),
-  headers: Type.Record(Type.String(), Type.String()),
-  body: Type.Unsafe<string | null>({ type: ['string', 'null'] }),
+  lease: Type.String({ description: 'Identifies this attempt in later polls.' }),
+  lease_ms: Type.Integer({ description: "The duration of the lease, which is the task's `timeout`." }),
+  method: Type.String({ description: 'The method of the callback.' }),
+  path: Type.String({ description: 'The path and query of the callback URL.' }),
+  headers: Type.Record(Type.String(), Type.String(), { description: 'The callback headers, with lowercase names.' }),
+  body: Type.Unsafe<string | null>({ type: ['string', 'null'], description: 'The callback body.' }),
 });
 
 export const pollReceiverRoute: ApiRoute = {
@@ -69,7 +69,10 @@ export const pollReceiverRoute: ApiRoute = {
   success: {
     status: 200,
     description: 'New jobs, and the leases of the jobs that have to stop.',
-    schema: Type.Object({ jobs: Type.Array(jobSchema), stop: Type.Array(Type.String()) }),
+    schema: Type.Object({
+      jobs: Type.Array(jobSchema, { description: 'At most `take` jobs.' }),
+      stop: Type.Array(Type.String(), { description: 'The listed leases that have ended.' }),
+    }),
   },
   errors: ['feature_level_too_low'],
   async handle({ params: { name = '', namespace }, json, onClosed }, { node, caller }) {
