@@ -8,7 +8,7 @@ import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.
 import { SIMULATED_DAYS, simulateEdits } from '../../test/sim/owners/simulate-edits.ts';
 import { OWNER_COUNT, simulateOwners } from '../../test/sim/owners/simulate-owners.ts';
 import { runSeeds } from '../../test/sim/seed-runner.ts';
-import { runSimulation } from '../../test/sim/seed-worker.ts';
+import { runSimulation, type Scenario } from '../../test/sim/seed-worker.ts';
 import { shrink } from '../../test/sim/shrink.ts';
 import type { SimulationReport } from '../../test/sim/simulate.ts';
 
@@ -24,10 +24,18 @@ const SHRUNK_FAILURES_MAX = 3;
 const MUTANT_SEEDS = 600;
 const MUTANT_STEPS = 20_000;
 
+const TITLES: Record<Scenario, string> = {
+  raft: 'the consensus core alone',
+  nodes: 'production nodes with tasks',
+  polling: 'production nodes with polling workers',
+};
+
+const selectScenario = ({ nodes, polling }: SimFlags): Scenario => (polling ? 'polling' : nodes ? 'nodes' : 'raft');
+
 async function runOne(seed: number, flags: SimFlags): Promise<number> {
-  const { steps, faults, trace, nodes } = flags;
+  const { steps, faults, trace } = flags;
   const out = trace === null ? null : createWriteStream(trace);
-  const report = await runSimulation(nodes, {
+  const report = await runSimulation(selectScenario(flags), {
     seed,
     steps,
     ...(faults === null ? {} : { keepFaults: faults }),
@@ -44,9 +52,10 @@ async function runOne(seed: number, flags: SimFlags): Promise<number> {
 }
 
 async function runMany(flags: SimFlags): Promise<number> {
-  const { steps, minutes, nodes } = flags;
+  const { steps, minutes } = flags;
+  const scenario = selectScenario(flags);
   const seeds = flags.seeds ?? SEEDS;
-  console.log(nodes ? 'production nodes with tasks' : 'the consensus core alone');
+  console.log(TITLES[scenario]);
   const startedAtMs = performance.now();
   const untilMs = minutes === null ? null : startedAtMs + minutes * 60_000;
   const runs: SimulationReport[] = [];
@@ -54,8 +63,8 @@ async function runMany(flags: SimFlags): Promise<number> {
   let printedAtMs = startedAtMs;
   const next = () => {
     issued += 1;
-    if (untilMs !== null) return performance.now() < untilMs ? { seed: randomSeed(), steps, nodes } : null;
-    return issued <= seeds ? { seed: issued, steps, nodes } : null;
+    if (untilMs !== null) return performance.now() < untilMs ? { seed: randomSeed(), steps, scenario } : null;
+    return issued <= seeds ? { seed: issued, steps, scenario } : null;
   };
   await runSeeds(next, (run) => {
     runs.push(run);
@@ -169,11 +178,15 @@ function printSummary(runs: readonly SimulationReport[], tookMs: number): void {
   );
 }
 
-async function shrinkAndPrint(run: SimulationReport, { steps, nodes }: SimFlags): Promise<void> {
+async function shrinkAndPrint(run: SimulationReport, flags: SimFlags): Promise<void> {
+  const { steps } = flags;
+  const scenario = selectScenario(flags);
   const { seed, failure } = run;
   if (failure === null) return;
-  const shrunk = await shrink(run, run.faultsBegun, (keepFaults) => runSimulation(nodes, { seed, steps, keepFaults }));
-  const command = `npm run sim -- ${nodes ? '--nodes ' : ''}--seed ${seed} --steps ${steps}`;
+  const shrunk = await shrink(run, run.faultsBegun, (keepFaults) =>
+    runSimulation(scenario, { seed, steps, keepFaults }),
+  );
+  const command = `npm run sim -- ${scenario === 'raft' ? '' : `--${scenario} `}--seed ${seed} --steps ${steps}`;
   const faultList = shrunk.faults.length === 0 ? 'none' : shrunk.faults.join(',');
   console.log(`\nseed ${seed} breaks "${failure.rule}" at step ${failure.step}: ${failure.message}`);
   console.log(`replay:  ${command}`);

@@ -13,6 +13,8 @@ export interface SimFlags {
   readonly mutants: boolean;
   /** Simulate full production nodes with tasks, instead of only the Raft core. */
   readonly nodes: boolean;
+  /** Simulate production nodes with polling workers. */
+  readonly polling: boolean;
   /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
   readonly owners: boolean;
   /** Simulate weeks of schedule edits and calendar uploads, and account for every occurrence. */
@@ -26,6 +28,7 @@ export const USAGE = `npm run sim -- [flags]
   --trace FILE     with --seed: one JSON line an event
   --minutes M      fresh seeds for M minutes
   --nodes          run whole production nodes: tasks, claims and callbacks; without it, the consensus core alone
+  --polling        run production nodes with polling workers that crash, hang and lose responses
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --mutants        put known bugs of consensus in, one by one: each must be caught.
@@ -62,12 +65,13 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     minutes: number('--minutes'),
     mutants: given.has('--mutants'),
     nodes: given.has('--nodes'),
+    polling: given.has('--polling'),
     owners: given.has('--owners'),
     edits: given.has('--edits'),
   };
 }
 
-const SWITCHES = ['--mutants', '--nodes', '--owners', '--edits'];
+const SWITCHES = ['--mutants', '--nodes', '--polling', '--owners', '--edits'];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {

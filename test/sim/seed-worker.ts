@@ -1,23 +1,27 @@
 import { parentPort } from 'node:worker_threads';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
+import { simulatePolling } from './nodes/simulate-polling.ts';
 import { type SimulationOptions, type SimulationReport, simulate } from './simulate.ts';
 
 /** Runs seeds in a worker thread. Each seed runs twice to verify that the simulation is deterministic. */
 
+const SCENARIOS = { raft: simulate, nodes: simulateNodes, polling: simulatePolling };
+export type Scenario = keyof typeof SCENARIOS;
+
 export interface SeedJob {
   readonly seed: number;
   readonly steps: number;
-  readonly nodes: boolean;
+  readonly scenario: Scenario;
 }
 
 export const runSimulation = (
-  nodes: boolean,
+  scenario: Scenario,
   options: SimulationOptions,
-): SimulationReport | Promise<SimulationReport> => (nodes ? simulateNodes(options) : simulate(options));
+): SimulationReport | Promise<SimulationReport> => SCENARIOS[scenario](options);
 
-async function runTwice({ seed, steps, nodes }: SeedJob): Promise<SimulationReport> {
-  const first = await runSimulation(nodes, { seed, steps });
-  const { traceHash } = await runSimulation(nodes, { seed, steps });
+async function runTwice({ seed, steps, scenario }: SeedJob): Promise<SimulationReport> {
+  const first = await runSimulation(scenario, { seed, steps });
+  const { traceHash } = await runSimulation(scenario, { seed, steps });
   if (traceHash === first.traceHash) return first;
   const message = `two runs of seed ${seed} differ: traces ${first.traceHash} and ${traceHash}`;
   return { ...first, failure: { rule: 'Determinism', message, step: first.steps, atMs: 0, stack: '' } };

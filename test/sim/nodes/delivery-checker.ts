@@ -106,6 +106,12 @@ export class DeliveryChecker {
     this.#attempts.set(key, sent);
   }
 
+  /** Records the status that the handler of a polling worker returned. */
+  recordResult(taskId: TaskId, run: number, attempt: number, status: number): void {
+    const key = `${taskId}/${run}`;
+    this.#attempts.set(key, (this.#attempts.get(key) ?? new Map()).set(attempt, status));
+  }
+
   /** Checks a committed outcome: the recorded status must be the one that the target returned. */
   attach(event: TaskEvent): void {
     if (event.type !== 'ExecutionSucceeded' && event.type !== 'ExecutionFailed' && event.type !== 'AttemptFailed')
@@ -113,6 +119,12 @@ export class DeliveryChecker {
     const { completion } = this.#committed.task(event.taskId)?.definition ?? {};
     // The response only accepts the run, and the target may report before the response has been read.
     if (completion === 'report' && event.status === null) return;
+    // The lease of a polling worker may end before its result arrives.
+    if (
+      event.status === null &&
+      this.#committed.execution(event.taskId, event.run)?.attempts.some(({ isPolled }) => isPolled)
+    )
+      return;
     const { executionId = '' } = this.#committed.execution(event.taskId, event.run) ?? {};
     const returnedStatus = this.#attempts.get(`${event.taskId}/${event.run}`)?.get(event.attempt) ?? null;
     assertRule(

@@ -25,12 +25,14 @@ export function createNodeClock(
   host: Host<FailingDisk, HostedProcess>,
   wallOffsetMs: () => number,
   random: Random,
+  onTimerSet: () => void,
 ): Clock {
   const { clock } = host;
   return {
     nowMs: () => Math.floor(SIMULATION_START_MS + wallOffsetMs() + clock.monotonicMs()),
     monotonicMs: () => clock.monotonicMs(),
     setTimer(delayMs, run) {
+      onTimerSet();
       let cancelled = false;
       if (delayMs !== Number.POSITIVE_INFINITY) {
         host.timer(clock.worldMs(delayMs), () => {

@@ -139,7 +139,7 @@ function whyNotConverged(world: NodeWorld): string | null {
  * Describes leaked work, or returns null if every execution has finished and no node counts any open work. Work that is
  * counted but does not exist would occupy a slot forever.
  */
-function findLeakedWork(world: NodeWorld): string | null {
+export function findLeakedWork(world: NodeWorld): string | null {
   for (const { nodeId, process } of activeHosts(world)) {
     const { activeClaims, requestsInFlight, parked } = process?.node.metrics() ?? {};
     const openWork = { activeClaims, requestsInFlight, parked };

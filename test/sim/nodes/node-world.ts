@@ -115,6 +115,8 @@ export class NodeWorld implements FaultyWorld {
   /** Called when a request has reached the target. */
   onArrived: (request: CallbackRequest, status: number | null) => void = () => {};
 
+  onTimerSet: () => void = () => {};
+
   /** True time. */
   get nowMs(): number {
     return SIMULATION_START_MS + this.queue.nowMs;
@@ -169,7 +171,12 @@ export class NodeWorld implements FaultyWorld {
 
   #open(host: NodeHost): NodeProcess {
     const { shape } = this;
-    const clock = createNodeClock(host, () => this.wallOffsetMs[host.number] ?? 0, this.#random);
+    const clock = createNodeClock(
+      host,
+      () => this.wallOffsetMs[host.number] ?? 0,
+      this.#random,
+      () => this.onTimerSet(),
+    );
     const { nodeId, member } = host;
     const starts = host.disk.starts + 1;
     const later = (delayMs: number, run: () => void): void => host.schedule(delayMs, run);

@@ -45,7 +45,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
   const world = new NodeWorld({ seed, file });
   const untilMs = FAULTS_UNTIL_MS / TIME_SCALE;
-  const planned = planFaultsForSeed(seed, world.shape.nodes, untilMs, NODE_FAULT_KINDS).map(scaleFault);
+  const planned = planNodeFaults(seed, world.shape.nodes);
   const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
   const clients = new ClientWorkload(world, seed);
   const applications = new KeyedTaskWorkload(world, seed);
@@ -131,7 +131,10 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
 }
 
 /** Lets the nodes' pending promises run as far as they can before the next event. */
-const flushPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+export const flushPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+export const planNodeFaults = (seed: number, nodes: number): readonly Fault[] =>
+  planFaultsForSeed(seed, nodes, FAULTS_UNTIL_MS / TIME_SCALE, NODE_FAULT_KINDS).map(scaleFault);
 
 function scaleFault(fault: Fault): Fault {
   const atMs = fault.atMs * TIME_SCALE;

@@ -1,0 +1,201 @@
+import type { PolledJob, PollOutcome } from '../../../src/node/api.ts';
+import type { WorkerPoll } from '../../../src/rpc/poll-messages.ts';
+import type { Random } from '../../../src/sim/random.ts';
+import type { LeaseChecker } from './lease-checker.ts';
+import type { NodeWorld } from './node-world.ts';
+
+/** The callback path of a job that kills every worker that runs it. */
+export const POISON_PATH = '/poison';
+
+const LONG_JOB_MS_MAX = 7_000;
+const HANG_MS = 13_000;
+const WAIT_MS_MAX = 4_000;
+const RESPONSE_TIMEOUT_MS = 1_500;
+const LATENCY_MS_MAX = 4;
+const RETRY_MS = 100;
+
+export interface PollingWorkerOptions {
+  readonly world: NodeWorld;
+  readonly checker: LeaseChecker;
+  readonly random: Random;
+  readonly receiver: string;
+  readonly id: string;
+  /** The probability of each lost request, lost response and hanging handler. */
+  readonly faultChance: () => number;
+}
+
+interface Handler {
+  readonly startedAtMs: number;
+  /** A hanging handler ignores `stop`, and keeps its slot until it returns. */
+  readonly isHanging: boolean;
+  isStopped: boolean;
+}
+
+interface OpenPoll {
+  readonly poll: WorkerPoll;
+  readonly sentAtMs: number;
+  /** Notifies the node that the connection has closed. */
+  disconnect: () => void;
+}
+
+/** One worker process. It follows the polling protocol, and sends each request to a random node. */
+export class PollingWorker {
+  state: 'working' | 'stopping' | 'exited' = 'working';
+  readonly #options: PollingWorkerOptions;
+  readonly #concurrency: number;
+  readonly #handlers = new Map<string, Handler>();
+  readonly #open = new Set<OpenPoll>();
+  readonly #unsent = { results: [] as WorkerPoll['results'][number][], released: [] as string[], lost: [] as string[] };
+  #pollCount = 0;
+
+  constructor(options: PollingWorkerOptions) {
+    this.#options = options;
+    this.#concurrency = options.random.pick([1, 2, 4, 8]);
+    this.#pollIfNeeded();
+  }
+
+  crash(): void {
+    this.state = 'exited';
+    for (const lease of this.#handlers.keys()) this.#options.checker.onHandlerEnded(lease);
+    for (const open of this.#open) this.#close(open);
+  }
+
+  /** Shuts down gracefully. A poll is either aborted, or its jobs are released when they arrive. */
+  stop(): void {
+    if (this.state !== 'working') return;
+    this.state = 'stopping';
+    for (const open of this.#open) if (open.poll.take > 0 && this.#options.random.chance(0.7)) this.#fail(open);
+    this.#pollIfNeeded();
+  }
+
+  #after(delayMs: number, run: () => void): void {
+    this.#options.world.queue.after(delayMs, () => {
+      if (this.state !== 'exited') run();
+    });
+  }
+
+  #scheduleHeartbeat(lease: string, intervalMs: number): void {
+    this.#after(intervalMs, () => {
+      if (!this.#listRunning().includes(lease)) return;
+      this.#send(0, Math.round(intervalMs));
+      this.#scheduleHeartbeat(lease, intervalMs);
+    });
+  }
+
+  #listRunning(): string[] {
+    return [...this.#handlers].flatMap(([lease, { isStopped }]) => (isStopped ? [] : lease));
+  }
+
+  #pollIfNeeded(): void {
+    const offered = [...this.#open].reduce((sum, { poll }) => sum + poll.take, 0);
+    const take = this.state === 'working' ? this.#concurrency - this.#handlers.size - offered : 0;
+    if (take > 0) this.#send(take, Math.round(this.#options.random.between(500, WAIT_MS_MAX)));
+    else if (Object.values(this.#unsent).some(({ length }) => length > 0)) this.#send(0, 0);
+    else if (this.state === 'stopping' && this.#handlers.size + this.#open.size === 0) this.state = 'exited';
+  }
+
+  #send(take: number, waitMs: number): void {
+    const { world, random, receiver, id, faultChance } = this.#options;
+    const { results, released, lost } = this.#unsent;
+    this.#pollCount += 1;
+    const poll: WorkerPoll = {
+      ...{ receiver, id: `${id}-${this.#pollCount}`, worker: id, concurrency: this.#concurrency, take, waitMs },
+      ...{ running: this.#listRunning(), results: results.splice(0), released: released.splice(0) },
+      lost: lost.splice(0),
+    };
+    const open: OpenPoll = { poll, sentAtMs: world.nowMs, disconnect: () => {} };
+    this.#open.add(open);
+    this.#after(waitMs + RESPONSE_TIMEOUT_MS, () => this.#fail(open));
+    if (random.chance(faultChance())) this.#options.checker.counts.lostRequests += 1;
+    else world.queue.after(random.between(0, LATENCY_MS_MAX), () => this.#execute(open));
+  }
+
+  /** The request arrives at a node, possibly after the worker has closed the connection. */
+  #execute(open: OpenPoll): void {
+    const { world, random, checker, faultChance } = this.#options;
+    const host = random.pick(world.hosts);
+    const { process, incarnation } = host;
+    if (process === null) {
+this.#fail(open);
+return;
+}
+    const onGone = (run: () => void): void => {
+      open.disconnect = () => {
+        if (incarnation === host.incarnation) host.schedule(random.between(0, LATENCY_MS_MAX), run);
+      };
+      if (!this.#open.has(open)) open.disconnect();
+    };
+    host.now(() => {
+      checker.onPollStarted(open.poll, host);
+      const respond = (outcome: PollOutcome): void => {
+        if (incarnation !== host.incarnation) return;
+        checker.onPollEnded(open.poll, outcome);
+        if (random.chance(faultChance())) checker.counts.lostResponses += 1;
+        else this.#after(random.between(0, LATENCY_MS_MAX), () => this.#receive(open, outcome));
+      };
+      process.node
+        .poll(open.poll, { isAllowed: () => true, onGone })
+        .then(respond)
+        .catch((error: unknown) => (world.violation ??= error));
+    });
+  }
+
+  #close(open: OpenPoll): boolean {
+    if (!this.#open.delete(open)) return false;
+    open.disconnect();
+    return true;
+  }
+
+  #fail(open: OpenPoll): void {
+    if (!this.#close(open)) return;
+    const { id, take, results, released, lost } = open.poll;
+    this.#unsent.results.push(...results);
+    this.#unsent.released.push(...released);
+    this.#unsent.lost.push(...lost, ...(take > 0 ? [id] : []));
+    this.#after(RETRY_MS, () => this.#pollIfNeeded());
+  }
+
+  #receive(open: OpenPoll, outcome: PollOutcome): void {
+    if (outcome.outcome !== 'polled') this.#fail(open);
+    if (outcome.outcome !== 'polled' || !this.#close(open)) return;
+    const { checker } = this.#options;
+    checker.onResponse(open.poll, open.sentAtMs, outcome.stop);
+    for (const lease of outcome.stop) {
+      const handler = this.#handlers.get(lease);
+      if (handler === undefined) continue;
+      handler.isStopped = true;
+      if (!handler.isHanging) this.#finish(lease, 500);
+    }
+    for (const job of outcome.jobs) {
+      if (this.state === 'working') this.#start(job, open.sentAtMs);
+      else this.#unsent.released.push(job.lease);
+    }
+    this.#pollIfNeeded();
+  }
+
+  #start(job: PolledJob, polledAtMs: number): void {
+    const { world, random, checker, faultChance } = this.#options;
+    const { lease, leaseMs, path } = job;
+    checker.onHandlerStarted(job, polledAtMs);
+    this.#scheduleHeartbeat(lease, leaseMs / 4);
+    const isHanging = random.chance(faultChance() / 2);
+    this.#handlers.set(lease, { startedAtMs: world.nowMs, isHanging, isStopped: false });
+    const tookMs = isHanging ? HANG_MS : random.between(0, random.chance(0.2) ? LONG_JOB_MS_MAX : 20);
+    const status = random.chance(0.85) ? 204 : random.pick([422, 429, 500]);
+    this.#after(tookMs, () => {
+      if (path === POISON_PATH && this.#handlers.has(lease)) return this.crash();
+      this.#finish(lease, status);
+      this.#pollIfNeeded();
+    });
+  }
+
+  #finish(lease: string, status: number): void {
+    const { world, checker } = this.#options;
+    const handler = this.#handlers.get(lease);
+    if (handler === undefined) return;
+    this.#handlers.delete(lease);
+    checker.onHandlerEnded(lease, status);
+    const tookMs = Math.round(world.nowMs - handler.startedAtMs);
+    this.#unsent.results.push({ lease, status, retryAfterMs: null, excerpt: null, tookMs });
+  }
+}

@@ -1,0 +1,86 @@
+import { IDLE_WORKER_PRESENCE_MS } from '../../../src/delivery/limits.ts';
+import { createTraceFile } from '../../../src/sim/trace-file.ts';
+import { FaultInjector } from '../fault-injector.ts';
+import { waitUntil } from '../healing.ts';
+import { type SimulationOptions, type SimulationReport, toSimulationFailure } from '../simulate.ts';
+import { LeaseChecker } from './lease-checker.ts';
+import { findLeakedWork, healNodes } from './node-liveness.ts';
+import { NodeWorld } from './node-world.ts';
+import { PollingWorkload } from './polling-workload.ts';
+import { flushPromises, planNodeFaults } from './simulate-nodes.ts';
+
+/**
+ * Runs production nodes with polling workers: first with faults, then until every run has finished, and finally without
+ * workers until the nodes are idle.
+ */
+
+/** In one run out of three, only the workers have faults, which allows stricter checks. */
+const hasNodeFaults = (seed: number): boolean => seed % 3 !== 0;
+
+const DRAIN_MS_MAX = 180_000;
+const IDLE_MS_MAX = 40_000;
+
+export async function simulatePolling(options: SimulationOptions): Promise<SimulationReport> {
+  const { seed, steps: stepsWanted, keepFaults } = options;
+  const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
+  const world = new NodeWorld({ seed, file });
+  // The released version has no polling.
+  for (const host of world.hosts) host.isReleased = false;
+  const planned = hasNodeFaults(seed) ? planNodeFaults(seed, world.shape.nodes) : [];
+  const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  if (!hasNodeFaults(seed)) world.network.heal();
+  const checker = new LeaseChecker(world, hasNodeFaults(seed));
+  const workload = new PollingWorkload(world, checker, seed);
+  let steps = 0;
+  let failure: SimulationReport['failure'] = null;
+  function* runPhases(): Generator<void, void> {
+    while (steps < stepsWanted) yield;
+    faults.stop();
+    workload.drain();
+    healNodes(world);
+    yield* waitUntil(world, DRAIN_MS_MAX, () => findUnfinishedTask(world), 'does not finish its runs');
+    workload.checkDeadLetters();
+    workload.stop();
+    yield* checkNothingLeaks(world, checker);
+  }
+  try {
+    const nodeIds = world.hosts.map(({ nodeId }) => nodeId);
+    file?.writeHeader(`seed ${seed}`, nodeIds, `npm run sim -- --polling --seed ${seed} --steps ${stepsWanted}`);
+    world.startAll();
+    for (const _ of runPhases()) {
+      world.step();
+      steps += 1;
+      await flushPromises();
+      if (world.violation !== null) throw world.violation;
+    }
+  } catch (error) {
+    failure = toSimulationFailure(error, steps, world.queue.nowMs);
+  }
+  file?.end();
+  return {
+    seed,
+    steps,
+    faults: Object.fromEntries([...faults.injectedByKind].sort()),
+    faultsBegun: faults.injected,
+    counts: { ...world.counts, ...workload.counts, ...checker.counts },
+    traceHash: world.trace.hash.toString(16).padStart(8, '0'),
+    failure,
+  };
+}
+
+function findUnfinishedTask({ committed, leader }: NodeWorld): string | null {
+  if (leader?.process?.node.health().state !== 'serving') return 'there is no leader';
+  const [taskId] = committed.liveTaskIds();
+  return taskId === undefined ? null : `task ${taskId} has ${JSON.stringify(committed.execution(taskId, 1))}`;
+}
+
+/** Once the workers have exited, the nodes must hold no poll, claim or worker, and the poll code must set no timer. */
+function* checkNothingLeaks(world: NodeWorld, checker: LeaseChecker): Generator<void, void> {
+  let timerSetAtMs = world.nowMs;
+  world.onTimerSet = () => {
+    if (/src\/\w+\/poll-/.test(new Error().stack ?? '')) timerSetAtMs = world.nowMs;
+  };
+  const findTimer = () => (world.nowMs - timerSetAtMs > IDLE_WORKER_PRESENCE_MS + 500 ? null : 'a poll timer repeats');
+  const findLeak = () => checker.findOpenPoll() ?? findTimer() ?? findUnfinishedTask(world) ?? findLeakedWork(world);
+  yield* waitUntil(world, IDLE_MS_MAX, findLeak, 'does not become idle', 'Nothing Left At Rest');
+}
