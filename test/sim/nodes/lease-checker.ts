@@ -75,6 +75,12 @@ export class LeaseChecker {
     this.#polls.delete(poll);
     assertRule(jobs.length <= poll.take, 'Slot Limit', () => `${poll.id} offers ${poll.take}, and gets ${jobs.length}`);
     for (const lease of outcome.outcome === 'polled' ? outcome.stop : []) this.#checkStop(this.#findClaim(lease));
+    // A poll that takes jobs may get its response before its results are committed.
+    for (const { lease } of outcome.outcome === 'polled' && poll.take === 0 ? poll.results : []) {
+      const { label, taskId, run, attempt } = this.#findClaim(lease);
+      const isOpen = findLeasedAttempt(this.#world.committed.execution(taskId, run), attempt) !== undefined;
+      assertRule(!isOpen, 'Acknowledged Is Committed', () => `the result of ${label} is acknowledged, and it is open`);
+    }
     for (const { lease, body } of jobs) {
       const claim = this.#findClaim(lease);
       assertRule(claim.isDelivered !== true, 'Sent Once An Attempt', () => `${claim.label} is delivered twice`);
@@ -143,7 +149,8 @@ export class LeaseChecker {
   }
 
   #isRenewedInTime(claim: Claim): boolean {
-    if (this.#world.nowMs - claim.renewedAtMs > RENEWAL_AGE_SHARE_MAX * (claim.handler?.leaseMs ?? 0)) claim.isLate = true;
+    if (this.#world.nowMs - claim.renewedAtMs > RENEWAL_AGE_SHARE_MAX * (claim.handler?.leaseMs ?? 0))
+      claim.isLate = true;
     return claim.isLate !== true;
   }
 

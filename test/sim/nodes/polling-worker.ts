@@ -116,9 +116,9 @@ export class PollingWorker {
     const host = random.pick(world.hosts);
     const { process, incarnation } = host;
     if (process === null) {
-this.#fail(open);
-return;
-}
+      this.#fail(open);
+      return;
+    }
     const onGone = (run: () => void): void => {
       open.disconnect = () => {
         if (incarnation === host.incarnation) host.schedule(random.between(0, LATENCY_MS_MAX), run);

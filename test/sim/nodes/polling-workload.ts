@@ -108,7 +108,10 @@ export class PollingWorkload {
     const { taskId, definition } = task;
     const isCancel = this.#random.chance(0.4);
     const body = isCancel ? Infinity : Number(definition.callback.body) + 1;
-    const changes = { callback: { ...definition.callback, body: String(body) }, timeoutMs: this.#random.pick(LEASES_MS) };
+    const changes = {
+      callback: { ...definition.callback, body: String(body) },
+      timeoutMs: this.#random.pick(LEASES_MS),
+    };
     const target = { taskId, version: null };
     this.#changing.add(taskId);
     this.#submit(isCancel ? { type: 'CancelTask', ...target } : { type: 'UpdateTask', ...target, changes }, () => {
