@@ -78,7 +78,8 @@ export class PollServer {
     const watches = poll.running.map((lease) => {
       const subject = this.#subjectOf(lease);
       const check = async (mayRenew: boolean): Promise<void> => {
-        if (subject !== null && (await this.#isHeld(lease, subject, mayRenew))) return;
+        if (subject === null ? !(await this.#confirmLeadership()) : await this.#isHeld(lease, subject, mayRenew))
+          return;
         stop.add(lease);
         end();
       };
@@ -104,29 +105,38 @@ export class PollServer {
     const [task, execution] = await Promise.all([projection.readTask(taskId), projection.readExecution(taskId, run)]);
     // A deposed leader may not know an attempt that its successor has handed out.
     if (!leadership.mayDecide || (task !== undefined && task.runCount < run)) return true;
+    if (task === undefined) return !(await this.#confirmLeadership());
     if ((execution?.attempts.at(-1)?.number ?? attempt) < attempt) return true;
-    const state = classifyLease(task, execution, attempt, clock.nowMs());
+    const { startedAtMs } = polls.findLeased(lease) ?? {};
+    const state = classifyLease(task, execution, attempt, clock.nowMs(), startedAtMs ?? null);
     if (state !== 'renew' || !mayRenew) return state !== 'ended';
     polls.renew(lease);
-    const { startedAtMs } = polls.findLeased(lease) ?? {};
     const outcome = { kind: 'heartbeat', ...(startedAtMs === undefined ? {} : { startedAtMs }) } as const;
     resultHandler.decide({ ...subject, outcome }).catch(failed);
     return true;
   }
 
+  /** Resolves to whether this node is still the leader, so that a lease that it does not know has really ended. */
+  async #confirmLeadership(): Promise<boolean> {
+    const { replica, leadership } = this.#options;
+    return (await replica.readBarrier()) && leadership.mayDecide;
+  }
+
   /** Resolves to whether all results are committed. A result for an attempt that has ended is ignored. */
   #commitResults({ results }: WorkerPoll, isBatched: boolean): Promise<boolean> | true {
-    const { resultHandler, onResult, failed } = this.#options;
+    const { polls, resultHandler, onResult, failed } = this.#options;
     if (results.length === 0) return true;
     return new Promise((resolve) => {
       const commit = (): void => {
+        // A deposed leader would ignore the result of an attempt that its successor has handed out.
+        const confirmed = results.every(({ lease }) => polls.findLeased(lease)) || this.#confirmLeadership();
         const decided = results.map(({ lease, ...result }) => {
           const subject = this.#subjectOf(lease);
           if (subject === null) return true;
           onResult(result.status);
           return resultHandler.decide({ ...subject, outcome: { kind: 'result', ...result } });
         });
-        Promise.all(decided).then((all) => resolve(!all.includes(false)), failed);
+        Promise.all([confirmed, ...decided]).then((all) => resolve(!all.includes(false)), failed);
       };
       if (isBatched) this.#batcher.add(commit);
       else commit();

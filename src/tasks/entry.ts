@@ -94,7 +94,14 @@ export type Precondition =
   | { readonly type: 'attempt-due'; readonly taskId: TaskId; readonly run: number; readonly attempt: number }
   | { readonly type: 'attempt-open'; readonly taskId: TaskId; readonly run: number; readonly attempt: number }
   /** The target has accepted this attempt and is working on it. Since entry version 8. */
-  | { readonly type: 'job-open'; readonly taskId: TaskId; readonly run: number; readonly attempt: number }
+  /** If `silentAtMs` is given (since entry version 10), the lease must not have been renewed. */
+  | {
+      readonly type: 'job-open';
+      readonly taskId: TaskId;
+      readonly run: number;
+      readonly attempt: number;
+      readonly silentAtMs?: number;
+    }
   | { readonly type: 'executions-open'; readonly taskId: TaskId; readonly runs: readonly number[] }
   /** The task is finished. If a version is given (since entry version 9), the task must still have it. */
   | { readonly type: 'task-finished'; readonly taskId: TaskId; readonly version?: number }
@@ -159,6 +166,7 @@ function isSatisfied(precondition: Precondition, state: EntityStore): boolean {
     }
     case 'job-open': {
       const execution = state.execution(precondition.taskId, precondition.run);
+      if (precondition.silentAtMs !== undefined && precondition.silentAtMs !== execution?.nextAttemptAtMs) return false;
       return execution?.state === 'running' && execution.attempts.at(-1)?.number === precondition.attempt;
     }
     case 'executions-open': {

@@ -33,6 +33,7 @@ const openAttempt = (task: Task, number: number, sender: ClaimHolder, atMs: numb
   incarnation: sender.incarnation,
   ...(sender.instance === undefined ? {} : { instance: sender.instance }),
   ...(sender.isPolled === undefined ? {} : { isPolled: true }),
+  ...(sender.isPolled && task.definition.timeoutMs !== undefined && { leaseMs: task.definition.timeoutMs }),
   version: task.version,
   claimedAtMs: atMs,
   result: 'open',

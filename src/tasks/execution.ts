@@ -48,6 +48,8 @@ export interface Attempt {
   readonly isAway?: true;
   /** The attempt was claimed for a worker that polls (lease.ts). Since entry version 10. */
   readonly isPolled?: true;
+  /** The task's `timeout` at the time of such a claim, if it had one. The worker does not learn of later edits. */
+  readonly leaseMs?: number;
 }
 
 /** The remainder of a backfill after this run (backfill.ts). */

@@ -31,7 +31,7 @@ export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as cons
 export const getJobDeadlineMs = ({ deadlineMs = DEFAULT_JOB_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
 
 /** How long a worker that polls may go without a heartbeat. */
-export const getLeaseMs = ({ timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS }: TaskDefinition): number => timeoutMs;
+export const getLeaseMs = ({ leaseMs = DEFAULT_ATTEMPT_TIMEOUT_MS }: Attempt): number => leaseMs;
 
 /** When the attempt of a worker ends, however often its lease is renewed. */
 export const attemptDeadlineAtMs = ({ definition }: Task, { startedAtMs, claimedAtMs }: Attempt): number =>
@@ -40,7 +40,7 @@ export const attemptDeadlineAtMs = ({ definition }: Task, { startedAtMs, claimed
 /** How long the target of this attempt may be silent. */
 const silenceMsOf = (definition: TaskDefinition, attempt: Attempt | undefined): number =>
   attempt?.isPolled === true && definition.completion === undefined
-    ? getLeaseMs(definition)
+    ? getLeaseMs(attempt)
     : getJobDeadlineMs(definition);
 
 /** Decides the consequence of a job report, or of a missed report deadline. */
@@ -57,7 +57,7 @@ export function decideJobOutcome(
   const attemptRef = { taskId, run, attempt };
   const times = { startedAtMs: lastAttempt?.startedAtMs ?? lastAttempt?.claimedAtMs ?? nowMs, endedAtMs: nowMs };
   const toDecision = (event: LogDecision['events'][number]): LogDecision => ({
-    requires: [requireOpenJob(execution)],
+    requires: [outcome.kind === 'silent' ? requireExpiredJob(execution) : requireOpenJob(execution)],
     events: withdrawIfReplaced(execution, event),
     by: 'job',
   });
@@ -69,7 +69,7 @@ export function decideJobOutcome(
       return toDecision({ type: 'ExecutionDoubted', ...attemptRef, error });
     const excerpt = isOverdue
       ? `the job exceeded its deadline of ${Math.round(getJobDeadlineMs(task.definition) / 1_000)} s`
-      : `no ${isLeased ? 'heartbeat' : 'report'} for ${Math.round((isLeased ? getLeaseMs : getJobDeadlineMs)(task.definition) / 1_000)} s`;
+      : `no ${isLeased ? 'heartbeat' : 'report'} for ${Math.round((isLeased ? getLeaseMs(lastAttempt) : getJobDeadlineMs(task.definition)) / 1_000)} s`;
     const measured = { ...attemptRef, ...times, status: null, error, excerpt };
     // The node was lost with the claim, and no worker has shown up with it, so the job may never have started.
     if (isLeased && outcome.isHandedOut !== true && lastAttempt.startedAtMs === null && lastAttempt.word === undefined)
@@ -121,6 +121,13 @@ export function createJobAwaited(
 export function requireOpenJob({ taskId, run, state, attempts }: Execution): Precondition {
   const type = state === 'running' ? 'job-open' : 'attempt-open';
   return { type, taskId, run, attempt: attempts.at(-1)?.number ?? 0 };
+}
+
+/** A renewal that is still being committed when the lease ends takes precedence over the expiry. */
+function requireExpiredJob(execution: Execution): Precondition {
+  const open = requireOpenJob(execution);
+  const { attempts, nextAttemptAtMs: silentAtMs } = execution;
+  return open.type === 'job-open' && attempts.at(-1)?.isPolled && silentAtMs !== null ? { ...open, silentAtMs } : open;
 }
 
 /**

@@ -33,17 +33,19 @@ export function findLeasedAttempt(execution: Execution | undefined, number: numb
   return isOpen && attempt?.number === number && attempt.status === null ? attempt : undefined;
 }
 
+/** `handedOutAtMs` is known during the first lease. The deadline runs from then, not from the claim. */
 export function classifyLease(
   task: Task | undefined,
   execution: Execution | undefined,
   number: number,
   nowMs: number,
+  handedOutAtMs: number | null,
 ): 'valid' | 'renew' | 'ended' {
   const attempt = findLeasedAttempt(execution, number);
   if (task === undefined || attempt === undefined) return 'ended';
-  const deadlineAtMs = attemptDeadlineAtMs(task, attempt);
+  const deadlineAtMs = attemptDeadlineAtMs(task, { ...attempt, startedAtMs: attempt.startedAtMs ?? handedOutAtMs });
   if (nowMs >= deadlineAtMs) return 'ended';
-  const leaseMs = getLeaseMs(task.definition);
+  const leaseMs = getLeaseMs(attempt);
   const expiresAtMs = execution?.nextAttemptAtMs ?? attempt.claimedAtMs + leaseMs;
   // After a failover, the first heartbeat shows that the job has reached a worker.
   if (execution?.state === 'running' && attempt.startedAtMs === null) return 'renew';
@@ -62,7 +64,7 @@ export function decideLeaseReport(
   if (report.kind === 'heartbeat') {
     const startedAtMs = attempt.startedAtMs ?? report.startedAtMs ?? attempt.claimedAtMs;
     const deadlineAtMs = attemptDeadlineAtMs(task, { ...attempt, startedAtMs });
-    const silentAtMs = Math.min(nowMs + getLeaseMs(task.definition), deadlineAtMs);
+    const silentAtMs = Math.min(nowMs + getLeaseMs(attempt), deadlineAtMs);
     const event = { ...createJobAwaited(task, execution, nowMs, {}), silentAtMs, leasedAtMs: startedAtMs };
     return [{ requires, events: [event], by: 'job' }];
   }

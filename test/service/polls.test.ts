@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { PolledJob } from '../../src/node/api.ts';
+import type { PolledJob, PollOutcome } from '../../src/node/api.ts';
 import type { WorkerPoll } from '../../src/rpc/poll-messages.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
+import type { ClusterNode } from '../support/memory-cluster.ts';
 import { serveCluster } from '../support/served-cluster.ts';
 
 const START_MS = Date.UTC(2027, 0, 1);
@@ -14,32 +16,36 @@ async function start(t: TestContext) {
   await clock.advance(1_000);
   let count = 0;
   const lastId = () => `poll-${count}`;
-  async function poll(fields: Partial<WorkerPoll>) {
+  async function pollAt(at: ClusterNode | undefined, fields: Partial<WorkerPoll>): Promise<PollOutcome> {
     count += 1;
     const lists = { running: [], results: [], released: [], lost: [] };
-    const sent = {
-      receiver: 'mail',
-      id: lastId(),
-      worker: 'w',
-      concurrency: 1,
-      take: 0,
-      waitMs: 0,
-      ...lists,
-      ...fields,
-    };
-    const follower = cluster.nodes().find((node) => node !== cluster.leader());
-    let outcome: Awaited<ReturnType<NonNullable<typeof follower>['node']['poll']>> | undefined;
-    void follower?.node.poll(sent, { isAllowed: () => true, onGone: () => {} }).then((polled) => (outcome = polled));
+    const sent = { receiver: 'mail', id: lastId(), worker: 'w', concurrency: 1, take: 0, waitMs: 0, ...lists };
+    let outcome: PollOutcome | undefined;
+    const client = { isAllowed: () => true, onGone: () => {} };
+    void at?.node.poll({ ...sent, ...fields }, client).then((polled) => (outcome = polled));
     while (outcome === undefined) await clock.advance(5);
+    return outcome;
+  }
+  async function poll(fields: Partial<WorkerPoll>) {
+    const follower = cluster.nodes().find((node) => node !== cluster.leader());
+    const outcome = await pollAt(follower, fields);
     assert.equal(outcome.outcome, 'polled');
-    return outcome as { jobs: readonly PolledJob[]; stop: readonly string[] };
+    return outcome;
+  }
+  /** Drops the leader's messages, so that it commits nothing. Returns the leader. */
+  function muteLeader(forMs = Infinity): ClusterNode {
+    const leader = cluster.leader();
+    assert.ok(leader);
+    for (const { self } of cluster.nodes()) cluster.network.cut(leader.self, self);
+    if (forMs !== Infinity) clock.setTimer(forMs, () => cluster.network.heal());
+    return leader;
   }
   async function take(fields: Partial<WorkerPoll> = {}): Promise<PolledJob> {
     const [job] = (await poll({ take: 1, waitMs: 10_000, ...fields })).jobs;
     assert.ok(job, 'the poll got no job');
     return job;
   }
-  const toResult = ({ lease }: PolledJob, status = 204) => ({
+  const toResult = ({ lease }: Pick<PolledJob, 'lease'>, status = 204) => ({
     lease,
     status,
     retryAfterMs: null,
@@ -54,12 +60,12 @@ async function start(t: TestContext) {
   }
   const readRun = async (id: string) => (await request('GET', `/v1/tasks/${id}/executions`)).json.items.at(-1);
   /** Sends heartbeats for this long, and returns whether the job was told to stop. */
-  async function work({ lease }: PolledJob, forMs: number): Promise<boolean> {
+  async function work({ lease }: PolledJob, forMs: number, waitMs = 1_000): Promise<boolean> {
     for (const untilMs = clock.nowMs() + forMs; clock.nowMs() < untilMs; )
-      if ((await poll({ running: [lease], waitMs: 1_000 })).stop.includes(lease)) return true;
+      if ((await poll({ running: [lease], waitMs })).stop.includes(lease)) return true;
     return false;
   }
-  return { ...served, poll, take, toResult, create, readRun, work, lastId };
+  return { ...served, poll, pollAt, muteLeader, take, toResult, create, readRun, work, lastId };
 }
 
 test('a job that outlasts its timeout and a failover runs once', async (t) => {
@@ -155,4 +161,44 @@ test('a poll can list a thousand leases, and forged ones are told to stop', asyn
   assert.deepEqual(response.json, { jobs: [], stop: running });
   const tooMany = await request('POST', '/v1/receivers/mail/poll', { json: { id: 'b', running: [...running, 'x'] } });
   assert.equal(tooMany.json.code, 'validation_failed');
+});
+
+test('a shorter timeout does not shorten the lease of a running job', async (t) => {
+  const { create, take, work, request } = await start(t);
+  const id = await create();
+  const job = await take();
+  assert.equal((await request('PATCH', `/v1/tasks/${id}`, { json: { timeout: '1s' } })).status, 200);
+  assert.equal(await work(job, 8_000, 1_400), false);
+});
+
+test('a renewal that is committed after the end of the lease keeps the job', async (t) => {
+  const { create, take, work, clock, cluster, pollAt, muteLeader } = await start(t);
+  const id = await create();
+  const job = await take();
+  await work(job, 2_000);
+  const expiresAtMs = (await cluster.leader()?.state.readExecution(id as TaskId, 1))?.nextAttemptAtMs ?? 0;
+  await clock.advance(expiresAtMs - 100 - clock.nowMs());
+  await pollAt(muteLeader(200), { running: [job.lease] });
+  assert.equal(await work(job, 2_000), false);
+});
+
+test('the deadline runs from when the job is handed out', async (t) => {
+  const { create, take, poll, clock, pollAt, muteLeader } = await start(t);
+  await create({ timeout: '30s' });
+  await take();
+  await create({ deadline: '2s' });
+  const polled = await pollAt(muteLeader(300), { take: 1, waitMs: 5_000 });
+  const running = polled.outcome === 'polled' ? polled.jobs.map(({ lease }) => lease) : [];
+  assert.equal(running.length, 1);
+  await clock.advance(1_850);
+  assert.deepEqual((await poll({ running })).stop, []);
+});
+
+test('a leader without a majority neither stops an unknown lease nor acknowledges its result', async (t) => {
+  for (const list of ['running', 'results']) {
+    const { pollAt, muteLeader, toResult } = await start(t);
+    const lease = '1-1.1.1.unknown';
+    const fields = list === 'running' ? { running: [lease] } : { results: [toResult({ lease })] };
+    assert.equal((await pollAt(muteLeader(), fields)).outcome, 'unavailable', list);
+  }
 });
