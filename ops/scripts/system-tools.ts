@@ -38,6 +38,21 @@ export const GO: SystemTool = {
   neededFor: 'the client for Go',
 };
 
+/** The load balancer of the `workers` check. Without it or OpenSSL, that check is skipped and reports that. */
+export const NGINX: SystemTool = {
+  command: 'nginx',
+  debianPackage: 'nginx-light',
+  installHint: 'install it ("brew install nginx")',
+  neededFor: 'workers behind a load balancer',
+};
+
+export const OPENSSL: SystemTool = {
+  command: 'openssl',
+  debianPackage: 'openssl',
+  installHint: 'install it ("brew install openssl")',
+  neededFor: 'the certificate of the load balancer',
+};
+
 /** All programs that the tests need. If a test needs another one, add it here. */
 export const SYSTEM_TOOLS: readonly SystemTool[] = [
   {

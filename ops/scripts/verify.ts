@@ -76,6 +76,7 @@ const CHECKS: readonly Check[] = [
   { name: 'released', command: node, args: partialTests('released') },
   { name: 'debugger', command: node, args: opsTests('debugger', 'debugger-alone', 'sandbox') },
   { name: 'receivers', command: node, args: partialTests('receivers') },
+  { name: 'workers', command: node, args: partialTests('workers') },
   { name: 'python-and-go', command: node, args: partialTests('python-and-go') },
   { name: 'recipes', command: node, args: partialTests('recipes') },
   { name: 'containers', command: node, args: partialTests('containers') },
