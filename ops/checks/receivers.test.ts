@@ -193,7 +193,7 @@ describe('the connected worker examples', () => {
     });
   }
 
-  test('the Python worker sends keep-alives, so that a long run is not sent again', async (t) => {
+  test('the Python worker renews its lease, so that a long run is not sent again', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
     const node = await startNodeProcess(directory);
     t.after(async () => {
@@ -201,9 +201,7 @@ describe('the connected worker examples', () => {
       removeOwn(directory);
     });
     const slow = (text: string) =>
-      text
-        .replace('import xcron\n', 'import time, xcron\nxcron._KEEP_ALIVE_INTERVAL_SECONDS = 0.1\n')
-        .replace(/( +)print\("received".*/, '$&\n$1time.sleep(7)');
+      text.replace('import xcron\n', 'import time, xcron\n').replace(/( +)print\("received".*/, '$&\n$1time.sleep(7)');
     const { output } = await launchProgram(t, PYTHON_WORKER, { XCRON_URL: node.url }, slow);
     const callback = { url: 'xcron://billing/long', body: {} };
     const { taskId } = await createTask(node.url, { schedule: new Date().toISOString(), timeout: '5s', callback });

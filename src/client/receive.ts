@@ -26,7 +26,10 @@ export function receive(options: ReceiveOptions, handler: Handler | RequestListe
 }
 
 /** Creates a server that passes the callbacks on any stream to `handler`. An embedded node uses in-memory streams. */
-export async function createCallbackServer(handler: Handler, onError: ErrorHook = () => {}): Promise<CallbackServer> {
+export async function createCallbackServer(
+  handler: Handler,
+  onError: ErrorHook = (text) => console.error(text),
+): Promise<CallbackServer> {
   const { serveCallbacks } = await import('./worker-upgrade.ts');
   return serveCallbacks(createExecutor(handler, onError));
 }

@@ -97,11 +97,10 @@ class Worker {
     const result = await this.#executor({ ...job, headers }, cancellation);
     this.#handlers.delete(cancellation);
     if (result.output === undefined || isStorableOutput(result.output)) return result;
-    this.#onError(
-      `xcron: the result of run ${headers['webhook-id']} is not stored: allowed is JSON up to 16 KiB`,
-      null,
-    );
-    return { ...result, output: undefined };
+    // The node would fail the run too, but an oversized poll would never reach it.
+    const text = 'the result is not JSON of at most 16 KiB';
+    this.#onError(`xcron: run ${headers['webhook-id']} failed: ${text}`, null);
+    return { status: 422, text };
   };
 
   async #startFallback(): Promise<void> {

@@ -150,7 +150,7 @@ describe('a polling worker', { concurrency: true }, () => {
     assert.match(errors.join(), /Response with status 422/);
   });
 
-  test('stores an output, and drops one that is too large without losing the result', async (t) => {
+  test('stores an output, and fails a run whose output is too large', async (t) => {
     const errors: string[] = [];
     const options = { url: node.url, name: 'output', onError: (message: string) => errors.push(message) };
     const worker = startWorker(options, async ({ path }) => ({
@@ -159,8 +159,8 @@ describe('a polling worker', { concurrency: true }, () => {
     }));
     t.after(() => worker.stop());
     assert.equal(Reflect.get(await waitForRun(await enqueue('output/small')), 'result'), 'ä');
-    assert.equal((await waitForRun(await enqueue('output/large'))).state, 'succeeded');
-    assert.match(errors.join(), /up to 16 KiB/);
+    assert.equal((await waitForRun(await enqueue('output/large'))).state, 'failed');
+    assert.match(errors.join(), /at most 16 KiB/);
   });
 
   const cancellable = {

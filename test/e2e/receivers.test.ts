@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { connect, type ReceivedRun, receive } from '../../src/client/client.ts';
+import { connectSlots } from '../../src/client/worker-upgrade.ts';
 import { readJson } from './client.ts';
 import { serveInProcess, type TestNode } from './in-process-node.ts';
 import { until } from './node-process.ts';
@@ -160,7 +161,7 @@ describe('callbacks over a connection opened by a worker', () => {
     await Promise.all(receivers.map((receiver) => receiver.stop()));
   });
 
-  test('a receiver token can connect only under its listed worker names, and revocation or expiry disconnects the worker gracefully', async () => {
+  test('a receiver token can connect only under its listed worker names, and revocation or expiry ends its access', async () => {
     const client = connect({ url: node.url });
     const send = async (method: string, path: string, json: object = {}) => {
       const headers = { 'content-type': 'application/json' };
@@ -194,7 +195,8 @@ describe('callbacks over a connection opened by a worker', () => {
       () => JSON.stringify(problems),
     );
     await receiver.stop();
-    assert.equal((await client.get(id))?.last_run?.state, 'succeeded');
+    assert.notEqual((await client.get(id))?.last_run?.state, 'succeeded');
+    await client.cancel(id);
 
     const { token: short } = await send('POST', '', {
       ...grant,
@@ -207,6 +209,41 @@ describe('callbacks over a connection opened by a worker', () => {
       () => JSON.stringify(problems),
     );
     await late.stop();
+  });
+
+  test('a worker on the upgrade protocol finishes its run after its token is revoked', async (t) => {
+    const client = connect({ url: node.url });
+    const created = await fetch(`${node.url}/v1/tokens`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'legacy', role: 'receiver', receivers: ['legacy'] }),
+    });
+    const started = Promise.withResolvers<void>();
+    const mayFinish = Promise.withResolvers<{ status: number }>();
+    const rejected = Promise.withResolvers<number | null>();
+    const stop = new AbortController();
+    t.after(() => stop.abort());
+    connectSlots({
+      nodes: [node.url],
+      path: '/v1/receivers/legacy',
+      token: ((await created.json()) as { token: string }).token,
+      slots: 1,
+      draining: stop.signal,
+      closed: stop.signal,
+      execute: () => {
+        started.resolve();
+        return mayFinish.promise;
+      },
+      onError: (_message, status) => rejected.resolve(status),
+      onConnected: () => {},
+      onSlotClosed: () => {},
+    });
+    const { id } = await client.create({ schedule: soon(), callback: { url: 'xcron://legacy/run' } });
+    await started.promise;
+    await fetch(`${node.url}/v1/tokens/legacy`, { method: 'DELETE' });
+    mayFinish.resolve({ status: 204 });
+    assert.equal(await rejected.promise, 401);
+    assert.equal((await client.get(id, { wait: '25s' }))?.last_run?.state, 'succeeded');
   });
 
   test('the deprecated options atOnce and onProblem still work, and concurrency and onError take precedence', async () => {
