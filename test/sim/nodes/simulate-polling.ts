@@ -1,4 +1,5 @@
 import { IDLE_WORKER_PRESENCE_MS } from '../../../src/delivery/limits.ts';
+import { createRandom } from '../../../src/sim/random.ts';
 import { createTraceFile } from '../../../src/sim/trace-file.ts';
 import { FaultInjector } from '../fault-injector.ts';
 import { waitUntil } from '../healing.ts';
@@ -6,6 +7,8 @@ import { type SimulationOptions, type SimulationReport, toSimulationFailure } fr
 import { LeaseChecker } from './lease-checker.ts';
 import { findLeakedWork, healNodes } from './node-liveness.ts';
 import { NodeWorld } from './node-world.ts';
+import { planOperations } from './operations.ts';
+import { SimulatedOperator } from './operator.ts';
 import { PollingWorkload } from './polling-workload.ts';
 import { flushPromises, planNodeFaults } from './simulate-nodes.ts';
 
@@ -17,6 +20,7 @@ import { flushPromises, planNodeFaults } from './simulate-nodes.ts';
 /** In one run out of three, only the workers have faults, which allows stricter checks. */
 const hasNodeFaults = (seed: number): boolean => seed % 3 !== 0;
 
+const OPERATIONS_UNTIL_MS = 300_000;
 const DRAIN_MS_MAX = 180_000;
 const IDLE_MS_MAX = 40_000;
 
@@ -28,6 +32,10 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   for (const host of world.hosts) host.isReleased = false;
   const planned = hasNodeFaults(seed) ? planNodeFaults(seed, world.shape.nodes) : [];
   const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  const operations = planOperations(createRandom(seed, 'operations'), world.shape.nodes, OPERATIONS_UNTIL_MS).filter(
+    ({ kind }) => hasNodeFaults(seed) && kind !== 'remove',
+  );
+  const operator = new SimulatedOperator(world, seed, operations, planned.length, keepFaults ?? null);
   if (!hasNodeFaults(seed)) world.network.heal();
   const checker = new LeaseChecker(world, hasNodeFaults(seed));
   const workload = new PollingWorkload(world, checker, seed);
@@ -36,8 +44,12 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   function* runPhases(): Generator<void, void> {
     while (steps < stepsWanted) yield;
     faults.stop();
+    operator.stop();
     workload.drain();
     healNodes(world);
+    const findRequest = () => (operator.hasPendingRequests ? 'an operator request is pending' : null);
+    yield* waitUntil(world, IDLE_MS_MAX, findRequest, 'does not respond');
+    operator.restore();
     yield* waitUntil(world, DRAIN_MS_MAX, () => findUnfinishedTask(world), 'does not finish its runs');
     workload.checkDeadLetters();
     workload.stop();
@@ -60,8 +72,8 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   return {
     seed,
     steps,
-    faults: Object.fromEntries([...faults.injectedByKind].sort()),
-    faultsBegun: faults.injected,
+    faults: Object.fromEntries([...faults.injectedByKind, ...operator.executedByKind].sort()),
+    faultsBegun: [...faults.injected, ...operator.executed],
     counts: { ...world.counts, ...workload.counts, ...checker.counts },
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,
