@@ -260,7 +260,7 @@ export class PollQueue {
     const leftMs = startedAtMs + deadlineMs - this.#clock.nowMs();
     job.timer.cancel();
     job.timer = this.#clock.setTimer(Math.max(0, Math.min(timeoutMs, leftMs)), () =>
-      this.#settle(job, { kind: 'lease-expired' }),
+      this.#settle(job, { kind: 'lease-expired', isOverdue: leftMs <= timeoutMs }),
     );
   }
 

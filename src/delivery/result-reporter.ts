@@ -128,7 +128,7 @@ export class ResultReporter {
 export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): AttemptReport['outcome'] {
   // If the attempt is still open, this node's term has ended, and the lease goes into the log as after a failover.
   if (outcome.kind === 'leased') return { kind: 'lost' };
-  if (outcome.kind === 'lease-expired') return { kind: 'silent', isHandedOut: true };
+  if (outcome.kind === 'lease-expired') return { kind: 'silent', isHandedOut: true, isOverdue: outcome.isOverdue };
   if (outcome.kind === 'withheld') return { kind: 'withheld', changed: IMMEDIATE_RETRY_REASONS.has(outcome.reason) };
   const isAccepted = isJob && outcome.kind === 'response' && outcome.status >= 200 && outcome.status < 300;
   return isAccepted ? { ...outcome, isAccepted } : outcome;

@@ -23,8 +23,11 @@ export interface JobReport extends Omit<JobProgress, 'atMs'> {
 
 export type JobOutcome =
   | JobReport
-  /** The target did not report in time. `isHandedOut` is set if a worker's first lease has expired. */
-  | { readonly kind: 'silent'; readonly isHandedOut?: true };
+  /**
+   * The target did not report in time. `isHandedOut` is set if a worker's first lease has expired, and
+   * `isOverdue` then says whether the deadline ended it: the timer does not follow corrections of the wall clock.
+   */
+  | { readonly kind: 'silent'; readonly isHandedOut?: true; readonly isOverdue?: boolean };
 
 export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as const;
 
@@ -63,7 +66,7 @@ export function decideJobOutcome(
   });
   if (outcome.kind === 'silent') {
     const isLeased = lastAttempt?.isPolled === true && lastAttempt.status === null;
-    const isOverdue = isLeased && nowMs >= attemptDeadlineAtMs(task, lastAttempt);
+    const isOverdue = isLeased && (outcome.isOverdue ?? nowMs >= attemptDeadlineAtMs(task, lastAttempt));
     const error = isOverdue ? 'total_timeout' : JOB_ERRORS.silent;
     if (task.definition.delivery === 'at_most_once')
       return toDecision({ type: 'ExecutionDoubted', ...attemptRef, error });

@@ -3,8 +3,9 @@ import { test } from 'node:test';
 import { isThorough } from '../thorough.ts';
 import { simulatePolling } from './nodes/simulate-polling.ts';
 
-const STEPS = 8_000;
-const SEEDS = Array.from({ length: isThorough ? 12 : 3 }, (_, at) => at + 1);
+const STEPS = 12_000;
+/** With seed 86, the timer of a deadline fires before the wall clock has reached it. */
+const SEEDS = [...Array.from({ length: isThorough ? 12 : 3 }, (_, at) => at + 1), 86];
 
 for (const seed of SEEDS)
   test(`polling workers, seed ${seed}`, async () => {

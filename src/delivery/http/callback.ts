@@ -115,6 +115,6 @@ export type CallbackOutcome =
   /** A worker that polls has the job, and this node no longer times its lease. */
   | { readonly kind: 'leased' }
   /** A worker that polls got the job, and did not renew its first lease or has exceeded the deadline. */
-  | { readonly kind: 'lease-expired' }
+  | { readonly kind: 'lease-expired'; readonly isOverdue: boolean }
   /** Nothing was sent. */
   | { readonly kind: 'withheld'; readonly reason: WithheldReason };
