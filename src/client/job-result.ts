@@ -50,7 +50,9 @@ export function toEnqueuedJob(client: TaskClient, task: Task): EnqueuedJob {
       const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.min(timeoutMs, TIMER_MS_MAX));
       // The Edge runtime of Next.js has no AbortSignal.any.
       const either = new AbortController();
-      const abort = (): void => either.abort(signal?.aborted ? signal.reason : timeout?.reason);
+      const message = `the job ${task.name ?? id} did not finish within ${timeoutMs} ms, and was not cancelled`;
+      const abort = (): void =>
+        either.abort(signal?.aborted ? signal.reason : new DOMException(message, 'TimeoutError'));
       signal?.throwIfAborted();
       for (const source of [signal, timeout]) source?.addEventListener('abort', abort);
       return waitForResult(client, id, firstRun, either.signal).finally(() => {
@@ -66,7 +68,10 @@ async function waitForResult(client: TaskClient, id: string, firstRun: number, s
   for (let run = firstRun; ; ) {
     const task = await client.get(id, { wait: LONG_POLL_WAIT, signal });
     if (task === null)
-      throw new XcronError(`the job ${id} is no longer retained`, { code: 'task_not_found', status: 404, task_id: id });
+      throw new XcronError(
+        'the job is no longer retained, or did not run because it has a key and its time is over seven days old',
+        { code: 'task_not_found', status: 404, task_id: id },
+      );
     for (; run <= task.run_count; run += 1) {
       execution = await client.execution(id, run, { signal });
       if (execution?.state === 'succeeded') return execution.result;

@@ -32,7 +32,10 @@ test('jobs run immediately, after a delay and at an instant, and return their re
   const delayed = await job.schedule('delayed', { delay: '2 days' });
   await job.schedule('at', { at: '2027-03-11T09:00:00+01:00' });
   assert.deepEqual(delayed.nextAt, new Date('2027-03-12T12:00:00Z'));
-  await assert.rejects(delayed.result({ timeoutMs: 20 }), { name: 'TimeoutError' });
+  await assert.rejects(delayed.result({ timeoutMs: 20 }), {
+    name: 'TimeoutError',
+    message: /app:job did not finish within 20 ms/,
+  });
   await clock.advance('72h');
   assert.deepEqual(seen, ['now 10T12:00:00', 'at 11T08:00:00', 'delayed 12T12:00:00']);
   assert.equal(await delayed.result(), 'delayed');

@@ -16,7 +16,7 @@ export function addListenCommand(program: Command, run: ActionRunner): void {
     .addOption(
       new Option(
         '--as <NAME>',
-        'run as a worker: receive the callbacks for xcron://NAME/ over a connection to a node, without opening a port',
+        'run as a worker: poll a node for the callbacks for xcron://NAME/, without opening a port',
       ).conflicts(['port', 'host']),
     )
     .addOption(

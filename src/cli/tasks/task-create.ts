@@ -44,10 +44,10 @@ export async function createTask(options: CreateOptions, context: CommandContext
     return EXIT_CODES.done;
   }
   const task = readTask(response.json);
-  const next = task.nextAt === '' ? 'never again' : task.nextAt;
+  const next = task.nextAt === '' ? 'no upcoming run' : `next at ${task.nextAt}`;
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';
   terminal.out(
-    `task ${escapeControlCharacters(task.id)}${replayNote} · next at ${escapeControlCharacters(next)} · ${escapeControlCharacters(task.url)}`,
+    `task ${escapeControlCharacters(task.id)}${replayNote} · ${escapeControlCharacters(next)} · ${escapeControlCharacters(task.url)}`,
   );
   return EXIT_CODES.done;
 }

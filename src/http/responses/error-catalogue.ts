@@ -107,7 +107,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     status: 426,
     title: 'The connection was not upgraded',
     meaning:
-      'A worker must request a connection upgrade to receive callbacks. A proxy may have removed the upgrade headers.',
+      'A worker on the upgrade protocol must request a connection upgrade. A proxy may have removed the upgrade headers. A polling worker uses `/v1/receivers/NAME/poll` instead.',
     remedy: 'Send `Connection: upgrade` and `Upgrade: xcron`. The detail includes the nginx configuration.',
   },
   validation_failed: {

@@ -12,7 +12,7 @@ export const connectReceiverRoute: ApiRoute = {
   id: 'connectReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}`,
-  summary: 'Open a connection over which a worker receives the callbacks for the URL `xcron://NAME/…`',
+  summary: 'Receive the callbacks for `xcron://NAME/…` over an upgraded connection, instead of polling',
   role: 'receiver',
   params: { name: Type.String({ pattern: RECEIVER_NAME_PATTERN, description: 'The name of the worker.' }) },
   headers: [{ name: 'Upgrade', description: 'Must be `xcron`, with `Connection: upgrade`.' }],
