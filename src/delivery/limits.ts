@@ -44,8 +44,8 @@ export const JOB_QUEUE_WAIT_MS = 1_000;
 /** Workers whose jobs take at most this long get this much work prefetched, up to `PREFETCH_JOBS_MAX` claims. */
 export const PREFETCH_WINDOW_MS = 100;
 export const PREFETCH_JOBS_MAX = 256;
-/** The jobs of one response, so that it fits into a message between nodes. */
-export const POLL_REPLY_CHARS_MAX = 256 * 1_024;
+/** The jobs of one response, so that it fits into a message between nodes, even with 1,000 leases to stop. */
+export const POLL_REPLY_CHARS_MAX = 192 * 1_024;
 /** The limits of the leader: worker names, listed processes per name, waiting polls, and jobs in their first lease. */
 export const POLLED_NAMES_MAX = 1_000;
 export const POLLERS_PER_NAME_MAX = 1_000;

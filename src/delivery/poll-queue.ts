@@ -327,9 +327,9 @@ export class PollQueue {
   }
 }
 
-/** An upper estimate of a request's length as JSON, in which every character of the body may be escaped once. */
+/** An upper estimate of a request's length as JSON. A control character in the body takes six characters. */
 function estimateChars({ body, url, headers }: LeasedRequest): number {
-  let chars = 600 + url.length + 2 * (body?.length ?? 0);
+  let chars = 600 + url.length + JSON.stringify(body).length;
   for (const name in headers) chars += name.length + 2 * (headers[name]?.length ?? 0) + 6;
   return chars;
 }

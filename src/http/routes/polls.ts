@@ -93,7 +93,9 @@ export const pollReceiverRoute: ApiRoute = {
 };
 
 function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPoll {
-  const { worker = '', take = 0, wait_ms: waitMs = 0, running = [], released = [], lost = [] } = body;
+  const { worker = '', take = 0, wait_ms: waitMs = 0, released = [], lost = [] } = body;
+  // Each listed lease can cost a log event.
+  const running = [...new Set(body.running)];
   const results = (body.results ?? []).map(({ lease, status, text, retry_after_ms = null, took_ms = 0, output }) => ({
     lease,
     status,
