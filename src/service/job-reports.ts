@@ -3,11 +3,12 @@ import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
 import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
 import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from '../delivery/http/secrets.ts';
-import { verifyReportToken } from '../delivery/report-tokens.ts';
+import { type ReportTokenSubject, verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { ReportOutcome, UnavailableReason } from '../node/api.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
+import { callbackAtLastAttempt } from '../tasks/callback-history.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { classifyReport, type JobReport } from '../tasks/job.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
@@ -23,7 +24,7 @@ interface JobReportHandlerOptions {
   readonly queries: QueryService;
   readonly resultHandler: ResultHandler;
   readonly clock: Clock;
-  readonly projection: Pick<Projection, 'readTask'>;
+  readonly projection: Pick<Projection, 'readTask' | 'readExecution'>;
   readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
@@ -68,7 +69,7 @@ export class JobReportHandler {
       if (typeof verdict === 'object') return { outcome: 'late', message: verdict.late };
       if (verdict === 'known' && execution !== undefined) return { outcome: 'taken', execution };
       const message =
-        report.message === null ? null : (await this.createRedactor(taskId, token)).message(report.message);
+        report.message === null ? null : (await this.createRedactor(subject, token)).message(report.message);
       isAccepted = await resultHandler.report({ taskId, run, attempt, outcome: { kind: 'job', ...report, message } });
       if (isAccepted && report.status === 'running' && execution !== undefined) {
         // Progress may be written slightly later, batched with the next report.
@@ -82,10 +83,16 @@ export class JobReportHandler {
   /**
    * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
    */
-  async createRedactor(taskId: TaskId, token: string): Promise<Record<'text' | 'message', (text: string) => string>> {
+  async createRedactor(
+    { taskId, run }: ReportTokenSubject,
+    token: string,
+  ): Promise<Record<'text' | 'message', (text: string) => string>> {
     const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
-    const definition = (await projection.readTask(taskId))?.definition;
-    const { url = '', headers = {} } = definition?.callback ?? {};
+    const [task, execution] = await Promise.all([projection.readTask(taskId), projection.readExecution(taskId, run)]);
+    const definition = task?.definition;
+    // The task may have been edited while the job was running.
+    const sent = task && execution && callbackAtLastAttempt(task, execution);
+    const { url = '', headers = {} } = sent ?? definition?.callback ?? {};
     const revealed = collectExposedSecrets(
       { url, headers, signature: definition?.signature ?? signature ?? undefined },
       secrets,

@@ -4,7 +4,7 @@ import { createCachingUrlParser } from '../delivery/http/callback-url.ts';
 import { interpolateAndSign, needsSecrets } from '../delivery/http/interpolate-secrets.ts';
 import { EMPTY_SECRET_STORE } from '../delivery/http/secrets.ts';
 import type { PollServer } from '../delivery/poll-server.ts';
-import { parseLease } from '../delivery/report-tokens.ts';
+import { parseLease, verifyLease } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { SendLease } from '../delivery/send-lease.ts';
 import type { PollClient, PolledJob, PollOutcome, UnavailableReason } from '../node/api.ts';
@@ -62,6 +62,7 @@ export class PollRelay {
     const untilMs = clock.monotonicMs() + received.waitMs;
     const hasTexts = received.results.some(({ excerpt, output }) => excerpt !== null || output !== undefined);
     const poll = hasTexts ? await this.#redact(received) : received;
+    if (poll === null) return { outcome: 'unavailable', reason: unavailableReason() ?? 'no_leader' };
     let current: Attempt | null = null;
     let isGone = false;
     client.onGone(() => {
@@ -88,19 +89,29 @@ export class PollRelay {
     return { outcome: 'unavailable', reason: 'no_leader' };
   }
 
-  /** Workers often quote the whole request in an error, and its headers can contain secrets. */
-  async #redact(poll: WorkerPoll): Promise<WorkerPoll> {
-    const { jobReports } = this.#options;
+  /**
+   * Workers often quote the whole request in an error, and its headers can contain secrets. Resolves to null if this
+   * node cannot catch up with the leader, because it may then not know which secrets a job had.
+   */
+  async #redact(poll: WorkerPoll): Promise<WorkerPoll | null> {
+    const { jobReports, projection, replica } = this.#options;
+    const verify = (lease: string) => verifyLease(projection.entities.meta().reportKey, lease);
     const results = poll.results.map(async (result) => {
-      const { taskId, token } = parseLease(result.lease) ?? {};
-      if (taskId === undefined || token === undefined || (result.excerpt === null && result.output === undefined))
-        return result;
-      const redact = await jobReports.createRedactor(taskId, token);
-      const { excerpt, output } = result;
-      const redacted = { ...result, excerpt: excerpt === null ? null : redact.message(excerpt) };
+      const { output, ...rest } = result;
+      const { lease, excerpt } = rest;
+      if (excerpt === null && output === undefined) return result;
+      const known = verify(lease);
+      const execution = known === null ? undefined : await projection.readExecution(known.taskId, known.run);
+      const isApplied = known !== null && (execution?.attempts.at(-1)?.number ?? 0) >= known.attempt;
+      if (!isApplied && !(await replica.readBarrier())) return null;
+      const subject = known ?? verify(lease);
+      if (subject === null) return { ...rest, excerpt: null };
+      const redact = await jobReports.createRedactor(subject, parseLease(lease)?.token ?? lease);
+      const redacted = { ...rest, excerpt: excerpt === null ? null : redact.message(excerpt) };
       return output === undefined ? redacted : { ...redacted, output: redact.text(output) };
     });
-    return { ...poll, results: await Promise.all(results) };
+    const all = await Promise.all(results);
+    return all.every((result) => result !== null) ? { ...poll, results: all } : null;
   }
 
   /** Resolves to null if the poll is cancelled or times out. The leader is then told to take back its jobs. */

@@ -114,3 +114,15 @@ test('the output of a polling worker is stored or rejected like a response body,
   const { items } = await (await get('/targets')).json();
   assert.deepEqual(items[0].worker, { depth: 0, oldest_scheduled_at: null, pollers: 1, slots: 3 });
 });
+
+test('a result whose lease names an impossible task id is ignored', async (t) => {
+  const { node, run } = await setUp(t);
+  const results = [{ lease: '9999999999999999999-1.1.1.token', status: 500, text: 'failed' }];
+  const response = await fetch(`${node.url}/v1/receivers/mail/poll`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ id: 'a', results }),
+  });
+  assert.deepEqual(await response.json(), { jobs: [], stop: [] });
+  assert.equal(JSON.parse(await run('1')).result, 1);
+});

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import type { PolledJob, PollOutcome } from '../../src/node/api.ts';
 import type { WorkerPoll } from '../../src/rpc/poll-messages.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import type { ClusterNode } from '../support/memory-cluster.ts';
+import { API_SECRET, type ClusterNode } from '../support/memory-cluster.ts';
 import { serveCluster } from '../support/served-cluster.ts';
 
 const START_MS = Date.UTC(2027, 0, 1);
@@ -201,4 +202,73 @@ test('a leader without a majority neither stops an unknown lease nor acknowledge
     const fields = list === 'running' ? { running: [lease] } : { results: [toResult({ lease })] };
     assert.equal((await pollAt(muteLeader(), fields)).outcome, 'unavailable', list);
   }
+});
+
+test('a node that has not applied a task yet still redacts its secrets from a result', async (t) => {
+  const { create, cluster, clock, pollAt, toResult, request } = await start(t);
+  const leader = cluster.leader();
+  const lagging = cluster.nodes().find((node) => node !== leader);
+  assert.ok(leader && lagging);
+  cluster.network.cut(leader.self, lagging.self);
+  const reference = formatSecretReference('api');
+  const id = await create({ callback: { url: 'xcron://mail/send', headers: { 'x-key': reference } } });
+  const polled = await pollAt(leader, { take: 1, waitMs: 1_000 });
+  const [job] = polled.outcome === 'polled' ? polled.jobs : [];
+  assert.equal(job?.headers['x-key'], API_SECRET);
+  clock.setTimer(20, () => cluster.network.heal());
+  const results = [{ ...toResult(job), excerpt: API_SECRET, output: `"${API_SECRET}"` }];
+  if ((await pollAt(lagging, { results })).outcome === 'unavailable') await pollAt(lagging, { results });
+  const { result, attempts } = (await request('GET', `/v1/tasks/${id}/executions/1`)).json;
+  assert.ok(!JSON.stringify(attempts).includes(API_SECRET));
+  assert.equal(result, reference);
+});
+
+test('jobs whose bodies grow as JSON reach a worker that polls at a follower', async (t) => {
+  const { create, poll } = await start(t);
+  const callback = { url: 'xcron://mail/send', body: '\u0001'.repeat(20_000) };
+  for (let count = 0; count < 6; count += 1) await create({ timeout: '30s', callback });
+  let received = 0;
+  for (let count = 0; count < 6; count += 1) received += (await poll({ take: 6, waitMs: 1_000 })).jobs.length;
+  assert.equal(received, 6);
+});
+
+test('a lease that a poll lists many times is renewed once', async (t) => {
+  const { create, take, clock, cluster, request } = await start(t);
+  await create();
+  const { lease } = await take();
+  await clock.advance(1_000);
+  await request('POST', '/v1/receivers/mail/poll', { json: { id: 'a', running: Array(100).fill(lease) } });
+  await clock.advance(100);
+  assert.equal(
+    cluster
+      .leader()
+      ?.entries()
+      .join()
+      .match(/JobAwaited/g)?.length,
+    1,
+  );
+});
+
+test('a secret is redacted from a result after an edit has removed it from the task', async (t) => {
+  const { create, take, poll, toResult, readRun, request } = await start(t);
+  const reference = formatSecretReference('api');
+  const id = await create({ callback: { url: 'xcron://mail/send', headers: { 'x-key': reference } } });
+  const job = await take();
+  const json = { callback: { headers: { 'x-key': null } } };
+  assert.equal((await request('PATCH', `/v1/tasks/${id}`, { json })).status, 200);
+  await poll({ results: [{ ...toResult(job, 422), excerpt: API_SECRET }] });
+  assert.equal((await readRun(id)).attempts[0].excerpt, reference);
+});
+
+test('a named limit counts a running job across renewals and failovers', async (t) => {
+  const { create, take, poll, toResult, request, loseLeader } = await start(t);
+  assert.equal((await request('POST', '/v1/cluster/set-limit', { json: { name: 'db', concurrency: 1 } })).status, 200);
+  for (let count = 0; count < 2; count += 1) await create({ limit: 'db', timeout: '8s' });
+  const first = await take({ take: 4 });
+  for (let count = 0; count < 10; count += 1) {
+    if (count % 5 === 0) await loseLeader();
+    const { jobs, stop } = await poll({ take: 3, waitMs: 1_000, running: [first.lease] });
+    assert.deepEqual([jobs, stop], [[], []]);
+  }
+  await take({ results: [toResult(first)] });
 });

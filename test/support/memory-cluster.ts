@@ -1,5 +1,6 @@
 import { type Clock, systemClock } from '../../src/clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/delivery/http/secrets.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';
 import { Node } from '../../src/node/node.ts';
 import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
@@ -31,6 +32,12 @@ import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-net
 import { collectFailures } from './ignored-events.ts';
 
 /** A callback that the in-memory cluster recorded instead of sending. */
+/** The value of the secret `api`, the only one that the nodes have. */
+export const API_SECRET = 'private-api-key';
+const CLUSTER_SECRETS: SecretStore = {
+  read: (name) => (name === 'api' ? { ok: true, value: [API_SECRET] } : EMPTY_SECRET_STORE.read(name)),
+};
+
 export interface SentCallback {
   readonly nodeId: string;
   /** The send time, by the clock of this process. */
@@ -196,6 +203,7 @@ export function startMemoryCluster(
         latencyMs,
       ),
       planner,
+      secrets: CLUSTER_SECRETS,
       clock: killableClock,
       random,
       httpUrl: null,
