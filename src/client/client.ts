@@ -344,7 +344,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
       const headers = { 'idempotency-key': creation.idempotencyKey };
       const apiRequest = { method: 'POST', path: tasks, text: creation.text, headers, isIdempotent: true } as const;
       const remainingMs = Math.max(1, timeoutMs - (performance.now() - startedAtMs));
-      return (await call(apiRequest, options ?? { timeoutMs: remainingMs })).json as Task;
+      return toWrittenTask((await call(apiRequest, options ?? { timeoutMs: remainingMs })).json);
     },
     async put(key, task, options) {
       const apiRequest = {
@@ -354,7 +354,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
         isIdempotent: true,
       } as const;
       const { json, headers } = await call(apiRequest, options);
-      return { task: json as Task, result: headers.get('xcron-result') as PutResult['result'] };
+      return { task: toWrittenTask(json), result: headers.get('xcron-result') as PutResult['result'] };
     },
     async putAll(all, options) {
       const written: BulkWriteResult[] = [];
@@ -524,4 +524,10 @@ function assertValidDates(body: unknown): void {
     // Use the status that a node would return, because applications forward it.
     throw new XcronError(detail, { code: 'validation_failed', status: 400, errors: [error] });
   }
+}
+
+/** Another server at the configured URL may respond with 200, and the task would be lost without an error. */
+function toWrittenTask(json: unknown): Task {
+  if (typeof (json as Partial<Task> | null)?.id === 'string') return json as Task;
+  throw new XcronError('the response contains no task: the server at the configured URL is not an xcron node', {});
 }

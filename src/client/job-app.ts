@@ -23,7 +23,7 @@ export type ScheduleOptions = EnqueueOptions &
   (
     | {
         readonly at: Date | string;
-        /** Whether a job whose time has passed runs immediately (the default) or is skipped. */
+        /** Whether a job whose time is over a minute old runs immediately (the default) or is skipped. */
         readonly ifPast?: 'run' | 'skip' | undefined;
         readonly delay?: never;
         readonly debounce?: never;
@@ -122,6 +122,7 @@ export function createApp<Jobs extends AppJobs>(
   const methods: AppMethods = {
     sync: (options = {}) => syncSchedules(context, definitions, options),
     async work({ sync = true, ...options } = {}) {
+      rejectUnknownOptions('work', options, ['concurrency', 'onError', 'sync']);
       if (endpoint !== undefined)
         throw new TypeError(`the app ${name} has an endpoint, so a worker would get no jobs: use handler() and sync()`);
       const { concurrency = 1 } = options;
@@ -185,13 +186,28 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
   }
 
   return {
-    enqueue: (data, options = {}) => submit(data, { schedule: 'now' }, options),
-    schedule: async (data, options) => submit(data, toTiming(options), options),
+    async enqueue(data, options = {}) {
+      rejectUnknownOptions('enqueue', options, ENQUEUE_OPTIONS);
+      return submit(data, { schedule: 'now' }, options);
+    },
+    async schedule(data, options) {
+      rejectUnknownOptions('schedule', options, ['at', 'ifPast', 'delay', 'debounce', ...ENQUEUE_OPTIONS]);
+      return submit(data, toTiming(options), options);
+    },
     async cancel(key, options = {}) {
       const taskKey = toTaskKey(key);
       return inOrder(taskKey, () => cancelByKey(client, taskKey, options));
     },
   };
+}
+
+const ENQUEUE_OPTIONS = ['key', 'signal', 'timeoutMs'];
+
+/** Without this check, JavaScript callers would lose a misspelt key or a delay without any error. */
+function rejectUnknownOptions(method: string, options: object | undefined, allowed: readonly string[]): void {
+  const unknown = Object.keys(options ?? {}).find((option) => !allowed.includes(option));
+  if (unknown !== undefined)
+    throw new TypeError(`${method}() has no option ${unknown}; allowed: ${allowed.join(', ')}`);
 }
 
 type JobTiming = Pick<NewTask, 'schedule' | 'if_past'>;

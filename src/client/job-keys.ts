@@ -51,6 +51,11 @@ export async function scheduleByKey(
   options: CallOptions,
 ): Promise<Task> {
   const { task: stored } = await client.put(key, task, options);
+  if (stored.over === true && task.if_past === 'run')
+    throw new XcronError(
+      `the job with the key ${key} was not scheduled: its time is over seven days old, so it may have run and been purged. Use enqueue() to run it`,
+      { code: 'instant_past', status: 422 },
+    );
   // `put` does not recreate a cancelled task whose instant has passed, but this job has never run.
   if (stored.state !== 'cancelled' || stored.run_count > 0) return stored;
   try {

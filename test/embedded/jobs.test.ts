@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { connect, defineJob, type JobRun, NonRetryableError, RetryAfterError } from '../../src/client/client.ts';
@@ -272,4 +274,20 @@ test('invalid definitions and options are rejected with their cause', async (t) 
   await assert.rejects(job.schedule('x', { at: '@daily' }), /must be a Date/);
   await assert.rejects(job.schedule('x', { at: new Date('never') }), /invalid Date/);
   await assert.rejects(job.enqueue('x', { key: '' }), /non-empty/);
+  await assert.rejects(job.enqueue('x', { delay: 60_000 } as never), /enqueue\(\) has no option delay/);
+  await assert.rejects(job.schedule('x', { delay: '1s', jobId: 'a' } as never), /no option jobId; allowed: .*key/);
+  await assert.rejects(app.work({ concurency: 2 } as never), /no option concurency/);
+  await assert.rejects(job.schedule('x', { key: 'old', at: '2027-03-01T00:00:00Z' }), { code: 'instant_past' });
+  assert.equal((await job.schedule('x', { key: 'old', at: '2027-03-01T00:00:00Z', ifPast: 'skip' })).nextAt, null);
+});
+
+test('a job is not reported as enqueued by a server that is not an xcron node', async (t) => {
+  const server = createServer((_request, response) => response.end('{}')).listen(0, '127.0.0.1');
+  t.after(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const app = connect({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }).app('app', {
+    job: defineJob('job', { schedule: '@daily', run() {} }),
+  });
+  await assert.rejects(app.job.enqueue(), /not an xcron node/);
+  await assert.rejects(app.sync(), /not an xcron node/);
 });
