@@ -56,7 +56,8 @@ test('every task field survives an update, a restart, replication, and export fo
   const cluster = await openInProcessCluster(['n1']);
   t.after(() => cluster.close());
   const { url } = cluster.node('n1');
-  const paths = await fieldsOfApi(url);
+  // `if_past` applies to one request, and is not stored.
+  const paths = (await fieldsOfApi(url)).filter((path) => path !== 'if_past');
   for (const path of paths)
     assert.notEqual(
       valueAt(TASK_WITH_ALL_FIELDS, path),
