@@ -10,6 +10,7 @@ import { formatSetTag } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { escapeControlCharacters, formatNameList } from '../terminal.ts';
+import { UNICODE_SPACE } from './pasted-yaml.ts';
 import { isJsonObject, type JsonObject, parseTaskFile } from './task-files.ts';
 
 export interface ExportOptions extends ServerOptions {
@@ -175,10 +176,13 @@ class RawJson {
   }
 }
 
+/** `apply` treats a Unicode space in an unquoted string as an artifact of pasting. */
+const needsQuotes = (text: string): boolean => text.search(UNPRINTABLE) >= 0 || UNICODE_SPACE.test(text);
+
 const RAW_JSON_TAG: ScalarTag = {
   tag: 'tag:yaml.org,2002:str',
   default: true,
-  identify: (value) => value instanceof RawJson || (typeof value === 'string' && value.search(UNPRINTABLE) >= 0),
+  identify: (value) => value instanceof RawJson || (typeof value === 'string' && needsQuotes(value)),
   resolve: (value) => value,
   stringify: ({ value }) => (value instanceof RawJson ? value.text : toPrintableJson(value)),
 };

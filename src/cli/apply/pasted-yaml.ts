@@ -24,7 +24,7 @@ export function stripCodeFences(text: string): string {
 
 /** Unicode spaces that YAML treats as ordinary characters, and invisible marks. */
 const UNICODE_SPACE_CLASS = '[\\xa0\\u1680\\u2000-\\u200b\\u202f\\u205f\\u2060\\u3000\\ufeff]';
-const UNICODE_SPACE = new RegExp(UNICODE_SPACE_CLASS);
+export const UNICODE_SPACE = new RegExp(UNICODE_SPACE_CLASS);
 /**
  * Matches such a space at either end of a scalar, after the colon that should end a key, or after the dash that should
  * start an item.

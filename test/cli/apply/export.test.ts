@@ -17,6 +17,7 @@ const TRICKY_STRINGS = [
   ...['2027-01-01', '2027-01-01T09:00:00Z', '12:30:45', '<<', '=', '*a', '&a', '!a', '%a', '@a', '`a`', '"', "'", '#'],
   ...['a: b', 'a #b', '- a', '? a', '{a}', '[a]', '---', '...', 'a\\nb', 'C:\\data', 'caf\ufffd', '👩‍👩‍👧 é', '表'],
   ...['\u0085', '\u009b31m', '\u2028', '\u202eabc', '\ufeffa', 'a\u00a0b', 'x'.repeat(190), '__proto__', 'constructor'],
+  ...['\u2009', 'a:\u00a0b', '\u200ba'],
 ];
 const trickyString = fc.oneof(
   fc.constantFrom(...TRICKY_STRINGS),
@@ -131,7 +132,7 @@ test('export round-trips: applying it changes nothing, and creates identical tas
     Object.keys(VALUES),
     TASK_FIELD_ENTRIES.map(([name]) => name),
   );
-  const seed = Number(process.env.SEED ?? Date.now() % 1e6);
+  const seed = Number(process.env.SEED ?? (isThorough ? Date.now() % 1e6 : 1));
   t.diagnostic(`SEED=${seed}`);
   const tasks = fc.sample(task, { seed, numRuns: isThorough ? 900 : 90 });
   const { api, url } = await startInMemoryNode(t);
