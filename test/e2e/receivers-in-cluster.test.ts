@@ -19,7 +19,12 @@ test('no run is delivered twice while a worker connected to a follower is replac
     const startReceiver = () => receive({ url, name: 'shop', concurrency: CONCURRENCY }, work);
     let receiver = startReceiver();
     const schedule = new Date(Date.now() + 1_000);
-    const task = { schedule, timeout: '10s', delivery: 'at_most_once', callback: { url: 'xcron://shop/order' } } as const;
+    const task = {
+      schedule,
+      timeout: '10s',
+      delivery: 'at_most_once',
+      callback: { url: 'xcron://shop/order' },
+    } as const;
     const ids = (await Promise.all(Array.from({ length: RUNS }, () => client.create(task)))).map(({ id }) => id);
     for (let done = 3; done <= RUNS - 2 * CONCURRENCY; done += 3) {
       await until(

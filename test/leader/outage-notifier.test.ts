@@ -295,9 +295,10 @@ test('a node sends one notification each for an outage (after 30 s), its waiting
       assert.ok(waiting.waiting > 0 && waiting.waiting <= 7);
       const stored = await node.listTasks({ tag: 'xcron:notice' }, null, 10);
       assert.ok(stored.ok);
+      // A notification has the tags that its waiting runs share, and a single run shares all of its tags.
       assert.deepEqual(
-        stored.value.map(({ definition }) => definition.tags),
-        [['xcron:notice'], ['xcron:notice', 'shop']],
+        stored.value.map(({ definition }) => definition.tags?.map((tag) => tag.replace(/^task-[0-6]$/, 'task'))),
+        [['xcron:notice'], ['xcron:notice', 'shop', ...(waiting.waiting === 1 ? ['task'] : [])]],
       );
 
       isDown = false;
