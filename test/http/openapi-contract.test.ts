@@ -5,6 +5,7 @@ import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
 import { isThorough } from '../thorough.ts';
+import { createManualClock } from './manual-clock.ts';
 import { mostlyValidValues, type RequestSchema } from './schema-arbitraries.ts';
 import { createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 
@@ -195,7 +196,11 @@ interface Problem {
 const isInvalidRequest = ({ status }: Rejection): boolean => status === 400 || status === 413 || status === 422;
 
 test('the server accepts requests that /openapi.json allows and rejects the others', async () => {
-  const server = createTestServer();
+  // No task finishes here, so each request with `wait` would take its full duration.
+  const clock = createManualClock();
+  const server = createTestServer({
+    clock: { ...clock, setTimer: (ms, run) => clock.setTimer(Math.min(ms, 10), run) },
+  });
   const mismatches: string[] = [];
   let requestCount = 0;
   for (const one of await readDocument(server)) {
