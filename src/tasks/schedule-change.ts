@@ -64,7 +64,11 @@ export interface ChangePlan {
 
 export function planScheduleChange(task: Task, change: ScheduleChange): ChangePlan {
   const { schedule, nowMs, effectiveMs, planner, withdrawn = [], unsent = [] } = change;
-  const consumed = addConsumed(findConsumed(task, withdrawn, planner), unsent, nowMs);
+  const found = findConsumed(task, withdrawn, planner);
+  // The new definition may have occurrences between now and a withdrawn run, and the preclaim did not consume those.
+  const wasPreclaimed = withdrawn.length > 0 && task.consumed === undefined && !shiftsRuns(task.definition.schedule);
+  const throughMs = wasPreclaimed ? Math.min(found.throughMs, effectiveMs) : found.throughMs;
+  const consumed = addConsumed({ ...found, throughMs }, unsent, nowMs);
   const kept: Occurrence[] = [];
   const dropped: DroppedRun[] = [];
   const upcomingMs: number[] = [];
