@@ -103,7 +103,11 @@ describe('the dashboard in a browser', () => {
       .first()
       .waitFor();
     await assertAccessible(page, 'a task whose target is down');
-    status = 200;
+    // The target recovers only with the click, because a scheduled probe would otherwise remove the button first.
+    await page.route('**/v1/**', (route) => {
+      if (route.request().method() === 'POST') status = 200;
+      return route.continue();
+    });
     await page.getByRole('button', { name: /^Retry now/ }).click();
     await page.getByText('succeeded with 200').waitFor();
     await page.getByText('Waiting runs will be sent').waitFor({ state: 'hidden' });
