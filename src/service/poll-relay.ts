@@ -114,7 +114,7 @@ export class PollRelay {
     return all.every((result) => result !== null) ? { ...poll, results: all } : null;
   }
 
-  /** Resolves to null if the poll is cancelled or times out. The leader is then told to take back its jobs. */
+  /** Resolves to null if the poll is cancelled or times out. The leader then releases its jobs. */
   #request(attempt: Attempt, poll: WorkerPoll): Promise<PollReply | null> {
     const { clock, replica, server, send, failed } = this.#options;
     const { pollId, leader } = attempt;

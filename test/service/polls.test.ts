@@ -60,7 +60,7 @@ async function start(t: TestContext) {
     return response.json.id;
   }
   const readRun = async (id: string) => (await request('GET', `/v1/tasks/${id}/executions`)).json.items.at(-1);
-  /** Sends heartbeats for this long, and returns whether the job was told to stop. */
+  /** Sends heartbeats for this long, and returns whether a response listed the lease in `stop`. */
   async function work({ lease }: PolledJob, forMs: number, waitMs = 1_000): Promise<boolean> {
     for (const untilMs = clock.nowMs() + forMs; clock.nowMs() < untilMs; )
       if ((await poll({ running: [lease], waitMs })).stop.includes(lease)) return true;
@@ -155,7 +155,7 @@ test('prefetched jobs are not delivered after their tasks are paused', async (t)
   assert.deepEqual((await poll({ take: 20, waitMs: 500, results: [toResult(job)] })).jobs, []);
 });
 
-test('a poll can list a thousand leases, and forged ones are told to stop', async (t) => {
+test('a poll can list a thousand leases, and gets forged ones back in stop', async (t) => {
   const { request } = await start(t);
   const running = Array.from({ length: 1_000 }, (_, at) => `1-1.${at}.1.forged`);
   const response = await request('POST', '/v1/receivers/mail/poll', { json: { id: 'a', running, wait_ms: 5_000 } });
