@@ -2,7 +2,7 @@
  * `npm run ui`: builds the dashboard from src/ui into dist/ui. `npm start` and `npm run cluster` run this
  * automatically.
  */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'vite';
@@ -14,12 +14,16 @@ import { buildStandalonePage } from './standalone-page.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const SOURCES = join(ROOT, 'src/ui');
+const LICENSES_FILE = 'licenses.txt';
+const FONT_LICENSE = new URL(import.meta.resolve('@fontsource-variable/inter/LICENSE'));
 let charts: ReturnType<typeof drawAllCharts> | null = null;
 
 // The stamp is computed before the build, so that a file that changes during the build triggers another one.
 const stamp = stampOf(ROOT, PAGES);
 await buildAndReplaceDirectory(join(ROOT, PAGES.directory), async (directory) => {
   await buildPages(directory, ['index.html', 'debug.html', 'sandbox.html']);
+  // Vite lists the licenses of scripts only.
+  appendFileSync(join(directory, LICENSES_FILE), `\n## Inter\n\n${readFileSync(FONT_LICENSE, 'utf8')}`);
   // Also build the debugger and the sandbox as standalone single files, for use without a node.
   const standaloneDir = join(directory, 'alone');
   const pages = new Map<string, string>();
@@ -57,6 +61,7 @@ async function buildPages(outDir: string, pages: readonly string[]): Promise<voi
       assetsInlineLimit: 0,
       modulePreload: { polyfill: false },
       reportCompressedSize: false,
+      license: { fileName: LICENSES_FILE },
       // The layout of the charts takes a second or two, so the warning about slow plugins is turned off.
       rolldownOptions: {
         checks: { bundlerTimings: false },

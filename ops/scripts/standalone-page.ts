@@ -12,7 +12,12 @@ export function buildStandalonePage(directory: string, name: string): string {
     read(path)
       .replaceAll('</script', String.raw`<\/script`)
       .replaceAll('./icon.svg', () => icon);
-  const policy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:";
+  const inlineFonts = (css: string): string =>
+    css.replace(/url\(\.\/([^)]+\.woff2)\)/g, (_, file: string) => {
+      return `url(data:font/woff2;base64,${readFileSync(join(directory, 'assets', file), 'base64')})`;
+    });
+  const policy =
+    "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; font-src data:";
   // The replacements are functions, because the inserted text may contain "$&", which is special in a replacement
   // string.
   return read(name)
@@ -26,5 +31,8 @@ export function buildStandalonePage(directory: string, name: string): string {
       /<script type="module"[^>]* src="([^"]+)"><\/script>/g,
       (_, path: string) => `<script type="module">${inline(path)}</script>`,
     )
-    .replace(/<link rel="stylesheet"[^>]* href="([^"]+)">/g, (_, path: string) => `<style>${read(path)}</style>`);
+    .replace(
+      /<link rel="stylesheet"[^>]* href="([^"]+)">/g,
+      (_, path: string) => `<style>${inlineFonts(read(path))}</style>`,
+    );
 }

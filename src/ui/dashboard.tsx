@@ -2,9 +2,11 @@ import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { ClusterPage } from './cluster/cluster-page.tsx';
 import { ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
-import { type NavSection, PageLayout } from './components/layout.tsx';
+import { PageLayout } from './components/layout.tsx';
+import { useSelectedNamespace } from './components/namespace.tsx';
 import { RequireEditor, RoleProvider } from './components/permission.tsx';
 import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './components/scroll-position.ts';
+import type { NavSection } from './components/sidebar.tsx';
 import { restoreDisplayZone, useDisplayZone } from './components/time-zone.ts';
 import { useTitle } from './components/title.ts';
 import { FailureCauses } from './failed/failure-causes.tsx';
@@ -25,20 +27,36 @@ const SECTION_BY_PAGE: Readonly<Record<Route['page'], NavSection | null>> = {
   run: 'tasks',
   edit: 'tasks',
   new: 'tasks',
+  runs: 'runs',
+  targets: 'targets',
+  target: 'targets',
+  workers: 'workers',
+  limits: 'limits',
+  limit: 'limits',
+  calendars: 'calendars',
+  calendar: 'calendars',
   failed: 'failed',
   missed: 'failed',
   cluster: 'cluster',
   nowhere: null,
 };
 
-/** The document title of each page. Null for the pages of a single task, which use the task's name as the title. */
+/** The document title of each page. Null for the pages of a single task or resource, which use its name as the title. */
 const TITLE_BY_PAGE: Readonly<Record<Route['page'], string | null>> = {
-  now: 'Now',
+  now: 'Overview',
   tasks: 'Tasks',
   task: null,
   run: null,
   edit: null,
   new: 'New task',
+  runs: 'Runs',
+  targets: 'Targets',
+  target: null,
+  workers: 'Workers',
+  limits: 'Limits',
+  limit: null,
+  calendars: 'Calendars',
+  calendar: null,
   failed: 'Failures',
   missed: 'Missed',
   cluster: 'Cluster',
@@ -59,15 +77,17 @@ function Dashboard({ page }: { readonly page: PageContext }) {
   useTitle(TITLE_BY_PAGE[route.page]);
   // Re-renders all timestamps when the user selects another time zone.
   useDisplayZone();
+  // A page starts anew in another namespace, so that it never shows the data of the previous one.
+  const namespace = useSelectedNamespace();
   return (
-    <PageLayout session={page.session} section={SECTION_BY_PAGE[route.page]}>
-      <ClusterStatusProvider page={page}>
-        <RoleProvider client={page.client}>
-          <Content page={page} route={route} />
+    <RoleProvider page={page}>
+      <PageLayout page={page} section={SECTION_BY_PAGE[route.page]}>
+        <ClusterStatusProvider page={page}>
+          <Content key={namespace} page={page} route={route} />
           <GlobalSearch page={page} />
-        </RoleProvider>
-      </ClusterStatusProvider>
-    </PageLayout>
+        </ClusterStatusProvider>
+      </PageLayout>
+    </RoleProvider>
   );
 }
 

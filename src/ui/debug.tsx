@@ -10,13 +10,13 @@ const root = document.getElementById('page');
 const page = createPageContext(location.href);
 if (root !== null)
   render(
-    <>
+    isStandaloneFile ? (
       <DebuggerPage page={page} />
-      {isStandaloneFile ? null : (
-        <RoleProvider client={page.client}>
-          <GlobalSearch page={page} />
-        </RoleProvider>
-      )}
-    </>,
+    ) : (
+      <RoleProvider page={page}>
+        <DebuggerPage page={page} />
+        <GlobalSearch page={page} />
+      </RoleProvider>
+    ),
     root,
   );

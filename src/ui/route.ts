@@ -12,6 +12,9 @@ export type Route =
   | { readonly page: 'new'; readonly like: string | null }
   | { readonly page: 'failed'; readonly filter: FailureFilter; readonly cursors: PageCursors }
   | { readonly page: 'missed'; readonly cursors: PageCursors }
+  | { readonly page: 'runs'; readonly filter: RunListFilter; readonly cursors: PageCursors }
+  | { readonly page: 'targets' | 'workers' | 'limits' | 'calendars' }
+  | { readonly page: 'target' | 'limit' | 'calendar'; readonly name: string }
   | { readonly page: 'cluster' }
   | { readonly page: 'nowhere' };
 
@@ -28,12 +31,27 @@ export interface TaskListFilter {
   readonly name: string;
   /** A task state, or `failing`. */
   readonly state: string;
+  readonly health: string;
   readonly tag: string;
+  /** The name of a target, as the Targets page shows it. */
+  readonly target: string;
   /** `next` sorts by the next run. Otherwise the newest tasks come first. */
   readonly order: string;
 }
 
-export const EMPTY_TASK_FILTER: TaskListFilter = { name: '', state: '', tag: '', order: '' };
+export const EMPTY_TASK_FILTER: TaskListFilter = { name: '', state: '', health: '', tag: '', target: '', order: '' };
+
+export interface RunListFilter {
+  readonly state: string;
+  /** A task ID. */
+  readonly task: string;
+  readonly tag: string;
+  readonly target: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+export const EMPTY_RUN_FILTER: RunListFilter = { state: '', task: '', tag: '', target: '', from: '', to: '' };
 
 export interface FailureFilter {
   readonly name: string;
@@ -66,6 +84,29 @@ export const RUN_NUMBER_PATTERN = /^[1-9][0-9]{0,14}$/;
 
 export const runUrl = (taskId: string, run: number): string => `#/tasks/${taskId}/runs/${run}`;
 
+export const targetUrl = (name: string): string => `#/targets/${encodeURIComponent(name)}`;
+export const limitUrl = (name: string): string => `#/limits/${encodeURIComponent(name)}`;
+export const calendarUrl = (name: string): string => `#/calendars/${encodeURIComponent(name)}`;
+
+/** Returns the URL of an actor in the debugger. The ID of a run is `TASK_ID/RUN`. */
+export const inspectorUrl = (kind: 'node' | 'task' | 'run' | 'target', id: string): string =>
+  `./debug#actor=${kind}:${kind === 'run' ? id : encodeURIComponent(id)}`;
+
+const RESOURCE_PAGES: ReadonlyMap<string, 'target' | 'limit' | 'calendar'> = new Map([
+  ['targets', 'target'],
+  ['limits', 'limit'],
+  ['calendars', 'calendar'],
+]);
+
+function parseResourceRoute(list: string, encodedName: string): Route {
+  const page = RESOURCE_PAGES.get(list);
+  try {
+    return page === undefined ? { page: 'nowhere' } : { page, name: decodeURIComponent(encodedName) };
+  } catch {
+    return { page: 'nowhere' };
+  }
+}
+
 export function parseRoute(hash: string): Route {
   const [path = '', query = ''] = hash.replace(/^#?\/?/, '').split('?', 2);
   const params = new URLSearchParams(query);
@@ -84,7 +125,8 @@ export function parseRoute(hash: string): Route {
     if (more === undefined) return { page: 'task', taskId: id };
     return more === 'edit' ? { page: 'edit', taskId: id } : { page: 'nowhere' };
   }
-  if (id !== '' || more !== undefined) return { page: 'nowhere' };
+  if (more !== undefined) return { page: 'nowhere' };
+  if (id !== '') return parseResourceRoute(page, id);
   const cursors = params.getAll('cursor').slice(-URL_CURSORS_MAX);
   const text = (name: string): string => params.get(name) ?? '';
   const parseFilter = <Filter extends object>(all: Filter): Filter =>
@@ -94,15 +136,18 @@ export function parseRoute(hash: string): Route {
   if (page === 'new') return { page, like: TASK_ID_PATTERN.test(text('like')) ? text('like') : null };
   if (page === 'failed') return { page, filter: parseFilter(EMPTY_FAILURE_FILTER), cursors };
   if (page === 'missed') return { page, cursors };
-  if (page === 'cluster') return { page };
+  if (page === 'runs') return { page, filter: parseFilter(EMPTY_RUN_FILTER), cursors };
+  if (page === 'cluster' || page === 'targets' || page === 'workers' || page === 'limits' || page === 'calendars')
+    return { page };
   return { page: 'nowhere' };
 }
 
 /** Returns the URL of the task list with its filter, so that searches can be bookmarked and the back button works. */
 export const taskListUrl = (filter: Partial<TaskListFilter>): string => appendFilter('#/tasks', filter);
+export const runsUrl = (filter: Partial<RunListFilter>): string => appendFilter('#/runs', filter);
 export const failuresUrl = (filter: Partial<FailureFilter>): string => appendFilter('#/failed', filter);
 
-function appendFilter(list: string, filter: Partial<TaskListFilter & FailureFilter>): string {
+function appendFilter(list: string, filter: Partial<TaskListFilter & RunListFilter & FailureFilter>): string {
   const params = new URLSearchParams();
   for (const [name, value] of Object.entries(filter)) if (value !== '') params.set(name, value);
   return params.size === 0 ? list : `${list}?${params}`;

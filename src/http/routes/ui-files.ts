@@ -44,8 +44,10 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.css': 'text/css; charset=utf-8',
   '.svg': 'image/svg+xml',
   '.png': 'image/png',
+  '.woff2': 'font/woff2',
+  '.txt': 'text/plain; charset=utf-8',
 };
-const PRECOMPRESSED_TYPE = 'image/png';
+const PRECOMPRESSED_TYPES = ['image/png', 'font/woff2'];
 
 /**
  * The Content Security Policy forbids inline scripts and other hosts, so a callback response shown in the dashboard
@@ -115,7 +117,7 @@ export function readUiFiles(directory: string | null): UiFiles {
         vary: 'accept-encoding',
       };
       if (ifNoneMatch?.includes(file.etag) === true) return { status: 304, headers, body: '' };
-      const skipCompression = file.contentType === PRECOMPRESSED_TYPE || !/\bgzip\b/.test(acceptEncoding ?? '');
+      const skipCompression = PRECOMPRESSED_TYPES.includes(file.contentType) || !/\bgzip\b/.test(acceptEncoding ?? '');
       if (skipCompression) return { status: 200, headers, body: file.content };
       file.compressed ??= compress(file.content);
       return { status: 200, headers: { ...headers, 'content-encoding': 'gzip' }, body: await file.compressed };

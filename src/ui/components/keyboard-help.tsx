@@ -1,3 +1,4 @@
+import { Keyboard } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Button } from './button.tsx';
 import { Dialog } from './dialog.tsx';
@@ -46,7 +47,7 @@ export function KeyboardHelp() {
   return (
     <>
       <Button kind="plain" onClick={() => setOpen(true)} label="Keyboard shortcuts">
-        <span aria-hidden="true">?</span>
+        <Keyboard size={15} aria-hidden="true" />
       </Button>
       {isOpen ? (
         <Dialog title="Keyboard shortcuts" onClose={() => setOpen(false)}>

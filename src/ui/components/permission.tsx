@@ -1,31 +1,45 @@
 import { type ComponentChildren, createContext } from 'preact';
-import { useContext } from 'preact/hooks';
+import { useContext, useLayoutEffect, useState } from 'preact/hooks';
 import { hasRole, type Role } from '../../tasks/grant.ts';
-import type { ApiClient } from '../api/client.ts';
 import { useFetch } from '../api/use-fetch.ts';
+import type { PageContext } from '../page.ts';
 import { Alert } from './alert.tsx';
 
 /** The permissions of the user's token. Pages use them to hide actions; the node enforces them regardless. */
 interface WhoAmI {
+  readonly name: string;
   readonly role: Role;
   /** The token's namespace, or null if it has none. */
-  readonly namespace?: string | null;
+  readonly namespace: string | null;
 }
 
 const UserContext = createContext<WhoAmI | null>(null);
 const REFRESH_INTERVAL_MS = 60_000;
 
-/** Fetches the user's role once for all components of a page. No actions are offered until the response arrives. */
-export function RoleProvider({
-  client,
-  children,
-}: {
-  readonly client: ApiClient;
+interface RoleProviderProps {
+  readonly page: PageContext;
   readonly children: ComponentChildren;
-}) {
-  const { value } = useFetch<WhoAmI>(client, 'v1/whoami', {}, REFRESH_INTERVAL_MS);
+}
+
+/** Fetches the user's role once for all components of a page. No actions are offered until the response arrives. */
+export function RoleProvider({ page, children }: RoleProviderProps) {
+  const { session } = page;
+  const [token, setToken] = useState(session.token);
+  useLayoutEffect(() => session.subscribe(() => setToken(session.token())), [session]);
+  return (
+    <UserProvider key={token} page={page}>
+      {children}
+    </UserProvider>
+  );
+}
+
+function UserProvider({ page, children }: RoleProviderProps) {
+  const { value } = useFetch<WhoAmI>(page.client, 'v1/whoami', {}, REFRESH_INTERVAL_MS);
   return <UserContext.Provider value={value}>{children}</UserContext.Provider>;
 }
+
+/** Returns the signed-in user, or null until the node has responded. */
+export const useUser = (): WhoAmI | null => useContext(UserContext);
 
 /** Whether the user has at least this role: `editor` to change tasks, `operator` to change the cluster. */
 export function useHasRole(needed: Role): boolean {

@@ -10,8 +10,9 @@ export interface Shortcut {
 }
 
 export const SHORTCUTS: readonly Shortcut[] = [
-  { keys: 'g n', description: 'Now', url: '#/' },
+  { keys: 'g n', description: 'Overview', url: '#/' },
   { keys: 'g t', description: 'Tasks', url: '#/tasks' },
+  { keys: 'g r', description: 'Runs', url: '#/runs' },
   { keys: 'g f', description: 'Failures', url: '#/failed' },
   { keys: 'g c', description: 'Cluster', url: '#/cluster' },
   { keys: 'n', description: 'New task', url: '#/new' },

@@ -70,7 +70,7 @@ export function DebuggerPage({ page }: { readonly page: PageContext }) {
     return () => clearInterval(timer);
   }, [debug.isPlaying, debug.speed, debug]);
   return (
-    <PageLayout session={page.session} section="debugger" wide>
+    <PageLayout page={page} section="debugger">
       <div class="debugger">
         <Toolbar debug={debug} confirmLeave={setPendingNavigation} />
         <TraceAlerts debug={debug} />

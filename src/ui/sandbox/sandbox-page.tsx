@@ -35,7 +35,7 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
     return () => removeEventListener('hashchange', openFromUrl);
   }, []);
   return (
-    <PageLayout session={page.session} section="sandbox">
+    <PageLayout page={page} section="sandbox">
       <div class="title-row">
         <div>
           <h1>Sandbox</h1>

@@ -1,0 +1,69 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { ApiClient } from '../api/client.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { useUser } from './permission.tsx';
+
+/** The namespace that all pages are filtered by. The choice is stored per tab, and the empty string means all. */
+const STORAGE_KEY = 'xcron-namespace';
+const REFRESH_INTERVAL_MS = 60_000;
+const listeners = new Set<(namespace: string) => void>();
+let selected = readStoredNamespace();
+
+function readStoredNamespace(): string {
+  try {
+    return sessionStorage.getItem(STORAGE_KEY) ?? '';
+  } catch {
+    return '';
+  }
+}
+
+function selectNamespace(namespace: string): void {
+  selected = namespace;
+  try {
+    sessionStorage.setItem(STORAGE_KEY, namespace);
+  } catch {
+    // If the browser blocks storage, the choice lasts only while the page is open.
+  }
+  for (const listener of listeners) listener(namespace);
+}
+
+/** Returns the selected namespace, and re-renders the component when it changes. */
+export function useSelectedNamespace(): string {
+  const [namespace, setNamespace] = useState(selected);
+  useEffect(() => {
+    listeners.add(setNamespace);
+    return () => {
+      listeners.delete(setNamespace);
+    };
+  }, []);
+  // A choice that was made with another token does not apply to a token that belongs to a namespace.
+  return (useUser()?.namespace ?? null) === null ? namespace : '';
+}
+
+/** Offers the namespaces that exist. A token that belongs to a namespace has no choice. */
+export function NamespaceSwitcher({ client }: { readonly client: ApiClient }) {
+  const user = useUser();
+  const namespace = useSelectedNamespace();
+  const path = user !== null && user.namespace === null ? 'v1/namespaces' : null;
+  const { value } = useFetch<{ readonly items: readonly { readonly name: string }[] }>(
+    client,
+    path,
+    {},
+    REFRESH_INTERVAL_MS,
+  );
+  const names = new Set([...(value?.items ?? []).map(({ name }) => name), ...(namespace === '' ? [] : [namespace])]);
+  if (names.size === 0) return null;
+  return (
+    <select
+      class="input namespace-switcher"
+      aria-label="Show namespace"
+      value={namespace}
+      onChange={(event) => selectNamespace(event.currentTarget.value)}
+    >
+      <option value="">All namespaces</option>
+      {[...names].map((name) => (
+        <option key={name}>{name}</option>
+      ))}
+    </select>
+  );
+}
