@@ -1,0 +1,121 @@
+import uPlot from 'uplot';
+import { formatDateTime } from '../components/relative-time.ts';
+import { getDisplayZone } from '../components/time-zone.ts';
+import {
+  type ChartData,
+  type ChartSeries,
+  computeValueTicks,
+  formatValueTick,
+  stackSeries,
+  type TimeRange,
+} from './chart-data.ts';
+
+/** Translates chart data into the options and the data layout of uPlot. */
+
+export interface ChartCursor {
+  readonly index: number;
+  /** The distance from the left edge of the chart, in pixels. */
+  readonly left: number;
+  readonly isInRightHalf: boolean;
+}
+
+interface PlotListeners {
+  onCursor(cursor: ChartCursor | null): void;
+  onSelect(range: TimeRange): void;
+}
+
+const TOKEN_BY_TONE: Readonly<Record<ChartSeries['tone'], string>> = {
+  accent: '--accent',
+  good: '--good',
+  warn: '--warn',
+  bad: '--bad',
+  idle: '--line-strong',
+};
+
+/** A shorter drag counts as a click. */
+const DRAG_PIXELS_MIN = 6;
+const BAR_PIXELS_MAX = 28;
+const DAY_MS = 86_400_000;
+
+/** Places each value at the centre of its bucket. Stacked bars are drawn tallest first, so their order is reversed. */
+export function toPlotData({ kind, timesMs, bucketMs = 0, series }: ChartData): uPlot.AlignedData {
+  const rows = kind === 'bars' ? stackSeries(series).toReversed() : series.map(({ values }) => values);
+  return [timesMs.map((atMs) => atMs + bucketMs / 2), ...rows.map((values) => [...values])];
+}
+
+/** Builds the options. A canvas cannot use CSS variables, so the design tokens are resolved on `container`. */
+export function buildPlotOptions(
+  container: HTMLElement,
+  { kind, unit, series }: ChartData,
+  { onCursor, onSelect }: PlotListeners,
+): uPlot.Options {
+  const style = getComputedStyle(container);
+  const token = (name: string): string => style.getPropertyValue(name).trim();
+  const axis = { stroke: token('--text-quiet'), font: `11px ${style.fontFamily}`, ticks: { show: false } };
+  const toSeries = ({ tone }: ChartSeries): uPlot.Series => {
+    const colour = token(TOKEN_BY_TONE[tone]);
+    const bars = uPlot.paths.bars?.({ size: [0.75, BAR_PIXELS_MAX, 1] });
+    if (kind === 'bars' && bars !== undefined) return { fill: colour, width: 0, paths: bars, points: { show: false } };
+    return { stroke: colour, width: 1.5, points: { show: false, filter: findIsolatedPoints, size: 5, fill: colour } };
+  };
+  return {
+    width: container.clientWidth,
+    height: container.clientHeight,
+    ms: 1,
+    ...(getDisplayZone() === 'utc' ? { tzDate: (atMs: number) => uPlot.tzDate(new Date(atMs), 'Etc/UTC') } : {}),
+    padding: [8, 16, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false, dist: DRAG_PIXELS_MIN } },
+    scales: { y: { range: (_plot, _min, max) => [0, computeValueTicks(max, unit).at(-1) ?? 1] } },
+    series: [{}, ...(kind === 'bars' ? series.toReversed() : series).map(toSeries)],
+    axes: [
+      {
+        ...axis,
+        size: 24,
+        space: 64,
+        grid: { show: false },
+        values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((atMs) => formatTimeTick(atMs, stepMs)),
+      },
+      {
+        ...axis,
+        size: 54,
+        grid: { stroke: token('--line'), width: 1 },
+        splits: (_plot, _axis, _min, max) => [...computeValueTicks(max, unit)],
+        values: (_plot, ticks) => ticks.map((value) => formatValueTick(value, unit)),
+      },
+    ],
+    hooks: {
+      setCursor: [
+        ({ cursor: { idx, left = -1 }, over }) =>
+          onCursor(
+            idx == null || left < 0
+              ? null
+              : { index: idx, left: over.offsetLeft + left, isInRightHalf: left > over.clientWidth / 2 },
+          ),
+      ],
+      setSelect: [
+        (plot) => {
+          const { left, width } = plot.select;
+          if (width < DRAG_PIXELS_MIN) return;
+          plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+          onSelect({ fromMs: plot.posToVal(left, 'x'), toMs: plot.posToVal(left + width, 'x') });
+        },
+      ],
+    },
+  };
+}
+
+/** Returns the values that have a gap on both sides. A line cannot show them, so they are drawn as points. */
+function findIsolatedPoints({ data }: uPlot, seriesIndex: number): number[] {
+  const values: readonly (number | null | undefined)[] = Array.from(data[seriesIndex] ?? []);
+  return values.flatMap((value, index) =>
+    value != null && values[index - 1] == null && values[index + 1] == null ? [index] : [],
+  );
+}
+
+/** Formats a tick in the display time zone. A tick at midnight shows the date. */
+function formatTimeTick(atMs: number, stepMs: number): string {
+  const [date = '', time = ''] = formatDateTime(atMs).split(' ');
+  if (stepMs >= DAY_MS || time === '00:00:00') return stepMs >= 28 * DAY_MS ? date.slice(0, 7) : date.slice(5);
+  return stepMs < 60_000 ? time : time.slice(0, 5);
+}
