@@ -74,7 +74,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await waitForRole(page, leader, 'leader');
     for (const node of [viewer, third]) await waitForRole(page, node, 'follower');
-    await page.locator('.chart [data-state="leader"][data-highlighted="true"]').waitFor();
+    await page.locator('.statechart [data-state="leader"][data-highlighted="true"]').waitFor();
 
     const task = await createTask(cluster.node(viewer).url, {
       name: 'morning report',
@@ -85,9 +85,9 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByText('Run 2').waitFor();
     await page.getByText('Attempt 1 on').first().waitFor();
     await page.getByRole('tab', { name: 'execution' }).click();
-    await page.locator('.chart [data-highlighted="true"]').waitFor();
+    await page.locator('.statechart [data-highlighted="true"]').waitFor();
     await page.getByRole('tab', { name: 'attempt' }).click();
-    await page.locator('.chart [data-highlighted="true"]').waitFor();
+    await page.locator('.statechart [data-highlighted="true"]').waitFor();
     await page.getByRole('tab', { name: 'raft-role' }).click();
 
     await cluster.kill(leader, 'SIGKILL');
@@ -211,7 +211,7 @@ describe('the debugger on a three-node cluster', () => {
     assert.ok(
       await page.evaluate<boolean>(`(() => {
         const of = (found) => document.querySelector(found).getBoundingClientRect();
-        const [place, state] = [of('.chart-free'), of('.chart [data-highlighted="true"]')];
+        const [place, state] = [of('.statechart'), of('.statechart [data-highlighted="true"]')];
         return state.left >= place.left && state.right <= place.right && state.top >= place.top && state.bottom <= place.bottom;
       })()`),
       'the highlighted state is in view',

@@ -1,6 +1,6 @@
 import { machines } from '../../machines/all.ts';
 import { buildChart } from '../../machines/chart.ts';
-import type { ChartLayout } from '../../src/ui/debug/chart-layout.ts';
+import type { ChartLayout } from '../../src/ui/statechart/chart-layout.ts';
 import { drawChart } from './layout.ts';
 
 /** Lays out the statecharts of all machines. */

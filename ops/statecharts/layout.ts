@@ -2,7 +2,7 @@ import type { ELK, ElkEdgeSection, ElkExtendedEdge, ElkNode } from 'elkjs/lib/el
 import elkModule from 'elkjs/lib/elk.bundled.js';
 import type { Chart, ChartState, ChartTransition } from '../../machines/chart.ts';
 import { formatTransition } from '../../machines/chart.ts';
-import type { ArrowLayout, ChartLayout, LabelLayout, StateLayout } from '../../src/ui/debug/chart-layout.ts';
+import type { ArrowLayout, ChartLayout, LabelLayout, StateLayout } from '../../src/ui/statechart/chart-layout.ts';
 
 /**
  * Lays out a statechart. xcron renders it itself, but ELK positions the boxes and arrows, so that few arrows cross and

@@ -4,7 +4,7 @@ import { machines } from '../../machines/all.ts';
 import { buildChart, formatEventType, formatTransition } from '../../machines/chart.ts';
 import { drawAllCharts } from '../../ops/statecharts/all.ts';
 import { CHAR_WIDTH, LINE_HEIGHT } from '../../ops/statecharts/layout.ts';
-import type { ChartLayout } from '../../src/ui/debug/chart-layout.ts';
+import type { ChartLayout } from '../../src/ui/statechart/chart-layout.ts';
 
 const drawn = await drawAllCharts();
 const chart = (name: string): ChartLayout =>

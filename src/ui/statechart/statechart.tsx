@@ -1,0 +1,194 @@
+import { charts as generatedCharts } from 'virtual:statecharts';
+import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { type ArrowLayout, type ChartLayout, getStateBounds, type LabelLayout } from './chart-layout.ts';
+import './statechart.css';
+import type { Transition } from './transition.ts';
+
+const charts = generatedCharts as readonly ChartLayout[];
+
+/** The names of all state machines. */
+export const MACHINE_NAMES: readonly string[] = charts.map(({ name }) => name);
+
+/** Below this scale the labels are unreadable, so the diagram scrolls instead of shrinking. */
+const SCALE_MIN = 0.62;
+
+export interface StatechartProps {
+  /** A name in machines/all.ts. */
+  readonly machine: string;
+  /** Null if there is no actor, or no data about it. */
+  readonly current: string | null;
+  /** The transitions that were taken, oldest first. The last one is animated. */
+  readonly path?: readonly Transition[];
+  /** A guard or the current state rejected the event of the last transition. */
+  readonly isRejected?: boolean;
+  /** A change replays the animation of the last transition. */
+  readonly animationKey?: string;
+  /** Shows the diagram at full size instead of fitting it to the container. */
+  readonly isFullSize?: boolean;
+}
+
+/**
+ * The diagram of a state machine, with the current state and the path to it. It fits the width of its container, and
+ * also its height if the container has one. A diagram that does not fit is scrolled to the current state.
+ */
+export function Statechart(props: StatechartProps) {
+  const { machine, current, path = [], isRejected = false, animationKey, isFullSize = false } = props;
+  const chart = charts.find(({ name }) => name === machine);
+  const viewport = useRef<HTMLElement>(null);
+  const panHandlers = useDragToPan();
+  const markerId = useId();
+  useLayoutEffect(() => {
+    const element = viewport.current;
+    if (chart === undefined || element === null) return;
+    const center = (): void => scrollToState(element, chart, current);
+    center();
+    const observer = new ResizeObserver(center);
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, [chart, current, isFullSize]);
+  if (chart === undefined) return null;
+  const last = path.at(-1);
+  const taken = isRejected ? path.slice(0, -1) : path;
+  const visited = new Set(taken.flatMap(({ from, to }) => [from, to]));
+  const scale = isFullSize ? 1 : SCALE_MIN;
+  return (
+    <section
+      ref={viewport}
+      class="statechart"
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be keyboard accessible
+      tabIndex={0}
+      aria-label={`Diagram of ${machine}`}
+      {...panHandlers}
+    >
+      <svg
+        viewBox={`0 0 ${chart.width} ${chart.height}`}
+        style={{
+          minWidth: `${chart.width * scale}px`,
+          minHeight: `${chart.height * scale}px`,
+          maxWidth: `${chart.width * (isFullSize ? 1 : 1.2)}px`,
+          maxHeight: `${chart.height * (isFullSize ? 1 : 1.2)}px`,
+        }}
+        role="img"
+        aria-label={`Statechart of ${machine}: ${chart.states.map(({ title }) => title).join(', ')}. ${current === null ? 'No state is highlighted.' : `Current state: ${current}.`}`}
+      >
+        <defs>
+          <ArrowHead id={markerId} size={8} class="statechart-head" />
+          <ArrowHead id={`${markerId}-taken`} size={5} class="statechart-head-taken" />
+        </defs>
+        <circle cx={chart.start.x} cy={chart.start.y} r={5} class="statechart-head" />
+        {chart.arrows.map((arrow) => {
+          const along = taken.filter((transition) => followsArrow(chart, arrow, transition));
+          const isLast = last !== undefined && along.includes(last);
+          return (
+            <g key={`${arrow.from}→${arrow.to}`} class="statechart-arrow" data-taken={along.length > 0}>
+              <path d={arrow.path} marker-end={`url(#${markerId})`} />
+              {along.length === 0 ? null : (
+                <path
+                  key={isLast ? (animationKey ?? path.length) : 'earlier'}
+                  d={arrow.path}
+                  class={isLast ? 'statechart-taken statechart-last' : 'statechart-taken'}
+                  pathLength={1}
+                  marker-end={`url(#${markerId}-taken)`}
+                />
+              )}
+              <Labels lines={arrow.lines} taken={along} />
+            </g>
+          );
+        })}
+        {chart.states.map((state) => {
+          const isSelfTransition = ({ from, to }: Transition): boolean => from === state.id && to === state.id;
+          const kind = state.id === '' ? ' statechart-any' : state.isFinal ? ' statechart-final' : '';
+          return (
+            <g
+              key={state.id}
+              class={`statechart-state${kind}`}
+              data-state={state.id}
+              data-highlighted={state.id === current}
+              data-visited={visited.has(state.id)}
+            >
+              <title>{state.description}</title>
+              <rect x={state.x} y={state.y} width={state.width} height={state.height} rx={state.isFinal ? 14 : 7} />
+              <text x={state.x + 10} y={state.y + (state.id === '' ? 17 : 19)} class="statechart-title">
+                {state.title}
+              </text>
+              <Labels
+                lines={state.lines}
+                taken={taken.filter(isSelfTransition)}
+                rejectedEvent={isRejected && last !== undefined && isSelfTransition(last) ? last.event : null}
+              />
+            </g>
+          );
+        })}
+      </svg>
+    </section>
+  );
+}
+
+/** Returns the description of a state in its machine's definition. */
+export const describeState = (machine: string, state: string): string =>
+  charts.find(({ name }) => name === machine)?.states.find(({ id }) => id === state)?.description ?? '';
+
+/** A transition follows the arrow from "any state" only if its source has no arrow of its own. */
+const followsArrow = ({ arrows }: ChartLayout, arrow: ArrowLayout, { from, to }: Transition): boolean =>
+  from !== to &&
+  arrow.to === to &&
+  (arrow.from === from || (arrow.from === '' && !arrows.some((own) => own.from === from && own.to === to)));
+
+function scrollToState(viewport: HTMLElement, chart: ChartLayout, state: string | null): void {
+  const { x, y, width, height } = getStateBounds(chart, state);
+  viewport.scrollLeft = ((x + width / 2) / chart.width) * viewport.scrollWidth - viewport.clientWidth / 2;
+  viewport.scrollTop = ((y + height / 2) / chart.height) * viewport.scrollHeight - viewport.clientHeight / 2;
+}
+
+function ArrowHead(props: { readonly id: string; readonly size: number; readonly class: string }) {
+  const { id, size } = props;
+  return (
+    <marker id={id} viewBox="0 0 10 10" refX="9" refY="5" markerWidth={size} markerHeight={size} orient="auto">
+      <path d="M0 0 10 5 0 10z" class={props.class} />
+    </marker>
+  );
+}
+
+interface LabelsProps {
+  readonly lines: readonly LabelLayout[];
+  readonly taken: readonly Transition[];
+  readonly rejectedEvent?: string | null;
+}
+
+function Labels({ lines, taken, rejectedEvent = null }: LabelsProps) {
+  const classOf = (event: string | null): string | undefined => {
+    if (event !== null && event === rejectedEvent) return 'statechart-label-rejected';
+    return taken.some((transition) => transition.event === event) ? 'statechart-label-taken' : undefined;
+  };
+  return (
+    <>
+      {lines.map(({ event, text, x, y }) => (
+        <text key={`${event} ${text}`} x={x} y={y} class={classOf(event)}>
+          {text}
+        </text>
+      ))}
+    </>
+  );
+}
+
+/** Lets the user pan a large diagram by dragging it. */
+function useDragToPan() {
+  const dragStart = useRef<{ x: number; y: number; left: number; top: number } | null>(null);
+  const endDrag = (): void => {
+    dragStart.current = null;
+  };
+  return {
+    onPointerDown(event: PointerEvent & { readonly currentTarget: HTMLElement }) {
+      if (event.pointerType !== 'mouse') return;
+      const { scrollLeft, scrollTop } = event.currentTarget;
+      dragStart.current = { x: event.clientX, y: event.clientY, left: scrollLeft, top: scrollTop };
+    },
+    onPointerMove(event: PointerEvent & { readonly currentTarget: HTMLElement }) {
+      if (dragStart.current === null) return;
+      event.currentTarget.scrollLeft = dragStart.current.left - event.clientX + dragStart.current.x;
+      event.currentTarget.scrollTop = dragStart.current.top - event.clientY + dragStart.current.y;
+    },
+    onPointerUp: endDrag,
+    onPointerLeave: endDrag,
+  };
+}
