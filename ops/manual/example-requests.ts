@@ -131,6 +131,7 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'getCalendar', params: ['holidays'] });
   await record({ route: 'removeCalendar', params: ['holidays'] });
 
+  await record({ route: 'listNamespaces' });
   await record({ route: 'createToken', body: { name: 'ci', role: 'editor' } });
   await record({ route: 'listTokens' });
   await record({ route: 'whoAmI' });

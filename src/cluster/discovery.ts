@@ -258,4 +258,6 @@ const UNAVAILABLE_OVERVIEW: OverviewService = {
   failures: unavailableRead,
   running: unavailableRead,
   forecast: unavailableRead,
+  inventory: unavailableRead,
+  namespaces: unavailableRead,
 };

@@ -10,6 +10,7 @@ import type { Result } from '../result.ts';
 import type { WorkerPoll } from '../rpc/poll-messages.ts';
 import type { Calendars } from '../schedule/types.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import type { InventoryScope, TaskInventory } from '../service/task-inventory.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type {
   DeadLetter,
@@ -232,6 +233,10 @@ export interface OverviewService {
   /** Lists runs with an open attempt, longest-running first. */
   running(limit: number, consistency?: Consistency): Promise<ReadOutcome<RunningExecutions>>;
   forecast(consistency?: Consistency): Promise<ReadOutcome<RunForecast>>;
+  /** Counts the unfinished tasks by namespace, target and limit. */
+  inventory(scope: InventoryScope, consistency?: Consistency): Promise<ReadOutcome<TaskInventory>>;
+  /** Lists the namespaces that have tasks in any state, sorted by name. */
+  namespaces(limit: number, consistency?: Consistency): Promise<ReadOutcome<readonly string[]>>;
 }
 
 export interface FailingTaskRow extends FailingTask {

@@ -22,6 +22,7 @@ import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { excludeNotifications } from '../tasks/notification.ts';
 import { isVisibleToClients } from '../tasks/preclaim.ts';
 import type { TaskId } from '../tasks/task.ts';
+import { TaskInventoryCache } from './task-inventory.ts';
 
 /** The maximum number of open attempts scanned to find the longest-running ones. */
 const CLAIM_SCAN_MAX = 2_000;
@@ -39,6 +40,7 @@ export function createOverviewService(
   planner: ForecastPlanner,
 ): OverviewService {
   const forecastCache = new ForecastCache(projection, clock, planner);
+  const inventoryCache = new TaskInventoryCache(projection, clock);
   return {
     failing: (filter, cursor, limit, consistency) =>
       list(async (from) => {
@@ -77,6 +79,8 @@ export function createOverviewService(
           isTruncated: isTruncated || running.length > limit,
         };
       }, consistency),
+    inventory: (scope, consistency) => list(() => inventoryCache.read(scope), consistency),
+    namespaces: (limit, consistency) => list((from) => from.listNamespaces(limit), consistency),
     async forecast(consistency) {
       const allowed = await list(async () => null, consistency);
       return allowed.ok ? { ok: true, value: await forecastCache.read() } : allowed;

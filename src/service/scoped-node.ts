@@ -152,6 +152,9 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
         return ok({ runs: visible.slice(0, limit), isTruncated: read.value.isTruncated || visible.length > limit });
       },
       forecast: (consistency) => node.overview.forecast(consistency),
+      inventory: (filter, consistency) => node.overview.inventory(scopeFilter(filter), consistency),
+      // The index covers all tasks. A scoped caller finds its namespaces in the inventory.
+      namespaces: async () => ok([]),
     },
     // A notification carries no data, and the read that follows it checks the scope.
     watchTask: (taskId, listener) => node.watchTask(taskId, listener),

@@ -19,6 +19,7 @@ const ROUTES_NOT_IN_CLIENT = [
     'connectReceiver',
     'readEvents',
     'readForecast',
+    'listNamespaces',
     'readStatistics',
     'readTrace',
     'readLiveness',

@@ -10,6 +10,7 @@ import { failureRoutes } from './failures.ts';
 import { healthRoutes } from './health.ts';
 import { manualRunRoutes } from './manual-runs.ts';
 import { listMissedRoute } from './missed.ts';
+import { listNamespacesRoute } from './namespace-list.ts';
 import { occurrenceReportRoute } from './occurrence-report.ts';
 import { originalApiRoutes } from './original-api.ts';
 import { overviewRoutes } from './overview.ts';
@@ -44,6 +45,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...clusterRoutes,
   ...targetRoutes,
   ...calendarRoutes,
+  listNamespacesRoute,
   ...tokenRoutes,
   ...eventRoutes,
   statisticsRoute,

@@ -21,8 +21,10 @@ import {
   PAGE_CHARS_MAX,
   PAGE_READ_BATCH_SIZE,
   RECENT_RUNS_MAX,
+  RESOURCE_NAME_CHARS_MAX,
   SEARCH_CHARS_MAX,
   TAG_CHARS_MAX,
+  TARGET_NAME_CHARS_MAX,
   TASK_NAME_CHARS_MAX,
   UPDATE_ATTEMPTS_MAX,
 } from '../limits.ts';
@@ -328,6 +330,28 @@ const listTasks: ApiRoute = {
           'Tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters only. It is slower than `name`: a few seconds with a million tasks.',
       }),
     ),
+    target: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: TARGET_NAME_CHARS_MAX,
+        description:
+          'Tasks that call this target: an origin, a route such as `https://api.example/users/*`, or a URL prefix. A worker in a namespace is `xcron://NAME.NAMESPACE`. It is as slow as `search`.',
+      }),
+    ),
+    limit_name: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: RESOURCE_NAME_CHARS_MAX,
+        description: 'Tasks that use this limit. It is as slow as `search`.',
+      }),
+    ),
+    calendar: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: RESOURCE_NAME_CHARS_MAX,
+        description: 'Tasks that have a calendar of this name in `except`.',
+      }),
+    ),
     order: Type.Optional(
       enumSchema(
         TASK_ORDERS,
@@ -354,6 +378,9 @@ const listTasks: ApiRoute = {
       ...(query.key === undefined ? {} : { key: { key: query.key } }),
       ...(query.name === undefined ? {} : { name: query.name }),
       ...(query.search === undefined ? {} : { search: query.search }),
+      ...(query.target === undefined ? {} : { target: query.target }),
+      ...(query.limit_name === undefined ? {} : { limit: query.limit_name }),
+      ...(query.calendar === undefined ? {} : { calendar: query.calendar }),
       newestFirst: query.order === 'newest',
     };
     const display = { runs: Number(query.runs ?? 0), consistency: parseConsistency(query) };

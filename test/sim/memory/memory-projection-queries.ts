@@ -39,6 +39,7 @@ type MemoryQueries = {
     | 'newestFailing'
     | 'dueSchedules'
     | 'dueMinutes'
+    | 'listNamespaces'
     | 'newestMissed'
     | 'deadLettersBefore'
     | 'finishedTasksBefore'
@@ -175,6 +176,8 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .map(({ definition, nextAtMs }) => ({ schedule: definition.schedule, dueAtMs: nextAtMs, tasks: 1 })),
       through: null,
     }),
+    listNamespaces: (limit) =>
+      [...new Set([...tasks.values()].flatMap(({ definition }) => definition.namespace ?? []))].sort().slice(0, limit),
     dueMinutes: (afterMs, untilMs) => ({
       rows: dueTasks(untilMs)
         .filter(({ nextAtMs }) => nextAtMs > afterMs)

@@ -233,6 +233,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     newestFailing: (...args) => afterDelay(() => reads.newestFailing(...args)),
     dueSchedules: (...args) => afterDelay(() => reads.dueSchedules(...args)),
     dueMinutes: (...args) => afterDelay(() => reads.dueMinutes(...args)),
+    listNamespaces: (...args) => afterDelay(() => reads.listNamespaces(...args)),
     newestMissed: (...args) => afterDelay(() => reads.newestMissed(...args)),
     deadLettersBefore: (...args) => afterDelay(() => reads.deadLettersBefore(...args)),
     finishedTasksBefore: (...args) => afterDelay(() => reads.finishedTasksBefore(...args)),

@@ -1,0 +1,98 @@
+import type { Clock } from '../clock.ts';
+import type { Projection, TaskFilter } from '../store/state/projection.ts';
+import { NOTIFICATION_TAG } from '../tasks/notification.ts';
+import { parseTargetKeys } from '../tasks/outage.ts';
+import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
+
+/** The number of unfinished tasks that use each namespace, target and limit. Notification tasks are not counted. */
+export interface TaskInventory {
+  readonly namespaces: ReadonlyMap<string, number>;
+  /** By origin, or by `xcron://NAME`. */
+  readonly targets: ReadonlyMap<string, TargetTasks>;
+  readonly limits: ReadonlyMap<string, number>;
+  /** False if the scan reached its limit. The counts are then lower bounds. */
+  readonly isComplete: boolean;
+}
+
+interface TargetTasks {
+  tasks: number;
+  /** One URL without its query for each of the first routes of the target. */
+  readonly urlsByRoute: Map<string, string>;
+}
+
+export type InventoryScope = Pick<TaskFilter, 'namespace' | 'within' | 'tag'>;
+
+/** The maximum number of tasks that are scanned in each state. */
+export const INVENTORY_TASKS_MAX = 5_000;
+const PAGE_SIZE = 250;
+const ROUTES_PER_TARGET_MAX = 100;
+/** A result is cached for this multiple of the time that its scan took, if it took more than one page. */
+const TTL_FACTOR = 20;
+const CACHED_SCOPES_MAX = 16;
+
+type TaskSource = Pick<Projection, 'listTasks'>;
+
+export class TaskInventoryCache {
+  readonly #projection: TaskSource;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #byScope = new Map<string, { readonly untilMs: number; readonly inventory: TaskInventory }>();
+
+  constructor(projection: TaskSource, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#projection = projection;
+    this.#clock = clock;
+  }
+
+  async read(scope: InventoryScope): Promise<TaskInventory> {
+    const key = JSON.stringify([scope.namespace, scope.within, scope.tag]);
+    const startedAtMs = this.#clock.monotonicMs();
+    const cached = this.#byScope.get(key);
+    if (cached !== undefined && startedAtMs < cached.untilMs) return cached.inventory;
+    const { scanned, ...inventory } = await scanTasks(this.#projection, scope);
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#byScope.size >= CACHED_SCOPES_MAX) this.#byScope.clear();
+    if (scanned > PAGE_SIZE) this.#byScope.set(key, { untilMs: nowMs + TTL_FACTOR * (nowMs - startedAtMs), inventory });
+    return inventory;
+  }
+}
+
+async function scanTasks(projection: TaskSource, scope: InventoryScope) {
+  const namespaces = new Map<string, number>();
+  const limits = new Map<string, number>();
+  const targets = new Map<string, TargetTasks>();
+  let isComplete = true;
+  let scanned = 0;
+  for (const state of ['scheduled', 'paused'] as const) {
+    let after: TaskId | null = null;
+    for (let count = PAGE_SIZE; ; count += PAGE_SIZE) {
+      const filter = { ...scope, state, without: NOTIFICATION_TAG };
+      const page: readonly Task[] = await projection.listTasks(filter, after, PAGE_SIZE);
+      for (const { definition } of page) {
+        increment(namespaces, definition.namespace);
+        increment(limits, definition.limit);
+        addTarget(targets, definition);
+      }
+      scanned += page.length;
+      after = page.at(-1)?.taskId ?? null;
+      if (page.length < PAGE_SIZE) break;
+      if (count < INVENTORY_TASKS_MAX) continue;
+      isComplete = false;
+      break;
+    }
+  }
+  return { namespaces, limits, targets, isComplete, scanned };
+}
+
+function increment(counts: Map<string, number>, name: string | null | undefined): void {
+  if (name != null) counts.set(name, (counts.get(name) ?? 0) + 1);
+}
+
+function addTarget(targets: Map<string, TargetTasks>, definition: TaskDefinition): void {
+  const url = resolveCallbackUrl(definition);
+  if (!URL.canParse(url)) return;
+  const { origin, path, location } = parseTargetKeys(url);
+  const target = targets.get(origin) ?? { tasks: 0, urlsByRoute: new Map() };
+  targets.set(origin, target);
+  target.tasks += 1;
+  if (target.urlsByRoute.size < ROUTES_PER_TARGET_MAX) target.urlsByRoute.set(path, location);
+}
