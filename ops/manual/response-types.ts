@@ -17,6 +17,7 @@ const CLIENT_TYPES = {
   Task: 'readTask',
   RecentRun: 'listTasks.items[].recent_runs[]',
   ListedTask: 'listTasks.items[]',
+  Wait: 'readExecution.waits[]',
   Attempt: 'readExecution.attempts[]',
   Execution: 'readExecution',
   NamedTask: 'listDeadLetters.items[].task',

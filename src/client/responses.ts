@@ -142,6 +142,29 @@ export interface Task {
   }[];
   /** The most recent run; null before the first one, and after it was deleted. */
   readonly last_run: LastRun | null;
+  /** Set while an occurrence is due and has no run yet. Absent in the response to a write. */
+  readonly queued?: {
+    /** What the run waits for now. Null if it is not known. */
+    readonly reason:
+      | 'target_concurrency'
+      | 'task_concurrency'
+      | 'limit_concurrency'
+      | 'node_concurrency'
+      | 'rate_limit'
+      | 'circuit_breaker'
+      | 'retry_budget'
+      | 'no_worker'
+      | 'overlap'
+      | 'backoff'
+      | 'paused'
+      | 'no_leader'
+      | 'no_sender'
+      | null;
+    /** The limit or the target, if the reason has one. */
+    readonly name: string | null;
+    /** Since when the run or its next attempt has been due. */
+    readonly since: string;
+  } | null;
   /** When the task was created. */
   readonly created_at: string;
   /** When a client last changed the task. */
@@ -169,6 +192,27 @@ export interface ListedTask extends Task {
   readonly recent_runs?: readonly RecentRun[];
   /** Present in the list of failing tasks. */
   readonly failing_since?: string;
+}
+
+export interface Wait {
+  readonly reason:
+    | 'target_concurrency'
+    | 'task_concurrency'
+    | 'limit_concurrency'
+    | 'node_concurrency'
+    | 'rate_limit'
+    | 'circuit_breaker'
+    | 'retry_budget'
+    | 'no_worker'
+    | 'overlap'
+    | 'backoff'
+    | 'paused'
+    | 'no_leader'
+    | 'no_sender';
+  /** The limit or the target, if the reason has one. */
+  readonly name: string | null;
+  /** How long the run waited. */
+  readonly duration_ms: number;
 }
 
 export interface Attempt {
@@ -205,6 +249,21 @@ export interface Attempt {
     /** The progress message from the target. */
     readonly message: string | null;
   } | null;
+  /** What the attempt waited for before it was sent, summed per reason. Empty if nothing was recorded. */
+  readonly waits: readonly Wait[];
+  /** Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded. */
+  readonly withheld_reason:
+    | 'task_changed'
+    | 'paused'
+    | 'shutdown'
+    | 'no_lease'
+    | 'misfire'
+    | 'expired'
+    | 'slot_timeout'
+    | 'queue_full'
+    | 'no_worker'
+    | 'worker_declined'
+    | null;
 }
 
 export interface Execution {
@@ -239,6 +298,31 @@ export interface Execution {
   readonly created_at: string;
   /** When the run ended. Null while it is running or waiting for its next attempt. */
   readonly ended_at: string | null;
+  /** Set while the run is due and its request is not in flight. */
+  readonly queued: {
+    /** What the run waits for now. Null if it is not known. */
+    readonly reason:
+      | 'target_concurrency'
+      | 'task_concurrency'
+      | 'limit_concurrency'
+      | 'node_concurrency'
+      | 'rate_limit'
+      | 'circuit_breaker'
+      | 'retry_budget'
+      | 'no_worker'
+      | 'overlap'
+      | 'backoff'
+      | 'paused'
+      | 'no_leader'
+      | 'no_sender'
+      | null;
+    /** The limit or the target, if the reason has one. */
+    readonly name: string | null;
+    /** Since when the run or its next attempt has been due. */
+    readonly since: string;
+  } | null;
+  /** The waits of the listed attempts, summed per reason. */
+  readonly waits: readonly Wait[];
   readonly attempts: readonly Attempt[];
   /** The JSON value that a succeeded run returned. Absent if it returned none. */
   readonly result?: unknown;

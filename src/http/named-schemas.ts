@@ -14,6 +14,7 @@ import {
   taskPageSchema,
   taskRecordSchema,
   taskSchema,
+  waitSchema,
 } from './responses/schemas.ts';
 import type { ApiRoute } from './route.ts';
 
@@ -31,6 +32,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   Execution: executionSchema,
   ExecutionPage: pageSchema(executionSchema),
   Attempt: getItemSchema(executionSchema.properties.attempts),
+  Wait: waitSchema,
   CreateTask: taskCreateBodySchema,
   NewCallback: taskCreateBodySchema.properties.callback,
   NewRetry: taskCreateBodySchema.properties.retry,

@@ -1,4 +1,4 @@
-import { produce } from 'immer';
+import { castDraft, produce } from 'immer';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type {
   AttemptFailed,
@@ -114,7 +114,7 @@ export function claimAttempt(
     draft.nextAttemptAtMs = null;
     delete draft.backfill;
     if (isUnsentPreclaim(execution) && atMs - execution.scheduledAtMs > LATE_AFTER_MS) draft.late = true;
-    draft.attempts.push(openAttempt(task, number, sender, atMs));
+    draft.attempts.push(castDraft(openAttempt(task, number, sender, atMs)));
     if (draft.attempts.length > RETAINED_ATTEMPTS_MAX) draft.attempts.shift();
   });
 }

@@ -1,5 +1,6 @@
 import type { Brand } from '../brand.ts';
 import type { BodyOverride, DueSpan, TaskId } from './task.ts';
+import type { StoredWait, WithheldCause } from './waits.ts';
 
 /** Identifies an execution. The target receives it as `webhook-id`, and it is the same for every attempt. */
 export type ExecutionId = Brand<string, 'ExecutionId'>;
@@ -50,6 +51,10 @@ export interface Attempt {
   readonly isPolled?: true;
   /** The task's `timeout` at the time of such a claim, if it had one. The worker does not learn of later edits. */
   readonly leaseMs?: number;
+  /** What the attempt waited for before it was sent. Absent if nothing was recorded. Since entry version 10. */
+  readonly waits?: readonly StoredWait[];
+  /** Why a `withheld` attempt was not sent. Since entry version 10. */
+  readonly withheldCause?: WithheldCause;
 }
 
 /** The remainder of a backfill after this run (backfill.ts). */

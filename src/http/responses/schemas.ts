@@ -2,6 +2,7 @@ import { type TSchema, Type } from 'typebox';
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CALLBACK_METHODS } from '../../tasks/task.ts';
+import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/waits.ts';
 import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { ERROR_CODES } from './error-catalogue.ts';
@@ -26,6 +27,26 @@ const EXECUTION_STATES = [
   'unknown',
 ] as const;
 const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TSchema);
+
+const waitName = toSchema({ ...orNull(Type.String()), description: 'The limit or the target, if the reason has one.' });
+
+export const waitSchema = Type.Object(
+  { reason: enumSchema(RUN_WAIT_REASONS), name: waitName, duration_ms: count('How long the run waited.') },
+  noAdditionalProperties,
+);
+
+const queuedSchema = (description: string) =>
+  toSchema({
+    type: ['object', 'null'],
+    description,
+    properties: {
+      reason: { ...enumOrNull(RUN_WAIT_REASONS), description: 'What the run waits for now. Null if it is not known.' },
+      name: waitName,
+      since: timestampSchema('Since when the run or its next attempt has been due.'),
+    },
+    required: ['reason', 'name', 'since'],
+    additionalProperties: false,
+  });
 
 const runSummary = {
   properties: {
@@ -165,6 +186,9 @@ export const taskSchema = Type.Object(
       { description: 'The remaining ranges of unfinished backfills.' },
     ),
     last_run: lastRunSchema,
+    queued: Type.Optional(
+      queuedSchema('Set while an occurrence is due and has no run yet. Absent in the response to a write.'),
+    ),
     created_at: timestampSchema('When the task was created.'),
     updated_at: timestampSchema('When a client last changed the task.'),
     finished_at: toSchema(orNull(timestampSchema('When the task was completed or cancelled.'))),
@@ -248,6 +272,13 @@ const attemptSchema = Type.Object(
       required: ['at', 'progress', 'message'],
       additionalProperties: false,
     }),
+    waits: Type.Array(waitSchema, {
+      description: 'What the attempt waited for before it was sent, summed per reason. Empty if nothing was recorded.',
+    }),
+    withheld_reason: toSchema({
+      ...enumOrNull(WITHHELD_CAUSES),
+      description: 'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
+    }),
   },
   noAdditionalProperties,
 );
@@ -278,6 +309,8 @@ export const executionSchema = Type.Object(
     ended_at: toSchema(
       orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
     ),
+    queued: queuedSchema('Set while the run is due and its request is not in flight.'),
+    waits: Type.Array(waitSchema, { description: 'The waits of the listed attempts, summed per reason.' }),
     attempts: Type.Array(attemptSchema),
     result: Type.Optional(
       Type.Unknown({ description: 'The JSON value that a succeeded run returned. Absent if it returned none.' }),

@@ -10,6 +10,7 @@ import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { getJobDeadlineMs } from '../../tasks/job.ts';
 import { isReceiverUrl } from '../../tasks/receiver.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
+import { type QueuedStatus, sumWaits, toWait } from '../../tasks/waits.ts';
 
 /**
  * Serializes tasks for the /v1 API. The JSON is built by string concatenation, because a callback body must be returned
@@ -137,10 +138,14 @@ export const toTimestamp = (ms: number | null): string | null => (ms === null ? 
  * Serializes an execution with the callback that was sent and the run's own body, if any. Bodies are returned byte for
  * byte.
  */
-export function serializeExecutionDetail(execution: Execution, task: Task | undefined): string {
+export function serializeExecutionDetail(
+  execution: Execution,
+  task: Task | undefined,
+  queued: QueuedStatus | null,
+): string {
   const { own } = execution;
   const sent = task === undefined || execution.attempts.length === 0 ? '' : `,"sent":${sentJson(execution, task)}`;
-  return `${serializeExecution(execution).slice(0, -1)}${sent}${own === undefined ? '' : `,"body":${own.body}`}}`;
+  return `${serializeExecution(execution, queued).slice(0, -1)}${sent}${own === undefined ? '' : `,"body":${own.body}`}}`;
 }
 
 function sentJson(execution: Execution, task: Task): string {
@@ -150,7 +155,11 @@ function sentJson(execution: Execution, task: Task): string {
   return `{"task_version":${version},${callbackJson(overrideCallbackBody(sentCallback, execution.own)).slice(1)}`;
 }
 
-export function serializeExecution(execution: Execution): string {
+export const toQueuedJson = (queued: QueuedStatus | null) =>
+  queued && { reason: queued.reason, name: queued.name, since: toTimestamp(queued.sinceMs) };
+
+/** `queued` is the live status of the run, from `readQueuedExecutions`. A run that has ended has none. */
+export function serializeExecution(execution: Execution, queued: QueuedStatus | null = null): string {
   const json = JSON.stringify({
     id: execution.executionId,
     task_id: execution.taskId,
@@ -165,6 +174,8 @@ export function serializeExecution(execution: Execution): string {
     deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
     created_at: toTimestamp(execution.createdAtMs),
     ended_at: toTimestamp(execution.endedAtMs),
+    queued: toQueuedJson(queued),
+    waits: sumWaits(execution.attempts.flatMap(({ waits = [] }) => waits)).map(toWait),
     attempts: execution.attempts.map(attemptJson),
   });
   return execution.output === undefined ? json : `${json.slice(0, -1)},"result":${execution.output}}`;
@@ -184,6 +195,8 @@ function attemptJson(record: Attempt) {
     error: record.error,
     excerpt: record.excerpt,
     report: reportJson(record.word),
+    waits: (record.waits ?? []).map(toWait),
+    withheld_reason: record.withheldCause ?? null,
   };
 }
 

@@ -44,7 +44,12 @@ const listExecutions: ApiRoute = {
     const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFoundError(request);
-    return buildPageResponse(read.value, limit, serializeExecution, ({ run }) => encodeExecutionCursor(run));
+    return buildPageResponse(
+      read.value,
+      limit,
+      (execution) => serializeExecution(execution),
+      ({ run }) => encodeExecutionCursor(run),
+    );
   },
 };
 
@@ -126,7 +131,7 @@ async function buildExecutionResponse(
   });
   if ('failed' in execution) return execution;
   const task = await context.node.readTask(taskId, 'stale');
-  return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined) };
+  return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined, null) };
 }
 
 const listEvents: ApiRoute = {
