@@ -207,6 +207,7 @@ export const taskSchema = Type.Object(
 export const listedTaskSchema = Type.Object(
   {
     ...taskSchema.properties,
+    schedule_text: Type.Optional(Type.String({ description: 'The schedule in words. Present if `runs` was given.' })),
     recent_runs: Type.Optional(
       Type.Array(
         toSchema({

@@ -9,6 +9,7 @@ import type {
   TaskFilter,
   TaskView,
 } from '../../node/api.ts';
+import { describeSchedule } from '../../schedule/describe.ts';
 import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/command.ts';
 import { checkConditions } from '../../tasks/conditions.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
@@ -545,7 +546,10 @@ function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingS
   const more = {
     ...(runs === 0
       ? {}
-      : { recent_runs: newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) })) }),
+      : {
+          schedule_text: describeSchedule(task.definition.schedule),
+          recent_runs: newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) })),
+        }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
   const text = serializeTask(task, getLastRun({ task, runs: newest }));

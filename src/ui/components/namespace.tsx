@@ -40,6 +40,13 @@ export function useSelectedNamespace(): string {
   return (useUser()?.namespace ?? null) === null ? namespace : '';
 }
 
+/** Scopes an API path, such as `v1/tasks`, to a namespace. The empty string leaves the path as it is. */
+export const scopePath = (namespace: string, path: string): string =>
+  namespace === '' ? path : path.replace('v1/', () => `v1/namespaces/${encodeURIComponent(namespace)}/`);
+
+/** Scopes an API path to the selected namespace. */
+export const useNamespacedPath = (path: string): string => scopePath(useSelectedNamespace(), path);
+
 /** Offers the namespaces that exist. A token that belongs to a namespace has no choice. */
 export function NamespaceSwitcher({ client }: { readonly client: ApiClient }) {
   const user = useUser();

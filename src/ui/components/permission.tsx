@@ -50,9 +50,6 @@ export function useHasRole(needed: Role): boolean {
 /** Returns the user's role, or null until it has been fetched. */
 export const useRole = (): Role | null => useContext(UserContext)?.role ?? null;
 
-/** The namespace in which the user creates tasks. */
-export const useNamespace = (): string | null => useContext(UserContext)?.namespace ?? null;
-
 /** A link to the new task form, shown only to users who may create tasks. */
 export function NewTaskLink({ children }: { readonly children: string }) {
   if (!useHasRole('editor')) return null;

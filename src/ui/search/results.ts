@@ -39,11 +39,16 @@ const action = (title: string, destination: string | ClusterOperation, role: Rol
 
 const STATIC_ENTRIES: readonly StaticEntry[] = [
   action('New task', '#/new', 'editor', 'create add'),
-  page('Now', '#/', 'home start'),
+  page('Overview', '#/', 'home start now incidents'),
   page('Tasks', '#/tasks', 'list'),
-  page('Failing tasks', taskListUrl({ state: 'failing' }), 'errors'),
+  page('Runs', '#/runs', 'executions'),
+  page('Failing tasks', taskListUrl({ health: 'failing' }), 'errors'),
   page('Failures', '#/failed', 'errors dead letters retry'),
   page('Missed', '#/missed', 'skipped'),
+  page('Targets', '#/targets', 'hosts latency'),
+  page('Workers', '#/workers', 'receivers'),
+  page('Limits', '#/limits', 'concurrency rate'),
+  page('Calendars', '#/calendars', 'holidays'),
   page('Cluster', '#/cluster', 'members nodes leader'),
   page('Debugger', './debug', 'trace'),
   page('Sandbox', './sandbox', 'raft election learn'),

@@ -1,3 +1,4 @@
+import { Ellipsis } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
@@ -7,6 +8,7 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { useNamespacedPath } from '../components/namespace.tsx';
 import type { TaskListFilter } from '../route.ts';
 import { type BulkAction, type BulkActionScope, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
 
@@ -90,8 +92,9 @@ interface SelectionBarProps {
 /** The toolbar with the actions for the selected tasks. */
 export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarProps) {
   const { ids, isAll } = selection;
+  const listPath = useNamespacedPath('v1/tasks');
   if (ids.size === 0) return null;
-  const chosen = isAll ? { matching: filter } : { ids: [...ids] };
+  const chosen = isAll ? { matching: filter, listPath } : { ids: [...ids] };
   const description = isAll ? 'all tasks that match' : formatTaskCount(ids.size);
   return (
     <section class="selection-bar" aria-label="Selected tasks">
@@ -184,7 +187,7 @@ function Menu({ label, children }: MenuProps) {
   return (
     <>
       <button ref={button} type="button" class="button button-plain menu-button" popovertarget={id} aria-label={label}>
-        <span aria-hidden="true">⋯</span>
+        <Ellipsis size={16} aria-hidden="true" />
       </button>
       <div ref={list} id={id} popover="auto" class="menu" onToggle={positionMenu}>
         {children}

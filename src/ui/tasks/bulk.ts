@@ -4,11 +4,14 @@ import type { RequestProblem } from '../api/problem.ts';
 import type { BulkResponse, PaginatedResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
+import { toListQuery } from './list-filters.ts';
 
 export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';
 
 /** The tasks that a bulk action applies to: explicit IDs, or all tasks that match the list's filter. */
-export type BulkActionScope = { readonly ids: readonly string[] } | { readonly matching: TaskListFilter };
+export type BulkActionScope =
+  | { readonly ids: readonly string[] }
+  | { readonly matching: TaskListFilter /** `v1/tasks`, or the tasks of a namespace. */; readonly listPath: string };
 
 /** The maximum number of task IDs in one request. */
 const IDS_MAX = 1_000;
@@ -29,50 +32,50 @@ export async function runBulkAction(
   chosen: BulkActionScope,
   onProgress: (message: string) => void,
 ): Promise<RequestProblem | null> {
-  if ('matching' in chosen && chosen.matching.state === 'failing') {
-    const ids = await fetchFailingIds(client, chosen.matching);
-    if (!ids.ok) return ids.problem;
-    return ids.value.length === 0 ? null : runBulkAction(client, verb, { ids: ids.value }, onProgress);
-  }
-  let cursor: string | null = null;
+  const filters = await resolveBulkFilters(client, chosen);
+  if (!filters.ok) return filters.problem;
+  const path = `${'listPath' in chosen ? chosen.listPath : 'v1/tasks'}/bulk/${verb}`;
   let [done, failed] = [0, 0];
-  do {
-    const body: string = JSON.stringify({ filter: toBulkFilter(chosen), limit: BULK_BATCH_SIZE, cursor });
-    const path = `v1/tasks/bulk/${verb}`;
-    // A retried `run` could start runs twice. All other actions are idempotent.
-    const result =
-      verb === 'run'
-        ? await client.send<BulkResponse>('POST', path, { body })
-        : await sendWithRetries<BulkResponse>(client, path, body);
-    if (!result.ok) return result.problem;
-    done += result.value.done;
-    failed += result.value.failed.length;
-    cursor = result.value.next_cursor;
-    const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: please try again.`;
-    const soFar = cursor === null ? '.' : ' so far. Keep this page open until it is done.';
-    onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`);
-  } while (cursor !== null);
+  for (const filter of filters.value) {
+    let cursor: string | null = null;
+    do {
+      const body: string = JSON.stringify({ filter, limit: BULK_BATCH_SIZE, cursor });
+      // A retried `run` could start runs twice. All other actions are idempotent.
+      const result =
+        verb === 'run'
+          ? await client.send<BulkResponse>('POST', path, { body })
+          : await sendWithRetries<BulkResponse>(client, path, body);
+      if (!result.ok) return result.problem;
+      done += result.value.done;
+      failed += result.value.failed.length;
+      cursor = result.value.next_cursor;
+      const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: please try again.`;
+      const isLast = cursor === null && filter === filters.value.at(-1);
+      const soFar = isLast ? '.' : ' so far. Keep this page open until it is done.';
+      onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`);
+    } while (cursor !== null);
+  }
   return null;
 }
 
 /**
- * Resolves the `failing` filter to task IDs. The bulk API does not accept that filter, because the action itself
- * changes which tasks are failing.
+ * Returns the filters of the bulk requests. A list filter that the bulk API lacks is resolved to task IDs first. This
+ * includes the health state, which the action itself changes.
  */
-async function fetchFailingIds(
-  client: ApiClient,
-  { name, tag }: TaskListFilter,
-): Promise<ApiResult<readonly string[]>> {
-  const ids: string[] = [];
+async function resolveBulkFilters(client: ApiClient, chosen: BulkActionScope): Promise<ApiResult<readonly object[]>> {
+  if ('ids' in chosen) return { ok: true, value: [toBulkFilter(chosen)] };
+  const { state, health, target } = chosen.matching;
+  if (state !== 'failing' && health === '' && target === '') return { ok: true, value: [toBulkFilter(chosen)] };
+  const filters: object[] = [];
   let cursor: string | null = null;
   do {
-    const query: QueryParams = { failing: 'true', name, tag, limit: IDS_MAX, cursor };
-    const result = await client.get<PaginatedResponse<{ readonly id: string }>>('v1/tasks', query);
+    const query: QueryParams = { ...toListQuery(chosen.matching), limit: IDS_MAX, cursor };
+    const result = await client.get<PaginatedResponse<{ readonly id: string }>>(chosen.listPath, query);
     if (!result.ok) return result;
-    ids.push(...result.value.items.map(({ id }) => id));
+    if (result.value.items.length > 0) filters.push({ ids: result.value.items.map(({ id }) => id) });
     cursor = result.value.next_cursor;
-  } while (cursor !== null && ids.length < IDS_MAX);
-  return { ok: true, value: ids.slice(0, IDS_MAX) };
+  } while (cursor !== null);
+  return { ok: true, value: filters };
 }
 
 export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, unknown>> {

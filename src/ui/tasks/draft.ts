@@ -7,7 +7,7 @@ export interface TaskDraft {
   /** The version of the task being edited, or null for a new task. */
   readonly version: number | null;
   /** The last request sent and its Idempotency-Key, kept in case the response was lost. */
-  readonly sent?: { readonly text: string; readonly key: string };
+  readonly sent?: { readonly path: string; readonly text: string; readonly key: string };
 }
 
 const DRAFTS_MAX = 20;

@@ -1,6 +1,15 @@
 import { matchesTagFilter } from '../../tasks/notification.ts';
+import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';
+
+/** Returns the API query of a list filter. */
+export function toListQuery({ name, state, health, tag, target, order }: TaskListFilter): QueryParams {
+  const shared = { name, tag, target };
+  if (state === 'failing') return { ...shared, failing: 'true' };
+  if (health !== '') return { ...shared, state, health };
+  return { ...shared, state, order: order === 'next' || order === 'oldest' ? order : 'newest' };
+}
 
 /** A task list filter that the user has saved. */
 export interface SavedView {
@@ -9,6 +18,7 @@ export interface SavedView {
 }
 
 export const SAVED_VIEWS_MAX = 12;
+const ORDER_LABELS: Readonly<Record<string, string>> = { next: 'by next run', oldest: 'oldest first' };
 
 /** Parses the saved views from browser storage, ignoring items that this page did not write. */
 export function parseSavedViews(text: string | null): readonly SavedView[] {
@@ -23,8 +33,8 @@ export function parseSavedViews(text: string | null): readonly SavedView[] {
 
 /** Appends a saved view whose name is derived from its filter. */
 export function addSavedView(views: readonly SavedView[], filter: TaskListFilter): readonly SavedView[] {
-  const { name, state, tag, order } = filter;
-  const parts = [name === '' ? '' : `“${name}”`, tag, state, order === 'next' ? 'by next run' : ''];
+  const { name, state, health, tag, target, order } = filter;
+  const parts = [name === '' ? '' : `“${name}”`, tag, target, state, health, ORDER_LABELS[order] ?? ''];
   return [...views, { name: parts.filter((part) => part !== '').join(', '), address: taskListUrl(filter) }];
 }
 

@@ -8,7 +8,8 @@ import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { FormField } from '../components/field.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
-import { useNamespace } from '../components/permission.tsx';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
+import { useUser } from '../components/permission.tsx';
 import { LoadingPage } from '../components/placeholders.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { useTitle } from '../components/title.ts';
@@ -37,7 +38,9 @@ export function NewTaskPage({ page, like }: { readonly page: PageContext; readon
     0,
     parseTaskResponse,
   );
-  if (like === null) return <Editor page={page} formKey="new" initial={DEFAULT_TASK_FORM} task={null} />;
+  const namespace = useSelectedNamespace();
+  if (like === null)
+    return <Editor page={page} formKey="new" initial={{ ...DEFAULT_TASK_FORM, namespace }} task={null} />;
   return (
     <WhenLoaded fetched={template}>
       {(task) => <Editor page={page} formKey={`like ${like}`} initial={duplicateOf(task)} task={null} />}
@@ -116,8 +119,8 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   const { text, problems: localProblems } = requestOf(draft);
   const isChanged = text !== requestOf({ ...draft, form: task === null ? initial : before }).text;
   const problems = { ...(problem?.fields ?? {}), ...(wasSubmitted ? localProblems : {}) };
-  const namespace = useNamespace();
-  const tasks = namespace === null ? 'v1/tasks' : `v1/namespaces/${namespace}/tasks`;
+  const tokenNamespace = useUser()?.namespace ?? null;
+  const tasks = scopePath(tokenNamespace ?? form.namespace, 'v1/tasks');
   const path = task === null ? tasks : `${tasks}/${task.id}`;
   const method = task === null ? 'POST' : 'PATCH';
   const change = (part: Partial<TaskForm>): void => {
@@ -140,7 +143,8 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
 
   /** Sends a draft. `text` is its request body. */
   const send = async (now: TaskDraft, text: string): Promise<RequestProblem | null> => {
-    const sending = sent.current?.text === text ? sent.current : { text, key: randomIdempotencyKey() };
+    const isRepeat = sent.current?.text === text && sent.current.path === path;
+    const sending = (isRepeat ? sent.current : undefined) ?? { path, text, key: randomIdempotencyKey() };
     sent.current = sending;
     saveDraft(formKey, { ...now, sent: sending });
     const headers: Record<string, string> =
@@ -209,7 +213,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
           ) : null}
           <ScheduleField client={client} taskId={task?.id ?? null} {...fields} />
           <CallbackFields {...fields} />
-          <NameFields {...fields} />
+          <NameFields {...fields} hasNamespaceField={task === null && tokenNamespace === null} />
           <PolicyFields {...fields} />
           <MorePolicies {...fields} />
           {changes.length === 0 ? null : (
@@ -487,7 +491,12 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
   );
 }
 
-function NameFields({ form, change, problems }: FieldsProps) {
+function NameFields({
+  form,
+  change,
+  problems,
+  hasNamespaceField,
+}: FieldsProps & { readonly hasNamespaceField: boolean }) {
   return (
     <fieldset class="card form-part">
       <legend>Name and tags</legend>
@@ -513,6 +522,18 @@ function NameFields({ form, change, problems }: FieldsProps) {
             />
           )}
         </FormField>
+        {hasNamespaceField ? (
+          <FormField label="Namespace" problem={problems['/namespace']} hint="Optional. It cannot be changed later.">
+            {(control) => (
+              <input
+                {...control}
+                autocomplete="off"
+                value={form.namespace}
+                onInput={(event) => change({ namespace: event.currentTarget.value.trim() })}
+              />
+            )}
+          </FormField>
+        ) : null}
       </div>
     </fieldset>
   );

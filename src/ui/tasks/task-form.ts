@@ -6,6 +6,8 @@ import { validateScheduleLength } from './schedule-text.ts';
 
 /** The values of the task form, all as text. */
 export interface TaskForm extends PolicyForm {
+  /** Empty for no namespace. It is part of the request's path, and cannot be changed later. */
+  readonly namespace: string;
   readonly name: string;
   readonly tags: string;
   readonly schedule: string;
@@ -22,6 +24,7 @@ export interface TaskForm extends PolicyForm {
 }
 
 export const DEFAULT_TASK_FORM: TaskForm = {
+  namespace: '',
   name: '',
   tags: '',
   schedule: '',
@@ -127,6 +130,7 @@ export function buildPreviewRequest(
 export function toTaskForm(task: TaskWithBody): TaskForm {
   const { callback, retry } = task;
   return {
+    namespace: task.namespace ?? '',
     name: task.name ?? '',
     tags: task.tags.join(', '),
     schedule: task.schedule,
@@ -149,6 +153,8 @@ function validateForm(form: TaskForm): Readonly<Record<string, string>> {
   if (form.schedule.trim() === '') problems['/schedule'] = 'enter a cron expression, an interval or a timestamp';
   const length = validateScheduleLength(form.schedule);
   if (length !== null) problems['/schedule'] = length;
+  // A URL would resolve `.` and `..`, and the task would be created in no namespace.
+  if (form.namespace.startsWith('.')) problems['/namespace'] = 'must begin with a letter or a digit';
   if (form.url.trim() === '') problems['/callback/url'] = 'enter the URL to call';
   const badHeader = form.headers.split('\n').find((line) => line.trim() !== '' && !/^[^:]+:/.test(line));
   if (badHeader !== undefined)

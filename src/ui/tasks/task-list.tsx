@@ -23,7 +23,14 @@ import { type PageCursors, type TaskListFilter, taskListUrl } from '../route.ts'
 import { openSearch } from '../search/open-search.ts';
 import { type TaskSelection, useSelection } from './bulk.ts';
 import { RowMenu, SelectionBar, useBulkActions } from './bulk-actions.tsx';
-import { addSavedView, matchesNewTask, parseSavedViews, SAVED_VIEWS_MAX, type SavedView } from './list-filters.ts';
+import {
+  addSavedView,
+  matchesNewTask,
+  parseSavedViews,
+  SAVED_VIEWS_MAX,
+  type SavedView,
+  toListQuery,
+} from './list-filters.ts';
 import { NewestRun, RunMarks } from './run-marks.tsx';
 import { ScheduleText } from './schedule-views.tsx';
 
@@ -41,7 +48,7 @@ interface TaskListProps {
 export function TaskList({ page, filter, cursors }: TaskListProps) {
   const address = taskListUrl(filter);
   const position = getPagePosition(address, cursors);
-  const query = { ...queryOf(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
+  const query = { ...toListQuery(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
   const fetched = useFetch<PaginatedResponse<TaskWithRuns>>(page.client, 'v1/tasks', query, FALLBACK_POLL_INTERVAL_MS);
   const { value, problem, current } = fetched;
   const isSchedulingPaused = useSchedulingPaused(page);
@@ -103,11 +110,6 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       />
     </>
   );
-}
-
-function queryOf({ name, state, tag, order }: TaskListFilter) {
-  if (state === 'failing') return { name, tag, failing: 'true' };
-  return { name, tag, state, order: order === 'next' ? 'next' : 'newest' };
 }
 
 const columnsOf = (
