@@ -188,6 +188,8 @@ export interface RecentRun extends LastRun {
 }
 
 export interface ListedTask extends Task {
+  /** The schedule in words. Present if `runs` was given. */
+  readonly schedule_text?: string;
   /** Newest first. Present if `runs` was given. */
   readonly recent_runs?: readonly RecentRun[];
   /** Present in the list of failing tasks. */
