@@ -92,6 +92,11 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
   await put('invoice', { schedule: 'in 1 minute', callback: { url: 'xcron://billing/invoices' } });
   await advance('1m');
   await record({ route: 'listDeadLetters', show: `${RUN_FIELDS} next_cursor` });
+  await record({
+    route: 'listAllExecutions',
+    query: 'state=failed&from=1h',
+    show: 'items.task.key items.run items.state items.target next_cursor',
+  });
   await record({ route: 'listFailureCauses' });
   await record({ route: 'listFailureGroups', show: 'items.task.key items.target items.reason items.count' });
   await record({ route: 'retryExecution', params: ['key:invoice', '1'], show: 'id key' });

@@ -21,6 +21,7 @@ const CLIENT_TYPES = {
   Attempt: 'readExecution.attempts[]',
   Execution: 'readExecution',
   NamedTask: 'listDeadLetters.items[].task',
+  ListedExecution: 'listAllExecutions.items[]',
   RunOfTask: 'listDeadLetters.items[]',
   FailureGroup: 'listFailureGroups.items[]',
   FailureCause: 'listFailureCauses.items[]',

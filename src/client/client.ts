@@ -15,11 +15,13 @@ import type {
   DroppedRuns,
   DryRunOptions,
   Execution,
+  ExecutionFilter,
   FailureCause,
   FailureFilter,
   FailureGroup,
   GetOptions,
   Limit,
+  ListedExecution,
   ListedTask,
   MissedFilter,
   MissedRuns,
@@ -167,6 +169,8 @@ export interface Xcron {
 
   /** Iterates over the runs of the task, newest first. */
   executions(task: TaskName, options?: ReadOptions): AsyncGenerator<Execution, void, undefined>;
+  /** Iterates over the matching runs of all tasks, latest due time first. */
+  allExecutions(filter?: ExecutionFilter, options?: ReadOptions): AsyncGenerator<ListedExecution, void, undefined>;
   /** Returns one run by its number, or null if it does not exist or was purged. */
   execution(task: TaskName, run: number, options?: ReadOptions): Promise<Execution | null>;
   /** Returns one run by its id, which a handler receives, or null if it does not exist or was purged. */
@@ -412,6 +416,8 @@ export function connect(options: ConnectOptions = {}): Xcron {
     cancelAll: bulkAction('cancel'),
     retryAll: bulkAction('retry'),
     executions: (task, options) => paginate(`${pathOf(task)}/executions`, options),
+    allExecutions: (filter = {}, options) =>
+      paginate(`${base}/executions`, options, { ...filter, notifications: filter.notifications?.toString() }),
     execution: (task, run, options) =>
       orNull(read(`${pathOf(task)}/executions/${run}`, options), 'execution_not_found'),
     executionById: (id, options) =>

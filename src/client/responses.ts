@@ -359,6 +359,12 @@ export interface NamedTask {
   readonly state: TaskState;
 }
 
+export interface ListedExecution extends Execution {
+  readonly task: NamedTask;
+  /** Scheme, host and port of the current callback of the task. */
+  readonly target: string;
+}
+
 export interface RunOfTask {
   readonly task: NamedTask;
   readonly execution: Execution;

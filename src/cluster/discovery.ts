@@ -165,6 +165,8 @@ export class PendingNode implements SchedulerNode {
     this.#node?.listVisibleExecutions(...args) ?? unavailableRead();
   listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) =>
     this.#node?.listDeadLetters(...args) ?? unavailableRead();
+  listAllExecutions: SchedulerNode['listAllExecutions'] = (...args) =>
+    this.#node?.listAllExecutions(...args) ?? unavailableRead();
   listMissed: SchedulerNode['listMissed'] = (...args) => this.#node?.listMissed(...args) ?? unavailableRead();
   readOccurrences: SchedulerNode['readOccurrences'] = (...args) =>
     this.#node?.readOccurrences(...args) ?? unavailableRead();

@@ -12,6 +12,7 @@ import type { Calendars } from '../schedule/types.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { InventoryScope, TaskInventory } from '../service/task-inventory.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
+import type { ExecutionFilter, ExecutionPosition } from '../store/state/execution-filter.ts';
 import type {
   DeadLetter,
   DuePosition,
@@ -38,7 +39,17 @@ import type { TaskName } from '../tasks/task-name.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 
-export type { DeadLetter, DuePosition, FailingTask, MissedRunsCursor, ProjectionPage, RunFailure, TaskFilter };
+export type {
+  DeadLetter,
+  DuePosition,
+  ExecutionFilter,
+  ExecutionPosition,
+  FailingTask,
+  MissedRunsCursor,
+  ProjectionPage,
+  RunFailure,
+  TaskFilter,
+};
 
 /** The interface of a node for the HTTP API, the CLI and admin operations. It works on leaders and followers alike. */
 export interface SchedulerNode {
@@ -92,6 +103,13 @@ export interface SchedulerNode {
     limit: number,
     consistency?: Consistency,
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, DeadLetter>>>;
+  /** Lists the executions of all tasks, newest first. The scan is bounded, so any page may be shorter than `limit`. */
+  listAllExecutions(
+    filter: ExecutionFilter,
+    cursor: ExecutionPosition | null,
+    limit: number,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, ExecutionPosition>>>;
   /** Lists missed due times, newest first, starting after `cursor`. */
   listMissed(
     cursor: MissedRunsCursor | null,

@@ -85,6 +85,8 @@ export class Node implements SchedulerNode {
   listVisibleExecutions: SchedulerNode['listVisibleExecutions'] = (...args) =>
     this.#node.requests.queries.listVisibleExecutions(...args);
   listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) => this.#node.requests.queries.deadLetters(...args);
+  listAllExecutions: SchedulerNode['listAllExecutions'] = (...args) =>
+    this.#node.requests.queries.listAllExecutions(...args);
   listMissed: SchedulerNode['listMissed'] = (...args) => this.#node.requests.queries.listMissed(...args);
   readExecution: SchedulerNode['readExecution'] = (...args) => this.#node.requests.queries.readExecution(...args);
   readOccurrences: SchedulerNode['readOccurrences'] = (taskId, consistency) =>

@@ -13,6 +13,7 @@ import type { LeadershipTracker } from '../replication/leadership.ts';
 import { READ_DEADLINE_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
+import { type ExecutionFilter, type ExecutionPosition, toExecutionPosition } from '../store/state/execution-filter.ts';
 import type { DeadLetter, MissedRunsCursor, Projection, TaskFilter } from '../store/state/projection.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { EntityRef } from '../tasks/entry.ts';
@@ -22,7 +23,7 @@ import { excludeNotifications } from '../tasks/notification.ts';
 import { isVisibleToClients } from '../tasks/preclaim.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
-import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
+import { EXECUTION_SCAN_STEPS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import { readOccurrences } from './occurrence-reads.ts';
 
 /**
@@ -132,6 +133,30 @@ export class QueryService {
         (one): one is ExecutionWithTask => one.task !== undefined && one.execution !== undefined,
       );
       return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
+    }, consistency);
+  }
+
+  listAllExecutions(
+    filter: ExecutionFilter,
+    cursor: ExecutionPosition | null,
+    limit: number,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, ExecutionPosition>>> {
+    return this.#read(async (projection) => {
+      const nowMs = this.#options.clock.nowMs();
+      const rows: ExecutionWithTask[] = [];
+      let below = cursor;
+      for (let step = 0; step < EXECUTION_SCAN_STEPS_MAX; step += 1) {
+        // One extra row shows whether another page follows.
+        const query = { filter, below, limit: limit + 1, nowMs };
+        const page = await this.#readQueue.read(() => projection.scanExecutions(query));
+        rows.push(...page.rows);
+        const last = rows.length > limit ? rows[limit - 1] : undefined;
+        if (last !== undefined) return { rows: rows.slice(0, limit), through: toExecutionPosition(last.execution) };
+        below = page.through;
+        if (below === null) break;
+      }
+      return { rows, through: below };
     }, consistency);
   }
 

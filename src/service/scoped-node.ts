@@ -131,6 +131,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
         ({ execution: { taskId, run, endedAtMs } }) => ({ taskId, run, endedAtMs: endedAtMs ?? 0 }),
         ({ task }) => isInScope(task, scope),
       ),
+    listAllExecutions: (filter, ...args) => node.listAllExecutions({ ...filter, scope }, ...args),
     listMissed: (cursor, limit, consistency) =>
       fillPage(
         cursor,

@@ -1,3 +1,4 @@
+import type { ExecutionFilter, ExecutionPosition } from '../../src/store/state/execution-filter.ts';
 import type {
   DeadLetter,
   DuePosition,
@@ -20,6 +21,7 @@ export type ProjectionReadMethods = Pick<
   Projection,
   | 'listTasks'
   | 'listExecutions'
+  | 'scanExecutions'
   | 'dueAfter'
   | 'openClaims'
   | 'listPrunable'
@@ -48,6 +50,7 @@ export function createReadOracle(state: InMemoryEntities): ProjectionReadMethods
   return {
     listTasks: toAsync(reads.listTasks),
     listExecutions: toAsync(reads.listExecutions),
+    scanExecutions: toAsync(reads.scanExecutions),
     dueAfter: toAsync(reads.dueAfter),
     openClaims: toAsync(reads.openClaims),
     listPrunable: toAsync(reads.listPrunable),
@@ -101,6 +104,27 @@ export const TASK_FILTERS: readonly TaskFilter[] = [
   { newestFirst: true, name: 'n' },
 ];
 
+const EXECUTION_FILTERS: readonly ExecutionFilter[] = [
+  {},
+  { states: ['failed', 'waiting'] },
+  { states: ['attempting', 'held'], excludesNotifications: true },
+  { tag: 'ops' },
+  { namespace: 'mail' },
+  { scope: { within: ['db', '100%'] }, states: ['succeeded'] },
+  { fromMs: START_MS + 60_000, toMs: START_MS + 180_000 },
+];
+
+async function scanAllExecutions(reads: ProjectionReadMethods, filter: ExecutionFilter, limit: number) {
+  const all: unknown[] = [];
+  let below: ExecutionPosition | null = null;
+  do {
+    const page = await reads.scanExecutions({ filter, below, limit, nowMs: START_MS + 120_000 });
+    all.push(...page.rows.map(({ execution }) => execution));
+    below = page.through;
+  } while (below !== null);
+  return all;
+}
+
 /** Reads all pages of a list. */
 export async function readAllPages<T, P>(
   read: (after: P | null) => Promise<readonly T[]>,
@@ -134,6 +158,8 @@ export async function queryEverything(
         (after) => reads.dueAfter(after, untilMs, limit),
         (position) => position,
       );
+    for (const filter of [...EXECUTION_FILTERS, { taskId: taskIds[0], fromMs: START_MS + 60_000 }])
+      results[`executions ${JSON.stringify(filter)} by ${limit}`] = await scanAllExecutions(reads, filter, limit);
     results[`claims by ${limit}`] = await readAllPages<RunRef, RunRef>(
       (after) => reads.openClaims(after, limit),
       (claim) => claim,

@@ -266,6 +266,8 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
         consistency,
       );
     },
+    listAllExecutions: async (filter, below, limit, consistency) =>
+      read(createMemoryQueries(state).scanExecutions({ filter, below, limit, nowMs: clock.nowMs() }), consistency),
     async listMissed(below, limit, consistency) {
       const missed = [...state.tasks.values()].flatMap(listMissedDueTimes).sort((a, b) => compareMissedRuns(b, a));
       const found = missed.filter((one) => below === null || compareMissedRuns(one, below) < 0);

@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import type { DeadLetter, DuePosition, FailingTask, MissedRunsCursor } from '../../node/api.ts';
+import type { DeadLetter, DuePosition, ExecutionPosition, FailingTask, MissedRunsCursor } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import {
@@ -98,7 +98,7 @@ export function buildPageResponse<Item>(
  * The list that a cursor belongs to. Cursors are opaque to clients, and their format may change. Each cursor embeds its
  * list kind, so that a cursor from another list is rejected instead of misinterpreted.
  */
-type ListKind = 'tasks' | 'next' | 'failing' | 'executions' | 'letters' | 'missed' | 'report';
+type ListKind = 'tasks' | 'next' | 'failing' | 'executions' | 'runs' | 'letters' | 'missed' | 'report';
 
 const encodeCursor = (kind: ListKind, after: string): string => Buffer.from(`${kind}:${after}`).toString('base64url');
 
@@ -120,6 +120,16 @@ export const decodeTaskCursor = (cursor: string): TaskId | null => parseTaskId(d
 export const encodeExecutionCursor = (beforeRun: number): string => encodeCursor('executions', String(beforeRun));
 export const decodeExecutionCursor = (cursor: string): number | null =>
   parsePositiveInteger(decodeCursor('executions', cursor) ?? '');
+
+export const encodeExecutionListCursor = ({ scheduledAtMs, taskId, run }: ExecutionPosition): string =>
+  encodeCursor('runs', `${scheduledAtMs} ${taskId} ${run}`);
+
+export function decodeExecutionListCursor(cursor: string): ExecutionPosition | null {
+  // Unlike the times in other cursors, a due time need not be positive.
+  const [, at, id = '', number = ''] = /^(-?\d{1,15}) (\d+) (\d+)$/.exec(decodeCursor('runs', cursor) ?? '') ?? [];
+  const [taskId, run] = [parseTaskId(id), parsePositiveInteger(number)];
+  return taskId === null || run === null ? null : { scheduledAtMs: Number(at), taskId, run };
+}
 
 export const encodeDeadLetterCursor = ({ endedAtMs, taskId, run }: DeadLetter): string =>
   encodeCursor('letters', `${endedAtMs}-${taskId}-${run}`);

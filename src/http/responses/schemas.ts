@@ -16,7 +16,7 @@ const count = (description: string) => Type.Integer({ minimum: 0, description })
 const timestampSchema = (description: string) => Type.String({ format: 'date-time', description });
 const orNull = <T extends TSchema>(schema: T) => ({ ...schema, type: [(schema as { type?: string }).type, 'null'] });
 const enumOrNull = (values: readonly string[]) => ({ type: ['string', 'null'], enum: [...values, null] }) as TSchema;
-const EXECUTION_STATES = [
+export const EXECUTION_STATES = [
   'attempting',
   'running',
   'waiting',

@@ -5,6 +5,7 @@ import { bulkWriteRoutes } from './bulk-writes.ts';
 import { calendarRoutes } from './calendars.ts';
 import { clusterRoutes } from './cluster.ts';
 import { eventRoutes } from './events.ts';
+import { listAllExecutionsRoute } from './execution-list.ts';
 import { executionRoutes } from './executions.ts';
 import { failureRoutes } from './failures.ts';
 import { healthRoutes } from './health.ts';
@@ -33,6 +34,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...bulkWriteRoutes,
   ...bulkActionRoutes,
   updateTaskRoute,
+  listAllExecutionsRoute,
   ...executionRoutes,
   reportRunRoute,
   pollReceiverRoute,

@@ -5,7 +5,7 @@ import { getScheduleTimeZone } from '../../tasks/decide.ts';
 import { OUTCOME_CATEGORIES } from '../../tasks/ledger-history.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
 import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../tasks/report.ts';
-import type { TaskId } from '../../tasks/task.ts';
+import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../limits.ts';
 import {
@@ -18,7 +18,7 @@ import {
 import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../requests/report-period.ts';
 import { parseConsistency } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';
-import { backpressureError, unavailableError } from '../responses/api-error.ts';
+import { backpressureError, fieldError, unavailableError } from '../responses/api-error.ts';
 import { pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
 import { serializePage, toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
@@ -103,6 +103,7 @@ export const occurrenceReportRoute: ApiRoute = {
   summary: 'Count the outcomes of all occurrences for each task and day; tasks that were removed are not covered',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     ...REPORT_PERIOD_PARAMETERS,
+    task_id: Type.Optional(Type.String({ minLength: 1, maxLength: 19, description: 'Only this task.' })),
     key: Type.Optional(
       Type.String({
         minLength: 1,
@@ -132,6 +133,19 @@ export const occurrenceReportRoute: ApiRoute = {
     const nowMs = Math.min(clock.nowMs(), page.value.after?.nowMs ?? Number.POSITIVE_INFINITY);
     const period = parseReportPeriod(query, nowMs);
     if (!period.ok) return period.error;
+    const onlyId = query.task_id === undefined ? undefined : parseTaskId(query.task_id);
+    if (onlyId === null) return fieldError('validation_failed', '/task_id', 'must be the id of a task');
+    if (onlyId !== undefined && (query.key ?? query.tag ?? query.cursor) !== undefined)
+      return fieldError('validation_failed', '/task_id', 'cannot be combined with key, tag or cursor');
+    const serialize = (occurrences: TaskOccurrences) => {
+      const zoned = period.value(getScheduleTimeZone(occurrences.task.definition.schedule) ?? defaults.timezone);
+      return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
+    };
+    if (onlyId !== undefined) {
+      const read = await node.readOccurrences(onlyId, parseConsistency(query));
+      if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+      return { status: 200, body: serializePage(read.value === undefined ? [] : [serialize(read.value).text], null) };
+    }
     const filter: TaskFilter = {
       ...(query.key === undefined ? {} : { key: { key: query.key } }),
       ...(query.tag === undefined ? {} : { tag: query.tag }),
@@ -154,12 +168,10 @@ export const occurrenceReportRoute: ApiRoute = {
           if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
           after = taskId;
           if (read.value === undefined) continue;
-          const timezone = getScheduleTimeZone(read.value.task.definition.schedule) ?? defaults.timezone;
-          const zoned = period.value(timezone);
-          const text = taskReportJson(read.value, zoned, query.days !== 'false');
+          const { text, days } = serialize(read.value);
           items.push(text);
           chars += text.length;
-          spans += read.value.history.spans.length + zoned.dates.length;
+          spans += read.value.history.spans.length + days;
           responseBudget.add(text.length);
           await yieldToEventLoop();
         }

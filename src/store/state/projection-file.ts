@@ -6,6 +6,7 @@ import { type LastIncluded, parseLastIncluded, StorageRefused } from '../log/log
 import { newerFormatError } from '../store-format.ts';
 import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, hashRow } from './entity-hash.ts';
+import { EXECUTION_INDEX_SCHEMA } from './execution-index.ts';
 import { EMPTY_COUNTS, INITIAL_STATE_META, type ProjectionCounts } from './projection.ts';
 import { SQLITE_CACHE_KIB } from './projection-limits.ts';
 import { encodeMeta } from './rows.ts';
@@ -101,6 +102,7 @@ export function openStateFile(path: string): Database.Database {
       syncDirectory(dirname(path));
       const { index } = readStateFileMetadata(database, path);
       rebuildStaleDerivedTables(database, index);
+      database.exec(EXECUTION_INDEX_SCHEMA);
       return database;
     } catch (error) {
       database.close();

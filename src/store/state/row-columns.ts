@@ -57,7 +57,8 @@ export const findOpenAttempt = (execution: Execution) =>
  * The value of the `state` column. `running` and `held` are stored as `attempting`, so that one index finds all open
  * attempts.
  */
-export const toStateColumn = ({ state }: Execution) => (state === 'running' || state === 'held' ? 'attempting' : state);
+export const toStateColumn = ({ state }: Pick<Execution, 'state'>) =>
+  state === 'running' || state === 'held' ? 'attempting' : state;
 
 /**
  * Returns the time since which a run has been failing, or null if it is not failing. A run that is waiting for a retry

@@ -183,6 +183,7 @@ test('a tag-scoped token can read and change only tasks with one of its tags', a
     '/v1/dead-letters/groups',
     '/v1/running',
     '/v1/missed',
+    '/v1/executions',
     '/v1/tasks?failing=true',
     '/v1/tasks?order=next',
   ])

@@ -1,4 +1,10 @@
 import {
+  getExecutionComparator,
+  matchesExecution,
+  matchesExecutionTask,
+  toExecutionPosition,
+} from '../../../src/store/state/execution-filter.ts';
+import {
   compareByCodePoint,
   compareDeadLetters,
   compareDuePositions,
@@ -30,6 +36,7 @@ type MemoryQueries = {
   readonly [Name in
     | 'listTasks'
     | 'listExecutions'
+    | 'scanExecutions'
     | 'dueAfter'
     | 'scanDue'
     | 'openClaims'
@@ -184,6 +191,19 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .map(({ nextAtMs }) => ({ atMs: Math.floor(nextAtMs / 60_000) * 60_000, tasks: 1 })),
       through: null,
     }),
+    scanExecutions({ filter, below, limit, nowMs }) {
+      const compare = getExecutionComparator(filter);
+      const rows = [...executions.values()]
+        .filter((one) => matchesExecution(one, filter, nowMs) && (below === null || compare(one, below) > 0))
+        .sort(compare)
+        .flatMap((execution) => {
+          const task = tasks.get(execution.taskId);
+          return task !== undefined && matchesExecutionTask(task, filter) ? [{ task, execution }] : [];
+        })
+        .slice(0, limit);
+      const last = rows[limit - 1];
+      return { rows, through: last === undefined ? null : toExecutionPosition(last.execution) };
+    },
     newestMissed: (below, limit) =>
       [...tasks.values()]
         .flatMap(listMissedDueTimes)

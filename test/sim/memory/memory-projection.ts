@@ -234,6 +234,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     dueSchedules: (...args) => afterDelay(() => reads.dueSchedules(...args)),
     dueMinutes: (...args) => afterDelay(() => reads.dueMinutes(...args)),
     listNamespaces: (...args) => afterDelay(() => reads.listNamespaces(...args)),
+    scanExecutions: (...args) => afterDelay(() => reads.scanExecutions(...args)),
     newestMissed: (...args) => afterDelay(() => reads.newestMissed(...args)),
     deadLettersBefore: (...args) => afterDelay(() => reads.deadLettersBefore(...args)),
     finishedTasksBefore: (...args) => afterDelay(() => reads.finishedTasksBefore(...args)),

@@ -1,0 +1,118 @@
+import { Type } from 'typebox';
+import type { ExecutionFilter, ExecutionWithTask } from '../../node/api.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import type { ExecutionState } from '../../tasks/execution.ts';
+import { parseTargetKeys } from '../../tasks/outage.ts';
+import { parseTaskId } from '../../tasks/task.ts';
+import { TAG_CHARS_MAX } from '../limits.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
+import {
+  buildPageQuerySchema,
+  decodeExecutionListCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeExecutionListCursor,
+  parsePageQuery,
+} from '../requests/pagination.ts';
+import { parseConsistency } from '../requests/shared-parameters.ts';
+import { enumSchema } from '../requests/task-schema.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, toUtcMs } from '../requests/time-bound.ts';
+import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
+import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
+import { serializeExecution, serializePage, toTaskReference } from '../responses/task-json.ts';
+import type { ApiRequest, ApiRoute } from '../route.ts';
+import { getCallbackOrigin } from './failure-filter.ts';
+
+/** /v1/executions: the runs of all tasks. */
+
+const optionalText = (maxLength: number, description: string) =>
+  Type.Optional(Type.String({ minLength: 1, maxLength, description }));
+
+const listedExecutionSchema = Type.Object(
+  {
+    ...executionSchema.properties,
+    task: taskReferenceSchema,
+    target: Type.String({ description: 'Scheme, host and port of the current callback of the task.' }),
+  },
+  { additionalProperties: false },
+);
+
+export const listAllExecutionsRoute: ApiRoute = {
+  id: 'listAllExecutions',
+  method: 'GET',
+  path: '/v1/executions',
+  summary: 'List the runs of all tasks, latest due time first',
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
+    state: optionalText(100, 'Runs in one of these states, separated by commas, such as `failed,unknown`.'),
+    task_id: optionalText(19, 'Runs of this task. They are ordered by run number instead of due time.'),
+    tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
+    target: optionalText(300, 'Runs of tasks whose callback has the scheme, host and port of this URL.'),
+    namespace: optionalText(64, 'Runs of tasks in this namespace.'),
+    from: optionalText(
+      TIME_BOUND_CHARS_MAX,
+      'Runs that were due at or after this time: a duration before now such as `2h`, a date in UTC, or a timestamp.',
+    ),
+    to: optionalText(TIME_BOUND_CHARS_MAX, 'Runs that were due before this time, in the same forms.'),
+    notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
+  }),
+  success: {
+    status: 200,
+    description:
+      'One page. A request scans a limited number of runs, so a page can be short or empty even if more pages follow.',
+    schema: pageSchema(listedExecutionSchema),
+  },
+  errors: ['cursor_refused'],
+  async handle({ query }, { node, clock }) {
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionListCursor);
+    if (!page.ok) return page.error;
+    const filter = parseFilter(query, clock.nowMs());
+    if (!filter.ok) return filter.error;
+    const read = await node.listAllExecutions(
+      filter.value,
+      page.value.after,
+      page.value.limit,
+      parseConsistency(query),
+    );
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { rows, through } = read.value;
+    return { status: 200, body: serializePage(rows.map(serializeItem), through && encodeExecutionListCursor(through)) };
+  },
+};
+
+function serializeItem({ task, execution }: ExecutionWithTask): string {
+  const members = JSON.stringify({ task: toTaskReference(task), target: getCallbackOrigin(task) });
+  return `${serializeExecution(execution).slice(0, -1)},${members.slice(1)}`;
+}
+
+function parseFilter(query: ApiRequest['query'], nowMs: number): Result<ExecutionFilter, ApiError> {
+  const invalid = (name: string, message: string) => refused(fieldError('validation_failed', `/${name}`, message));
+  const parseOptional = <T>(text: string | undefined, parse: (text: string) => T | null) =>
+    text === undefined ? undefined : parse(text);
+  const { tag, namespace } = query;
+  const states = parseOptional(query.state, parseStates);
+  if (states === null) return invalid('state', `must be one or more of ${EXECUTION_STATES.join(', ')}`);
+  const taskId = parseOptional(query.task_id, parseTaskId);
+  if (taskId === null) return invalid('task_id', 'must be the id of a task');
+  const target = parseOptional(query.target, parseOrigin);
+  if (target === null) return invalid('target', 'must be a URL such as https://example.com or xcron://reports');
+  if (namespace !== undefined && !isNamespace(namespace)) return invalid('namespace', NAMESPACE_FORMAT_MESSAGE);
+  const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
+  if (from === null) return invalid('from', INVALID_TIME_BOUND_MESSAGE);
+  if (to === null) return invalid('to', INVALID_TIME_BOUND_MESSAGE);
+  const [fromMs, toMs] = [from && toUtcMs(from), to && toUtcMs(to)];
+  if (fromMs !== undefined && toMs !== undefined && toMs <= fromMs) return invalid('to', 'must be later than from');
+  const excludesNotifications = query.notifications === 'false';
+  return ok({ states, taskId, tag, target, namespace, fromMs, toMs, excludesNotifications });
+}
+
+function parseStates(text: string): readonly ExecutionState[] | null {
+  const names = new Set(text.split(','));
+  const states = EXECUTION_STATES.filter((state) => names.has(state));
+  if (states.length < names.size) return null;
+  // The API shows a preclaimed run that has become due as `attempting`.
+  return names.has('attempting') ? [...states, 'held'] : states;
+}
+
+function parseOrigin(url: string): string | null {
+  const origin = URL.canParse(url) ? parseTargetKeys(url).origin : 'null';
+  return origin === 'null' ? null : origin;
+}

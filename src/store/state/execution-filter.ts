@@ -1,0 +1,77 @@
+import { isInScope } from '../../tasks/access-scope.ts';
+import type { AccessScope } from '../../tasks/command.ts';
+import type { Execution, ExecutionState } from '../../tasks/execution.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { parseTargetKeys } from '../../tasks/outage.ts';
+import { isVisibleToClients } from '../../tasks/preclaim.ts';
+import { resolveCallbackUrl } from '../../tasks/receiver.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import { compareRuns, type RunRef } from './projection.ts';
+
+/** The filter and the order of the list of all executions. The file and the overlay use the same predicates. */
+
+export interface ExecutionFilter {
+  readonly states?: readonly ExecutionState[] | undefined;
+  readonly taskId?: TaskId | undefined;
+  /** The range of due times. `toMs` is exclusive. */
+  readonly fromMs?: number | undefined;
+  readonly toMs?: number | undefined;
+  readonly tag?: string | undefined;
+  /** The origin of the task's current callback. */
+  readonly target?: string | undefined;
+  readonly namespace?: string | undefined;
+  readonly excludesNotifications?: boolean | undefined;
+  /** The access scope of the caller, which applies in addition to the other fields. */
+  readonly scope?: AccessScope | undefined;
+}
+
+export interface ExecutionPosition extends RunRef {
+  readonly scheduledAtMs: number;
+}
+
+export interface ExecutionQuery {
+  readonly filter: ExecutionFilter;
+  /** The position at which the previous page ended. */
+  readonly below: ExecutionPosition | null;
+  readonly limit: number;
+  /** Preclaimed runs that are due after this time are hidden. */
+  readonly nowMs: number;
+}
+
+export const toExecutionPosition = ({ scheduledAtMs, taskId, run }: ExecutionPosition): ExecutionPosition => ({
+  scheduledAtMs,
+  taskId,
+  run,
+});
+
+/** Orders executions by due time, newest first. The runs of one task are ordered by number, as in the primary key. */
+export const getExecutionComparator =
+  ({ taskId }: ExecutionFilter) =>
+  (a: ExecutionPosition, b: ExecutionPosition): number =>
+    (taskId === undefined ? b.scheduledAtMs - a.scheduledAtMs : 0) || compareRuns(b, a);
+
+export const isInDueRange = (scheduledAtMs: number, { fromMs, toMs }: ExecutionFilter): boolean =>
+  (fromMs === undefined || scheduledAtMs >= fromMs) && (toMs === undefined || scheduledAtMs < toMs);
+
+/** Applies the fields of the filter that depend only on the execution. */
+export const matchesExecution = (execution: Execution, filter: ExecutionFilter, nowMs: number): boolean =>
+  (filter.taskId === undefined || execution.taskId === filter.taskId) &&
+  (filter.states === undefined || filter.states.includes(execution.state)) &&
+  isInDueRange(execution.scheduledAtMs, filter) &&
+  isVisibleToClients(execution, nowMs);
+
+/** Applies the fields of the filter that depend on the task of an execution. */
+export function matchesExecutionTask(task: Pick<Task, 'definition'>, filter: ExecutionFilter): boolean {
+  const { definition } = task;
+  const { tag, target, namespace, excludesNotifications, scope } = filter;
+  return (
+    (scope === undefined || isInScope(task, scope)) &&
+    (namespace === undefined || definition.namespace === namespace) &&
+    (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
+    !(excludesNotifications === true && definition.tags.includes(NOTIFICATION_TAG)) &&
+    (target === undefined || parseTargetKeys(resolveCallbackUrl(definition)).origin === target)
+  );
+}
+
+export const dependsOnTask = ({ tag, target, namespace, excludesNotifications, scope }: ExecutionFilter): boolean =>
+  (tag ?? target ?? namespace ?? scope) !== undefined || excludesNotifications === true;

@@ -1,0 +1,123 @@
+import type Database from 'better-sqlite3';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import {
+  dependsOnTask,
+  type ExecutionPosition,
+  type ExecutionQuery,
+  isInDueRange,
+  matchesExecution,
+  matchesExecutionTask,
+} from './execution-filter.ts';
+import { SCHEDULED_AT_SQL } from './execution-index.ts';
+import {
+  EXECUTION_SCAN_CHARS_MAX,
+  EXECUTION_SCAN_ROWS_MAX,
+  READ_RESPONSE_CHARS_MAX,
+  SEARCH_DEFINITIONS_MAX,
+} from './projection-limits.ts';
+import type { ScannedExecution, WorkerRequest, WorkerResponse } from './projection-protocol.ts';
+import { toStateColumn } from './row-columns.ts';
+import { decodeExecution, formatRunKey } from './rows.ts';
+
+type IndexRow = readonly [scheduledAtMs: number, taskId: TaskId, run: number, state: string];
+type VerifyRow = (kind: 'definition' | 'execution', key: string, text: string, hash: bigint) => string;
+
+/**
+ * Prepares one step of the list of all executions, in the projection worker. A step ends when it has `limit` matches or
+ * has used its budget of index rows and documents, so it may return no rows although the list continues.
+ */
+export function prepareExecutionScan(
+  database: Database.Database,
+  verifyRow: VerifyRow,
+): (request: WorkerRequest<'newest-executions'>) => WorkerResponse<'newest-executions'> {
+  const readIndex = prepareIndexReader(database);
+  const prepareText = <P extends unknown[]>(sql: string) =>
+    database.prepare<P, readonly [text: string, hash: bigint]>(sql).raw().safeIntegers();
+  const definitionOf = prepareText<[bigint]>('SELECT definition, hash FROM definitions WHERE id = ?');
+  const documentOf = prepareText<[bigint, number]>(
+    'SELECT document, hash FROM executions WHERE task_id = ? AND run = ?',
+  );
+
+  return ({ changedTasks, ...query }) => {
+    const { filter, limit, nowMs } = query;
+    const stateColumns: readonly string[] | undefined = filter.states?.map((state) => toStateColumn({ state }));
+    // The file has outdated definitions of the changed tasks, so the main thread filters their runs.
+    const taskMatches = new Map(changedTasks.map((taskId) => [taskId, true]));
+    const used = { rows: 0, documents: 0, chars: 0, responseChars: 0 };
+
+    function verify(kind: 'definition' | 'execution', key: string, [text, hash]: readonly [string, bigint]): string {
+      used.documents += 1;
+      used.chars += text.length;
+      return verifyRow(kind, key, text, hash);
+    }
+
+    function matchesTask(taskId: TaskId): boolean {
+      const cached = taskMatches.get(taskId);
+      if (cached !== undefined) return cached;
+      const row = definitionOf.get(BigInt(taskId));
+      const task = row && (JSON.parse(verify('definition', taskId, row)) as Pick<Task, 'definition'>);
+      const matches = task !== undefined && matchesExecutionTask(task, filter);
+      taskMatches.set(taskId, matches);
+      return matches;
+    }
+
+    function readIfMatching([scheduledAtMs, taskId, run, state]: IndexRow): string | null {
+      if (stateColumns?.includes(state) === false || !isInDueRange(scheduledAtMs, filter)) return null;
+      if (dependsOnTask(filter) && !matchesTask(taskId)) return null;
+      const row = documentOf.get(BigInt(taskId), run);
+      if (row === undefined) return null;
+      const document = verify('execution', formatRunKey(taskId, run), row);
+      return matchesExecution(decodeExecution(taskId, run, document), filter, nowMs) ? document : null;
+    }
+
+    // The rows of one task are read from the table, which costs as much as reading their documents.
+    const rowsMax = filter.taskId === undefined ? EXECUTION_SCAN_ROWS_MAX : SEARCH_DEFINITIONS_MAX;
+    const rows: ScannedExecution[] = [];
+    for (const indexRow of readIndex(query)) {
+      const [scheduledAtMs, taskId, run] = indexRow;
+      const document = readIfMatching(indexRow);
+      if (document !== null) rows.push([taskId, run, document]);
+      used.rows += 1;
+      used.responseChars += document?.length ?? 0;
+      if (
+        rows.length >= limit ||
+        used.rows >= rowsMax ||
+        used.documents >= SEARCH_DEFINITIONS_MAX ||
+        used.chars >= EXECUTION_SCAN_CHARS_MAX ||
+        used.responseChars >= READ_RESPONSE_CHARS_MAX
+      )
+        return { rows, through: { scheduledAtMs, taskId, run } };
+    }
+    return { rows, through: null };
+  };
+}
+
+/**
+ * Returns a function that iterates over the index below a position. Like the other queries by time, it uses three
+ * statements, because SQLite bounds a row-value comparison only by its first column.
+ */
+function prepareIndexReader(database: Database.Database): (query: ExecutionQuery) => Generator<IndexRow> {
+  const at = SCHEDULED_AT_SQL;
+  const prepare = <P extends unknown[]>(clauses: string) =>
+    database.prepare<P, IndexRow>(`SELECT ${at}, CAST(task_id AS TEXT), run, state FROM executions ${clauses}`).raw();
+  const byTime = `INDEXED BY executions_by_time WHERE ${at}`;
+  const ofTask = prepare<[bigint, number]>('WHERE task_id = ? AND run < ? ORDER BY run DESC');
+  const sameTask = prepare<[number, bigint, number]>(`${byTime} = ? AND task_id = ? AND run < ? ORDER BY run DESC`);
+  const sameTime = prepare<[number, bigint]>(`${byTime} = ? AND task_id < ? ORDER BY task_id DESC, run DESC`);
+  const earlier = prepare<[number, number]>(`${byTime} < ? AND ${at} >= ? ORDER BY ${at} DESC, task_id DESC, run DESC`);
+
+  function* readRestOfInstant({ scheduledAtMs, taskId, run }: ExecutionPosition): Generator<IndexRow> {
+    yield* sameTask.iterate(scheduledAtMs, BigInt(taskId), run);
+    yield* sameTime.iterate(scheduledAtMs, BigInt(taskId));
+  }
+
+  return function* ({ filter, below }) {
+    const { taskId, fromMs = Number.MIN_SAFE_INTEGER, toMs = Number.MAX_SAFE_INTEGER } = filter;
+    if (taskId !== undefined) {
+      yield* ofTask.iterate(BigInt(taskId), below?.run ?? Number.MAX_SAFE_INTEGER);
+      return;
+    }
+    if (below !== null) yield* readRestOfInstant(below);
+    yield* earlier.iterate(Math.min(toMs, below?.scheduledAtMs ?? toMs), fromMs);
+  };
+}
