@@ -162,12 +162,16 @@ test('the cluster page shows killed nodes as unresponsive, and finally its own n
   await page.getByText(/^n\d is unreachable$/).waitFor();
   assert.notEqual(await cluster.leader(), leader);
   await page.getByRole('row').getByText('leader').waitFor();
+  assert.equal(await page.getByRole('alert').count(), 0, 'one lost node is a warning');
   await cluster.kill(other, 'SIGKILL');
-  const age = new RegExp(`^Showing the state of ${viewer} as of \\d\\d:\\d\\d$`);
+  const age = new RegExp(`^Showing the state of ${viewer} as of \\d\\d:\\d\\d\\.$`);
+  const noQuorum = { hasText: 'No quorum: scheduling has stopped' };
+  await page.getByRole('alert').filter(noQuorum).waitFor();
   await page.getByText(age).waitFor();
   await page.getByText('no leader', { exact: true }).waitFor();
   const { page: late } = await openPage(t, browser, `${cluster.node(viewer).url}/#/tasks`);
   await late.getByRole('link', { name: 'held' }).waitFor();
+  await late.getByRole('alert').filter(noQuorum).waitFor();
   await late.getByText(age).waitFor();
   await assertAccessible(late, 'tasks without a leader');
   await cluster.kill(viewer, 'SIGKILL');
@@ -175,5 +179,5 @@ test('the cluster page shows killed nodes as unresponsive, and finally its own n
   const same = await page.getByRole('link', { name: leader, exact: true }).getAttribute('href');
   assert.match(same ?? '', /^http:.+\/#\/cluster$/);
   await page.getByText('reconnecting').waitFor();
-  await row(leader).getByText('unreachable', { exact: true }).waitFor();
+  await row(viewer).getByRole('cell', { name: 'unknown', exact: true }).waitFor();
 });

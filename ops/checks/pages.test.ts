@@ -220,10 +220,10 @@ describe('the dashboard, full checks', () => {
     await page.getByRole('link', { name: 'after' }).waitFor({ timeout: 30_000 });
     assert.equal(await page.getByText('The node is unreachable').count(), 0);
     await page.goto(`${restarted.url}/#/missed`);
-    const missed = page.getByRole('list', { name: 'Missed due times' });
+    const missed = page.getByRole('table', { name: 'Skipped runs' });
     await missed.getByRole('link', { name: 'frequent' }).first().waitFor();
     await missed
-      .getByText(/: (no node could send it|its node was down)/)
+      .getByText(/^(no node could send it|its node was down)/)
       .first()
       .waitFor();
     await assertAccessible(page, 'missed due times');
@@ -339,7 +339,7 @@ function listViews(taskId: string): Readonly<Record<string, View>> {
     failures: { path: '/#/failed', heading: 'Failures' },
     'retry failures': { path: '/#/failed', heading: 'Failures', open: openDialog('Retry all') },
     'no failure': { path: '/#/failed?name=none', heading: 'No matching failures' },
-    missed: { path: '/#/missed', heading: 'Nothing was missed' },
+    missed: { path: '/#/missed', heading: 'No skipped runs' },
     cluster: { path: '/#/cluster', heading: 'Members' },
     'add a node': { path: '/#/cluster', heading: 'Members', open: openDialog('Add a node') },
     'pause all scheduling': { path: '/#/cluster', heading: 'Members', open: openDialog('Pause all scheduling') },

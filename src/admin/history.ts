@@ -120,7 +120,7 @@ interface HistoryDescription {
 function describeActor(by: string): string {
   if (by === 'anonymous') return 'an anonymous client';
   if (by === 'nats') return 'a client via NATS';
-  return by === 'token' ? 'a client with the node token' : by.replace(/^token:/, '');
+  return by === 'token' ? 'the root token' : by.replace(/^token:/, '');
 }
 
 export function describeClusterRecord(record: ClusterRecord): HistoryDescription {
@@ -200,11 +200,34 @@ function describeMemberChange({ nodeId, kind, change, by }: MemberChange): Histo
   }
 }
 
+const PAST_TENSE = {
+  add: 'added',
+  'back up': 'backed up',
+  change: 'changed',
+  compact: 'compacted',
+  create: 'created',
+  drain: 'drained',
+  make: 'made',
+  pause: 'paused',
+  remove: 'removed',
+  resume: 'resumed',
+  revoke: 'revoked',
+  set: 'set',
+  start: 'started',
+  stop: 'stopped',
+  undrain: 'undrained',
+} as const;
+type Inflector = (verb: keyof typeof PAST_TENSE) => string;
+
 function describeOperationRecord({ operation, by, ended }: OperationRecord): HistoryDescription {
-  const what = `${describeActor(by).replace(/^a(?=n? )/, 'A')} asked to ${describeOperation(operation)}`;
+  const actor = describeActor(by).replace(
+    /^(?:an?|the) /,
+    (article) => article.charAt(0).toUpperCase() + article.slice(1),
+  );
+  const what = `${actor} requested to ${describeOperation(operation, (verb) => verb)}`;
   switch (ended?.end.kind) {
     case 'done':
-      return { what, why: 'done' };
+      return { what: `${actor} ${describeOperation(operation, (verb) => PAST_TENSE[verb])}`, why: 'done' };
     case 'refused':
       return { what, why: `refused: ${ended.end.reason}` };
     default:
@@ -212,59 +235,58 @@ function describeOperationRecord({ operation, by, ended }: OperationRecord): His
   }
 }
 
-function describeTargetChange({
-  target,
-  concurrency,
-  healthCheck,
-}: Extract<ClusterOperation, { type: 'set-target' }>): string {
+function describeTargetChange(
+  { target, concurrency, healthCheck }: Extract<ClusterOperation, { type: 'set-target' }>,
+  inflect: Inflector,
+): string {
   const changes = concurrency === undefined ? [] : [`set the concurrency of ${target}`];
   if (healthCheck !== undefined)
-    changes.push(`${healthCheck.url === null ? 'remove' : 'set'} the health check of ${healthCheck.prefix}`);
+    changes.push(`${inflect(healthCheck.url === null ? 'remove' : 'set')} the health check of ${healthCheck.prefix}`);
   return changes.join(' and ');
 }
 
-function describeOperation(operation: ClusterOperation): string {
+function describeOperation(operation: ClusterOperation, inflect: Inflector): string {
   switch (operation.type) {
     case 'add-member':
-      return `add ${operation.nodeId} as a ${operation.kind}`;
+      return `${inflect('add')} ${operation.nodeId} as a ${operation.kind}`;
     case 'promote-member':
-      return `make ${operation.nodeId} a voter`;
+      return `${inflect('make')} ${operation.nodeId} a voter`;
     case 'remove-member':
-      return `remove ${operation.nodeId}`;
+      return `${inflect('remove')} ${operation.nodeId}`;
     case 'transfer-leadership':
-      return `make ${operation.to ?? 'another node'} the leader`;
+      return `${inflect('make')} ${operation.to ?? 'another node'} the leader`;
     case 'drain-node':
-      return `drain ${operation.nodeId}`;
+      return `${inflect('drain')} ${operation.nodeId}`;
     case 'undrain-node':
-      return `undrain ${operation.nodeId}`;
+      return `${inflect('undrain')} ${operation.nodeId}`;
     case 'pause-scheduling':
-      return 'pause all scheduling';
+      return `${inflect('pause')} all scheduling`;
     case 'resume-scheduling':
-      return 'resume all scheduling';
+      return `${inflect('resume')} all scheduling`;
     case 'set-limit':
-      return `set the limit ${operation.name}`;
+      return `${inflect('set')} the limit ${operation.name}`;
     case 'remove-limit':
-      return `remove the limit ${operation.name}`;
+      return `${inflect('remove')} the limit ${operation.name}`;
     case 'set-retention':
-      return 'change the retention settings';
+      return `${inflect('change')} the retention settings`;
     case 'set-target':
-      return describeTargetChange(operation);
+      return describeTargetChange(operation, inflect);
     case 'set-calendar':
-      return `set the calendar ${operation.name}`;
+      return `${inflect('set')} the calendar ${operation.name}`;
     case 'remove-calendar':
-      return `remove the calendar ${operation.name}`;
+      return `${inflect('remove')} the calendar ${operation.name}`;
     case 'create-token':
-      return `create the token ${operation.name}`;
+      return `${inflect('create')} the token ${operation.name}`;
     case 'revoke-token':
-      return `revoke the token ${operation.name}`;
+      return `${inflect('revoke')} the token ${operation.name}`;
     case 'compact-log':
-      return `compact the log of ${operation.nodeId}`;
+      return `${inflect('compact')} the log of ${operation.nodeId}`;
     case 'back-up':
-      return `back up ${operation.nodeId}`;
+      return `${inflect('back up')} ${operation.nodeId}`;
     case 'set-log-level':
-      return `set the log level of ${operation.nodeId} to ${operation.level}`;
+      return `${inflect('set')} the log level of ${operation.nodeId} to ${operation.level}`;
     case 'set-trace':
-      return `${operation.on ? 'trace' : 'stop tracing'} consensus on ${operation.nodeId}`;
+      return `${inflect(operation.on ? 'start' : 'stop')} tracing consensus on ${operation.nodeId}`;
     default:
       return unreachable(operation);
   }

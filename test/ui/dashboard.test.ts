@@ -77,7 +77,7 @@ describe('the dashboard in a browser', () => {
       () => `${sink.received.length} callbacks`,
     );
     await page.getByRole('link', { name: 'Missed' }).click();
-    await page.getByText('Nothing was missed').waitFor();
+    await page.getByText('No skipped runs').waitFor();
     await assertAccessible(page, 'missed');
     assert.deepEqual(pageErrors, []);
   });

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClusterResponse, MemberResponse, StatisticsResponse } from '../../src/ui/api/responses.ts';
-import { findLastActivityMs, isLeaderless, nextLastKnownStatus } from '../../src/ui/components/last-known-status.ts';
+import {
+  findLastActivityMs,
+  hasLostQuorum,
+  isLeaderless,
+  nextLastKnownStatus,
+} from '../../src/ui/components/last-known-status.ts';
 
 const member = (nodeId: string, url: string | null) =>
   ({ node_id: nodeId, alive: true, http_url: url }) as MemberResponse;
@@ -28,6 +33,25 @@ test('the dashboard remembers peer URLs and when a leader was last seen, and doe
     true,
     'a page opened without a leader warns at once',
   );
+});
+
+test('a lost quorum is reported only when the cluster stays leaderless for longer than an election', () => {
+  const observe = (...responses: readonly (readonly [atMs: number, leaderId: string | null])[]): readonly boolean[] => {
+    let status: ReturnType<typeof nextLastKnownStatus> | null = null;
+    return responses.map(([atMs, leaderId]) => {
+      status = nextLastKnownStatus(status, clusterOf(leaderId), atMs);
+      return hasLostQuorum(status);
+    });
+  };
+  assert.deepEqual(observe([0, 'n1'], [60_000, null], [62_000, null], [64_000, null], [65_000, 'n2'], [66_000, null]), [
+    false,
+    false,
+    false,
+    true,
+    false,
+    false,
+  ]);
+  assert.deepEqual(observe([0, null], [3_000, null]), [false, true], 'a page that opens during an election waits');
 });
 
 test('the time of the last activity comes from the latest non-empty statistics bucket', () => {

@@ -4,7 +4,7 @@ import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
 import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
-import { describeHistoryRecord, describeMissedRuns, isMissedRunsRecord } from '../../src/ui/tasks/history-labels.ts';
+import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from '../../src/ui/tasks/history-labels.ts';
 import {
   buildBackfillRequest,
   buildRunRequest,
@@ -150,19 +150,11 @@ describe('manual runs and backfills', () => {
   });
 });
 
-describe('missed due time labels', () => {
-  const from = '2027-01-01T00:00:00.000Z';
-  test('a single missed due time is shown with its reason', () => {
-    const label = describeMissedRuns({ from, through: '2027-01-01T00:00:00.400Z', reason: 'no_sender' });
-    assert.match(label, /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+: no node could send it$/);
-    assert.match(describeMissedRuns({ from, through: from }), /: the reason was not recorded$/);
-  });
-  test('a range of missed due times is shown with its end and its length', () => {
-    assert.match(
-      describeMissedRuns({ from, through: '2027-01-01T02:05:59.000Z' }),
-      /and all due times before .*, 2 h 6 min later: the reason was not recorded$/,
-    );
-  });
+test('skipped due times are shown as one time, or as a range that names each date once', () => {
+  const fromMs = new Date(2027, 0, 1, 21, 51).getTime();
+  assert.match(formatDueTimeRange(fromMs, fromMs + 400), /^2027-01-01 21:51:00 \S+$/);
+  assert.match(formatDueTimeRange(fromMs, fromMs + 120_999), /^2027-01-01 21:51:00–21:53:00 \S+$/);
+  assert.match(formatDueTimeRange(fromMs, fromMs + 86_400_000), /^2027-01-01 21:51:00 – 2027-01-02 21:51:00 \S+$/);
 });
 
 test('the summary of a run gives its state and failure reason', () => {

@@ -1,20 +1,24 @@
+import { Activity, Crown, History, Server } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
+import { KeyFigures } from '../components/key-figures.tsx';
 import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { Skeleton, SkeletonLines } from '../components/placeholders.tsx';
-import { formatDateTime } from '../components/relative-time.ts';
+import { formatDateTime, formatStartTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { replayUrl } from '../debug/replay-link.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { runUrl } from '../route.ts';
+import { inspectorUrl, runUrl } from '../route.ts';
 import {
   canReplay,
   describeEvent,
@@ -26,7 +30,6 @@ import {
   prependEvents,
   RECENT_EVENTS_MAX,
 } from './cluster-labels.ts';
-import { ConnectedWorkers } from './connected-workers.tsx';
 import {
   type ClusterOperation,
   drainNode,
@@ -51,10 +54,13 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
   const mayOperate = useHasRole('operator');
   return (
     <>
-      <div class="task-title">
-        <h1>Cluster</h1>
-        <LiveBadge events={events} />
-      </div>
+      <PageHeader title="Cluster" status={<LiveBadge events={events} />}>
+        {value?.scheduling === 'running' && mayOperate ? (
+          <Button kind="danger" onClick={() => setOperation(pauseScheduling)}>
+            Pause all scheduling
+          </Button>
+        ) : null}
+      </PageHeader>
       {problem === null ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
         problem === null ? (
@@ -63,24 +69,21 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
       ) : (
         <>
           {problem === null ? <ClusterAlerts cluster={value} onOperation={setOperation} /> : null}
-          <Summary cluster={value} />
-          <section class="card members" aria-labelledby="members">
-            <div class="card-head title-row">
-              <h2 id="members">Members</h2>
-              <div class="buttons">
-                {mayOperate ? <AddMemberForm onOperation={setOperation} command={value.join_command} /> : null}
-                {value.scheduling === 'paused' || !mayOperate ? null : (
-                  <Button kind="danger" onClick={() => setOperation(pauseScheduling)}>
-                    Pause all scheduling
-                  </Button>
-                )}
-              </div>
-            </div>
+          <Summary cluster={value} isCurrent={problem === null} />
+          <Panel
+            title="Members"
+            icon={Server}
+            note={
+              <>
+                Programs that poll for jobs are on the <a href="#/workers">Workers page</a>.
+              </>
+            }
+            actions={mayOperate ? <AddMemberForm onOperation={setOperation} command={value.join_command} /> : undefined}
+          >
             <Members cluster={value} isCurrent={problem === null} onOperation={setOperation} />
-          </section>
+          </Panel>
         </>
       )}
-      <ConnectedWorkers page={page} />
       <div class="cluster-columns">
         <ClusterHistory page={page} />
         <div class="stack">
@@ -154,24 +157,39 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
   );
 }
 
-function Summary({ cluster }: { readonly cluster: ClusterResponse }) {
-  const behind = cluster.commit_index - cluster.applied_index;
+function Summary({ cluster, isCurrent }: Omit<MembersProps, 'onOperation'>) {
+  const { leader_id, members, term, commit_index, applied_index, node_id, scheduling } = cluster;
+  const behind = commit_index - applied_index;
+  const voters = members.filter(({ kind }) => kind === 'voter');
+  const reachable = voters.filter(({ alive }) => alive).length;
+  // Only the leader tracks which members are alive.
+  const isKnown = isCurrent && leader_id !== null;
   return (
-    <dl class="tiles">
-      <StatTile name="Leader" value={cluster.leader_id ?? 'none'} />
-      <StatTile name="Term" value={String(cluster.term)} />
-      <StatTile name="Committed" value={`#${cluster.commit_index}`} />
-      <StatTile name={`Applied by ${cluster.node_id}`} value={behind <= 0 ? 'up to date' : `${behind} behind`} />
-    </dl>
-  );
-}
-
-function StatTile({ name, value }: { readonly name: string; readonly value: string }) {
-  return (
-    <div class="tile card">
-      <dt>{name}</dt>
-      <dd>{value}</dd>
-    </div>
+    <KeyFigures
+      label="Cluster status"
+      figures={[
+        {
+          label: 'Leader',
+          icon: Crown,
+          value: leader_id ?? 'none',
+          detail: `term ${term}`,
+          tone: leader_id === null ? 'bad' : undefined,
+        },
+        {
+          label: 'Voters reachable',
+          value: isKnown ? `${reachable} of ${voters.length}` : null,
+          detail: `quorum: ${Math.floor(voters.length / 2) + 1}`,
+          tone: isKnown && reachable < voters.length ? 'warn' : undefined,
+        },
+        {
+          label: 'Scheduling',
+          value: isKnown ? scheduling : null,
+          tone: scheduling === 'paused' ? 'warn' : undefined,
+        },
+        { label: 'Commit index', value: commit_index.toLocaleString('en') },
+        { label: `Applied by ${node_id}`, value: behind <= 0 ? 'up to date' : `${behind} behind` },
+      ]}
+    />
   );
 }
 
@@ -216,9 +234,9 @@ const columnsOf = (
     title: 'State',
     cell: ({ alive, drained }) => (
       <span class="member">
-        {!alive ? (
+        {!alive && cluster.leader_id !== null ? (
           <Badge tone="bad">unreachable</Badge>
-        ) : isCurrent ? (
+        ) : alive && isCurrent ? (
           <Badge tone="good">alive</Badge>
         ) : (
           <Badge tone="idle">unknown</Badge>
@@ -227,10 +245,11 @@ const columnsOf = (
       </span>
     ),
   },
-  { title: 'Replication lag', cell: (member) => <span class="number">{formatReplicationLag(cluster, member)}</span> },
-  { title: 'Last contact', cell: (member) => <span class="number">{formatLastContact(member)}</span> },
+  { title: 'Replication lag', isNumeric: true, cell: (member) => formatReplicationLag(cluster, member) },
+  { title: 'Last contact', isNumeric: true, cell: formatLastContact },
   {
-    title: 'Operations',
+    title: 'Actions',
+    isNumeric: true,
     cell: (member) => <MemberOperations cluster={cluster} member={member} onOperation={onOperation} />,
   },
 ];
@@ -259,7 +278,12 @@ interface MemberOperationsProps extends Omit<MembersProps, 'isCurrent'> {
 function MemberOperations({ cluster, member, onOperation }: MemberOperationsProps) {
   const { node_id: nodeId, kind, role, drained, alive } = member;
   const isWithoutLeader = isLeaderless(useLastKnownStatus());
-  if (!useHasRole('operator') || isWithoutLeader) return null;
+  const inspectLink = (
+    <a class="button" href={inspectorUrl('node', nodeId)} aria-label={`Inspect: ${nodeId}`}>
+      Inspect
+    </a>
+  );
+  if (!useHasRole('operator') || isWithoutLeader) return inspectLink;
   const isLeader = role === 'leader' || nodeId === cluster.leader_id;
   const mayLead = kind === 'voter' && alive && !isLeader && !drained;
   const offered: readonly (readonly [word: string, operation: ClusterOperation])[] = [
@@ -277,6 +301,7 @@ function MemberOperations({ cluster, member, onOperation }: MemberOperationsProp
       <Button kind="danger" label={`Remove: ${nodeId}`} onClick={() => onOperation(removeMember(member))}>
         Remove
       </Button>
+      {inspectLink}
     </div>
   );
 }
@@ -306,60 +331,56 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
   useReloadOnEvent(events, addsToHistory, reload);
   const items = value?.items ?? [];
   return (
-    <section class="card" aria-labelledby="history">
-      <div class="card-head title-row">
-        <h2 id="history">History</h2>
-        <a class="button" href="./debug">
-          Debugger
-        </a>
-      </div>
-      {value === null && problem === null ? (
-        <SkeletonLines lines={4} />
-      ) : (
+    <Panel title="History" icon={History}>
+      {value === null && problem === null ? <SkeletonLines lines={4} /> : null}
+      {problem === null || problem.kind === 'unreachable' ? null : (
         <div class="card-body">
-          {problem === null || problem.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />}
-          {value !== null && items.length === 0 ? (
-            <p class="quiet">Elections, membership changes and admin operations appear here.</p>
-          ) : (
-            <ol class="records" aria-labelledby="history">
-              {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
-                <li key={`${item.at} ${item.what} ${items.length - at}`}>
-                  <div>
-                    {item.kind === 'operation' ? item.what : <strong>{item.what}</strong>}
-                    {item.why === null ? null : `: ${item.why}`}
-                  </div>
-                  <div class="small quiet">
-                    <Timestamp at={item.at} full />
-                    {item.times === 1 ? null : (
-                      <>
-                        {' '}
-                        · {item.times} times, first <Timestamp at={item.first_at} />
-                      </>
-                    )}
-                    {canReplay(item, Date.now()) ? (
-                      <>
-                        {' '}
-                        ·{' '}
-                        <a href={replayUrl(Date.parse(item.at))} aria-label={`Replay: ${item.what}`}>
-                          Replay
-                        </a>
-                      </>
-                    ) : null}
-                  </div>
-                </li>
-              ))}
-            </ol>
-          )}
-          {items.length > HISTORY_COLLAPSED_ROWS ? (
-            <div class="buttons">
-              <Button onClick={() => setExpanded(!isExpanded)}>
-                {isExpanded ? 'Show fewer' : `Show all ${items.length}`}
-              </Button>
-            </div>
-          ) : null}
+          <ProblemAlert problem={problem} />
         </div>
       )}
-    </section>
+      {value?.items.length === 0 ? (
+        <p class="card-body quiet">Elections, membership changes and admin operations appear here.</p>
+      ) : (
+        <ol class="cluster-history" aria-label="History">
+          {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
+            <HistoryItem key={`${item.at} ${item.what} ${items.length - at}`} item={item} />
+          ))}
+        </ol>
+      )}
+      {items.length > HISTORY_COLLAPSED_ROWS ? (
+        <div class="card-foot">
+          <Button onClick={() => setExpanded(!isExpanded)}>
+            {isExpanded ? 'Show fewer' : `Show all ${items.length}`}
+          </Button>
+        </div>
+      ) : null}
+    </Panel>
+  );
+}
+
+function HistoryItem({ item }: { readonly item: ClusterHistoryResponse['items'][number] }) {
+  const { kind, what, why, at, times, first_at } = item;
+  return (
+    <li>
+      <span class="quiet small">
+        <Timestamp at={at} format={formatStartTime} />
+      </span>
+      <div>
+        {kind === 'operation' ? what : <strong>{what}</strong>}
+        {times === 1 ? null : (
+          <span class="quiet small">
+            {' '}
+            {times} times since <Timestamp at={first_at} format={formatStartTime} />
+          </span>
+        )}
+        {why === null || why === 'done' ? null : <div class="quiet">{why}</div>}
+      </div>
+      {canReplay(item, Date.now()) ? (
+        <a href={replayUrl(Date.parse(at))} aria-label={`Replay: ${what}`}>
+          Replay
+        </a>
+      ) : null}
+    </li>
   );
 }
 
@@ -389,23 +410,25 @@ function RecentEvents({ page }: { readonly page: PageContext }) {
     };
   }, [page, isPaused]);
   return (
-    <section class="card" aria-labelledby="recent-events">
-      <div class="card-head title-row">
-        <h2 id="recent-events">Live events</h2>
+    <Panel
+      title="Live events"
+      icon={Activity}
+      actions={
         <Button pressed={isPaused} onClick={() => setPaused(!isPaused)}>
           Pause
         </Button>
-      </div>
+      }
+    >
       {shown.length === 0 ? (
         <p class="card-body quiet">No events since this page was opened. New ones appear here.</p>
       ) : (
-        <ol class="recent-events" aria-labelledby="recent-events">
+        <ol class="recent-events" aria-label="Live events">
           {shown.map((event) => (
             <RecentEvent key={event.id} event={event} />
           ))}
         </ol>
       )}
-    </section>
+    </Panel>
   );
 }
 

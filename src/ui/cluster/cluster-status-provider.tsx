@@ -1,13 +1,16 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import type { RequestProblem } from '../api/problem.ts';
 import type { ClusterResponse, StatisticsResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
 import {
   ClusterStatusContext,
   findLastActivityMs,
+  hasLostQuorum,
   isLeaderless,
   type LastKnownStatus,
+  NO_QUORUM_AFTER_MS,
   nextLastKnownStatus,
 } from '../components/last-known-status.ts';
 import { formatStartTime } from '../components/relative-time.ts';
@@ -42,21 +45,30 @@ export function ClusterStatusProvider({
   return (
     <ClusterStatusContext.Provider value={status}>
       {isLeaderless(status) && problem === null ? <NoLeaderAlert page={page} status={status} /> : null}
-      {problem?.code === 'no_leader' ? <UnverifiedTokenAlert /> : null}
+      {problem?.code === 'no_leader' ? <UnverifiedTokenAlert problem={problem} /> : null}
       {children}
     </ClusterStatusContext.Provider>
   );
 }
 
+const NO_LEADER_TITLE = 'No leader: waiting for an election';
+const NO_QUORUM_TITLE = 'No quorum: scheduling has stopped';
+
 /** Without a leader, a node serves the cluster status to all callers except those whose token may have been revoked. */
-const UnverifiedTokenAlert = () => (
-  <Alert kind="warn" title="Your token cannot be verified while there is no leader">
-    To view this node’s local state, sign in with the token that it was started with (XCRON_API_TOKEN).
-  </Alert>
-);
+function UnverifiedTokenAlert({ problem }: { readonly problem: RequestProblem }) {
+  const [sinceMs] = useState(() => Date.now());
+  // Each failed request creates a new problem, so only a response of the node can escalate the alert.
+  const isQuorumLost = useMemo(() => Date.now() - sinceMs >= NO_QUORUM_AFTER_MS, [problem]);
+  return (
+    <Alert kind={isQuorumLost ? 'bad' : 'warn'} title={isQuorumLost ? NO_QUORUM_TITLE : NO_LEADER_TITLE}>
+      Your token cannot be verified while there is no leader. To view this node’s local state, sign in with the token
+      that it was started with (XCRON_API_TOKEN).
+    </Alert>
+  );
+}
 
 function NoLeaderAlert({ page, status }: { readonly page: PageContext; readonly status: LastKnownStatus }) {
-  const { nodeId, hadLeaderAtMs } = status;
+  const { nodeId, hadLeaderAtMs, cluster } = status;
   // A page opened after the leader was lost has to estimate that time from the statistics.
   const path = hadLeaderAtMs === null ? 'v1/stats' : null;
   const { value } = useFetch<StatisticsResponse>(page.client, path, { window: 'hour' }, 0);
@@ -64,10 +76,19 @@ function NoLeaderAlert({ page, status }: { readonly page: PageContext; readonly 
   const nowMs = useNow();
   const when =
     lastKnownAtMs === null ? 'from when it last had a leader' : `as of ${formatStartTime(lastKnownAtMs, nowMs)}`;
+  const staleness = <span>{`Showing the state of ${nodeId} ${when}.`}</span>;
+  if (!hasLostQuorum(status))
+    return (
+      <Alert kind="warn" title={NO_LEADER_TITLE}>
+        {staleness}
+      </Alert>
+    );
+  const voters = cluster.members.filter(({ kind }) => kind === 'voter').length;
   return (
-    <Alert kind="warn" title={`Showing the state of ${nodeId} ${when}`}>
-      There is no leader: nothing can be changed, and no task fires, until a majority of the voters can reach each
-      other. {location.hash === CLUSTER_PAGE ? null : <a href={CLUSTER_PAGE}>Cluster page</a>}
+    <Alert kind="bad" title={NO_QUORUM_TITLE}>
+      No task runs and nothing can be changed until {Math.floor(voters / 2) + 1} of the {voters} voters can reach each
+      other. If only {nodeId} is partitioned, the other nodes continue without it. {staleness}{' '}
+      {location.hash === CLUSTER_PAGE ? null : <a href={CLUSTER_PAGE}>Cluster page</a>}
     </Alert>
   );
 }

@@ -1,3 +1,4 @@
+import { Wrench } from 'lucide-preact';
 import { useRef, useState } from 'preact/hooks';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
@@ -6,6 +7,7 @@ import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { FormField } from '../components/field.tsx';
+import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { addMember, type ClusterOperation, createSnapshot, LOG_LEVELS, setLogLevel, setTrace } from './operation.ts';
 
@@ -199,32 +201,27 @@ export function NodeOperations({ nodeId, onOperation }: NodeOperationsProps) {
   const [level, setLevel] = useState<string>('info');
   if (!useHasRole('operator')) return null;
   return (
-    <section class="card" aria-labelledby="this-node">
-      <div class="card-head">
-        <h2 id="this-node">Node {nodeId}</h2>
+    <Panel title={`Node ${nodeId}`} icon={Wrench} isPadded>
+      <p class="small quiet">
+        These actions only affect the node that you are connected to. For another node, open that node’s dashboard.
+      </p>
+      <div class="buttons">
+        <Button onClick={() => onOperation(createSnapshot(nodeId))}>Create a snapshot</Button>
+        <Button onClick={() => onOperation(setTrace(nodeId, true))}>Start tracing</Button>
+        <Button onClick={() => onOperation(setTrace(nodeId, false))}>Stop tracing</Button>
       </div>
-      <div class="card-body">
-        <p class="small quiet">
-          These actions only affect the node that you are connected to. For another node, open that node’s dashboard.
-        </p>
-        <div class="buttons">
-          <Button onClick={() => onOperation(createSnapshot(nodeId))}>Create a snapshot</Button>
-          <Button onClick={() => onOperation(setTrace(nodeId, true))}>Start tracing</Button>
-          <Button onClick={() => onOperation(setTrace(nodeId, false))}>Stop tracing</Button>
-        </div>
-        <div class="level">
-          <FormField label="Log level">
-            {(control) => (
-              <select {...control} value={level} onChange={(event) => setLevel(event.currentTarget.value)}>
-                {LOG_LEVELS.map((name) => (
-                  <option key={name}>{name}</option>
-                ))}
-              </select>
-            )}
-          </FormField>
-          <Button onClick={() => onOperation(setLogLevel(nodeId, level))}>Set the level</Button>
-        </div>
+      <div class="level">
+        <FormField label="Log level">
+          {(control) => (
+            <select {...control} value={level} onChange={(event) => setLevel(event.currentTarget.value)}>
+              {LOG_LEVELS.map((name) => (
+                <option key={name}>{name}</option>
+              ))}
+            </select>
+          )}
+        </FormField>
+        <Button onClick={() => onOperation(setLogLevel(nodeId, level))}>Set the level</Button>
       </div>
-    </section>
+    </Panel>
   );
 }

@@ -31,6 +31,15 @@ export function isLeaderless(status: LastKnownStatus | null): status is LastKnow
   return status.respondedAtMs - status.leaderlessSinceMs >= LEADERLESS_WARNING_DELAY_MS;
 }
 
+/**
+ * How long the cluster must be leaderless before the page reports a lost quorum. A node without a leader does not know
+ * which members are alive, but a majority would have elected a leader by then.
+ */
+export const NO_QUORUM_AFTER_MS = 4_000;
+
+export const hasLostQuorum = ({ leaderlessSinceMs, respondedAtMs }: LastKnownStatus): boolean =>
+  leaderlessSinceMs !== null && respondedAtMs - leaderlessSinceMs >= NO_QUORUM_AFTER_MS;
+
 export function nextLastKnownStatus(
   before: LastKnownStatus | null,
   cluster: ClusterResponse,

@@ -19,6 +19,13 @@ export function describeFailureCause({ target, reason }: Pick<FailureCause, 'tar
 export const sortByFirstFailure = (causes: readonly FailureCause[]): readonly FailureCause[] =>
   causes.toSorted((one, other) => Date.parse(other.first_at) - Date.parse(one.first_at));
 
+/** Sums up one page of causes, such as "49 runs, 6 causes". */
+export function formatCauseTotals({ items, next_cursor }: FailureCausesResponse): string | undefined {
+  if (items.length === 0) return undefined;
+  const runs = items.reduce((sum, cause) => sum + cause.runs, 0);
+  return `${pluralize(runs, 'run', 'runs')}, ${pluralize(items.length, 'cause', 'causes')}${next_cursor === null ? '' : ' on this page'}`;
+}
+
 const formatRunAndTaskCounts = ({ runs, tasks }: RunAndTaskCounts): string =>
   `${pluralize(runs, 'run', 'runs')} of ${pluralize(tasks, 'task', 'tasks')}`;
 

@@ -1,10 +1,14 @@
+import { ChevronRight, CircleX } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
+import { PageHeader } from '../components/page-header.tsx';
 import { getPagePosition, Pagination } from '../components/pagination.tsx';
+import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { EmptyState, Skeleton } from '../components/placeholders.tsx';
 import { formatStartTime } from '../components/relative-time.ts';
@@ -12,8 +16,8 @@ import { Timestamp, useNow } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl } from '../route.ts';
-import { describeFailureCause, formatCauseId, sortByFirstFailure } from './causes.ts';
+import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl, targetUrl } from '../route.ts';
+import { describeFailureCause, formatCauseId, formatCauseTotals, sortByFirstFailure } from './causes.ts';
 import { FailureFilters } from './failure-filters.tsx';
 import { FailureGroups } from './failure-groups.tsx';
 import { FailureTabs } from './failure-tabs.tsx';
@@ -43,7 +47,7 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };
   const { value, problem, current, reload } = useFetch<FailureCausesResponse>(
     client,
-    'v1/dead-letters/causes',
+    scopePath(useSelectedNamespace(), 'v1/dead-letters/causes'),
     query,
     FALLBACK_POLL_INTERVAL_MS,
   );
@@ -57,17 +61,13 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const mayRetry = useHasRole('editor') && value !== null && value.items.length > 0;
   return (
     <>
-      <div class="title-row">
-        <div class="task-title">
-          <h1>Failures</h1>
-          <LiveBadge events={events} />
-        </div>
+      <PageHeader title="Failures" status={<LiveBadge events={events} />}>
         {mayRetry ? (
           <Button kind="main" onClick={() => setRetrySelection({ filter: apiFilter, description: null })}>
             Retry all …
           </Button>
         ) : null}
-      </div>
+      </PageHeader>
       <FailureTabs current="failed" />
       <FailureFilters filter={filter} />
       {problem === null ? null : <ProblemAlert problem={problem} />}
@@ -76,20 +76,22 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
           <Skeleton lines={6} />
         ) : null
       ) : (
-        <div class="card" aria-busy={!current}>
-          {value.items.length === 0 ? (
-            <NoFailures isFiltered={isFiltered} hasMore={value.next_cursor !== null} />
-          ) : (
-            <Causes
-              page={page}
-              causes={value.items}
-              filter={filter}
-              cursors={cursors}
-              apiFilter={apiFilter}
-              onRetry={setRetrySelection}
-            />
-          )}
-        </div>
+        <Panel title="Dead letters by cause" icon={CircleX} note={formatCauseTotals(value)}>
+          <div aria-busy={!current}>
+            {value.items.length === 0 ? (
+              <NoFailures isFiltered={isFiltered} hasMore={value.next_cursor !== null} />
+            ) : (
+              <Causes
+                page={page}
+                causes={value.items}
+                filter={filter}
+                cursors={cursors}
+                apiFilter={apiFilter}
+                onRetry={setRetrySelection}
+              />
+            )}
+          </div>
+        </Panel>
       )}
       <Pagination position={position} next={value?.next_cursor ?? null} busy={!current} />
       {retrySelection === null ? null : (
@@ -112,12 +114,12 @@ function NoFailures({ isFiltered, hasMore }: { readonly isFiltered: boolean; rea
     ? 'No match among the newest failures'
     : isFiltered
       ? 'No matching failures'
-      : 'Nothing has failed';
+      : 'No dead letters';
   return (
     <EmptyState title={title}>
       <p>
-        Runs that fail after all of their attempts appear here, with their target’s responses. They are kept for 30
-        days, up to 1,000 for each task.
+        Runs that have failed their last attempt appear here, with the target’s response. By default they are retained
+        for 30 days, up to 1,000 for each task.
       </p>
       {isFiltered ? (
         <a class="button" href="#/failed">
@@ -179,17 +181,18 @@ function Cause({ page, cause, isOpen, toggle, apiFilter, onRetry }: CauseProps) 
     <li class="cause">
       <div class="cause-head">
         <button type="button" class="cause-name" aria-expanded={isOpen} onClick={toggle}>
-          <span class="cause-words">
-            <strong class="failed-word">{description}</strong>
-            <span>
-              {pluralize(tasks, 'task', 'tasks')}, {pluralize(runs, 'run', 'runs')}, since{' '}
-              <Timestamp at={first_at} format={formatStartTime} />
-              <span class="quiet">
-                , last <Timestamp at={last_at} />
-              </span>
-            </span>
+          <ChevronRight size={14} aria-hidden="true" />
+          <strong>{description}</strong>
+          <span class="number">
+            {pluralize(tasks, 'task', 'tasks')}, {pluralize(runs, 'run', 'runs')}
+          </span>
+          <span class="quiet">
+            since <Timestamp at={first_at} format={formatStartTime} />, last <Timestamp at={last_at} />
           </span>
         </button>
+        <a class="button button-plain" href={targetUrl(cause.target)} aria-label={`Target: ${description}`}>
+          Target
+        </a>
         {useHasRole('editor') ? (
           <Button label={`Retry …: ${description}`} onClick={() => onRetry({ filter: apiFilter, description })}>
             Retry …

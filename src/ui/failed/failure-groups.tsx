@@ -6,6 +6,7 @@ import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { ResponseExcerpt } from '../components/copy-button.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
@@ -14,6 +15,7 @@ import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
+import { runUrl } from '../route.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
 import type { RetrySelection } from './retry-dialog.tsx';
 
@@ -37,7 +39,7 @@ export function FailureGroups({ page: { client, events }, filter, tasks, onRetry
   const [limit, setLimit] = useState(COLLAPSED_TASKS);
   const { value, problem, reload } = useFetch<PaginatedResponse<FailureGroup>>(
     client,
-    'v1/dead-letters/groups',
+    scopePath(useSelectedNamespace(), 'v1/dead-letters/groups'),
     { ...filter, limit },
     FALLBACK_POLL_INTERVAL_MS,
   );
@@ -94,7 +96,13 @@ function Group({ group, filter, onRetry }: GroupProps) {
                 {pluralize(count, 'run', 'runs')} since <Timestamp at={first_at} format={formatStartTime} />, last{' '}
               </>
             )}
-            <Timestamp at={last_at} />
+            {newest === null ? (
+              <Timestamp at={last_at} />
+            ) : (
+              <a href={runUrl(task.id, newest.run)}>
+                <Timestamp at={last_at} />
+              </a>
+            )}
             {last === undefined ? '' : `, after ${pluralize(last.number, 'attempt', 'attempts')}`}
           </span>
           {task.state === 'scheduled' ? null : <StateBadge state={task.state} />}

@@ -1,3 +1,4 @@
+import { SkipForward } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
@@ -7,16 +8,20 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
+import { PageHeader } from '../components/page-header.tsx';
 import { getPagePosition, Pagination } from '../components/pagination.tsx';
+import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { EmptyState, Skeleton } from '../components/placeholders.tsx';
+import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import type { PageCursors } from '../route.ts';
-import { describeMissedRuns } from '../tasks/history-labels.ts';
+import { describeSkipReason, formatDueTimeRange } from '../tasks/history-labels.ts';
 import { FailureTabs } from './failure-tabs.tsx';
 
 const PAGE_SIZE = 20;
@@ -30,65 +35,60 @@ export function MissedRunsList({ page, cursors }: { readonly page: PageContext; 
   const query = { limit: PAGE_SIZE, cursor: position.cursor };
   const { value, problem, current, reload } = useFetch<PaginatedResponse<MissedRuns>>(
     client,
-    'v1/missed',
+    scopePath(useSelectedNamespace(), 'v1/missed'),
     query,
     FALLBACK_POLL_INTERVAL_MS,
   );
   useReloadOnEvent(events, ({ kind }) => kind === 'DueTimesSkipped', reload);
   return (
     <>
-      <div class="task-title">
-        <h1>Failures</h1>
-        <LiveBadge events={events} />
-      </div>
+      <PageHeader title="Failures" status={<LiveBadge events={events} />} />
       <FailureTabs current="missed" />
-      <p class="quiet">
-        Runs that were due but skipped according to their task’s settings, newest first, with the reason. Each is
-        retained until its task has 50 newer history records.
-      </p>
       {problem === null ? null : <ProblemAlert problem={problem} />}
       {value === null ? (
         problem === null ? (
           <Skeleton lines={6} />
         ) : null
       ) : (
-        <div class="card" aria-busy={!current}>
-          {value.items.length === 0 ? (
-            <EmptyState title="Nothing was missed">
-              <p>Skipped runs appear here.</p>
-            </EmptyState>
-          ) : (
-            <ol class="timeline" aria-label="Missed due times">
-              {value.items.map((missed) => (
-                <MissedRow key={`${missed.task.id} ${missed.at} ${missed.from}`} missed={missed} client={client} />
-              ))}
-            </ol>
-          )}
-        </div>
+        <Panel title="Skipped runs" icon={SkipForward} note="from the last 50 history records of each task">
+          <div aria-busy={!current}>
+            {value.items.length === 0 ? (
+              <EmptyState title={value.next_cursor === null ? 'No skipped runs' : 'No skipped runs on this page'}>
+                <p>Runs that a misfire or overlap policy skips appear here, with the reason.</p>
+              </EmptyState>
+            ) : (
+              <Table
+                label="Skipped runs"
+                columns={buildColumns(client)}
+                rows={value.items}
+                keyOf={({ task, at, from }) => `${task.id} ${at} ${from}`}
+              />
+            )}
+          </div>
+        </Panel>
       )}
       <Pagination position={position} next={value?.next_cursor ?? null} busy={!current} />
     </>
   );
 }
 
-function MissedRow({ missed, client }: { readonly missed: MissedRuns; readonly client: ApiClient }) {
-  const { task, at } = missed;
-  return (
-    <li class="execution">
-      <div class="title-row">
-        <div class="execution-head">
-          <a class="strong" href={`#/tasks/${task.id}`}>
-            <TaskName task={task} />
-          </a>
-          <Timestamp at={at} full />
-          {task.state === 'scheduled' ? null : <StateBadge state={task.state} />}
-        </div>
-        <RunNowButton task={task} client={client} />
-      </div>
-      <p class="small">{describeMissedRuns(missed)}</p>
-    </li>
-  );
-}
+const buildColumns = (client: ApiClient): readonly Column<MissedRuns>[] => [
+  {
+    title: 'Task',
+    cell: ({ task }) => (
+      <span class="member">
+        <a class="row-link" href={`#/tasks/${task.id}`}>
+          <TaskName task={task} />
+        </a>
+        {task.state === 'scheduled' ? null : <StateBadge state={task.state} />}
+      </span>
+    ),
+  },
+  { title: 'Due', cell: ({ from, through }) => formatDueTimeRange(Date.parse(from), Date.parse(through)) },
+  { title: 'Reason', cell: ({ reason }) => describeSkipReason(reason) },
+  { title: 'Skipped', isNumeric: true, cell: ({ at }) => <Timestamp at={at} /> },
+  { title: 'Actions', isNumeric: true, cell: ({ task }) => <RunNowButton task={task} client={client} /> },
+];
 
 /**
  * Starts a manual run, which is a new execution with its own ID. A cancelled task cannot run again, so the button
@@ -122,7 +122,7 @@ function RunNowButton({ task, client }: { readonly task: NamedTask; readonly cli
     setStatusText(result.ok ? `Run ${result.value.run_count} was started.` : '');
   };
   return (
-    <div class="buttons">
+    <div class="buttons row-actions">
       <span class="small quiet" role="status">
         {statusText}
       </span>

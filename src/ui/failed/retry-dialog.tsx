@@ -6,6 +6,7 @@ import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { SkeletonLines } from '../components/placeholders.tsx';
 import { buildRetryConfirmation } from './causes.ts';
@@ -29,8 +30,14 @@ interface RetryDialogProps {
 
 /** Shows how many runs would be retried, and retries them after confirmation. */
 export function RetryDialog({ client, selection: { filter, description }, onClose, onDone }: RetryDialogProps) {
+  const namespace = useSelectedNamespace();
   const query = { ...filter, limit: CAUSES_MAX };
-  const { value, problem: loadError } = useFetch<FailureCausesResponse>(client, 'v1/dead-letters/causes', query, 0);
+  const { value, problem: loadError } = useFetch<FailureCausesResponse>(
+    client,
+    scopePath(namespace, 'v1/dead-letters/causes'),
+    query,
+    0,
+  );
   const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
   const [statusText, setStatusText] = useState('');
@@ -56,7 +63,7 @@ export function RetryDialog({ client, selection: { filter, description }, onClos
     let [matched, retried] = [0, 0];
     do {
       const body: string = JSON.stringify({ filter: chosen, limit: BULK_BATCH_SIZE, cursor });
-      const result = await sendWithRetries<RetryResponse>(client, 'v1/dead-letters/retry', body);
+      const result = await sendWithRetries<RetryResponse>(client, scopePath(namespace, 'v1/dead-letters/retry'), body);
       if (!result.ok) {
         setProblem(result.problem);
         break;

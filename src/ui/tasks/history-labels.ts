@@ -1,5 +1,5 @@
-import type { MissedRuns, TaskRecord } from '../api/responses.ts';
-import { formatDateTime, formatDateTimeWithZone, formatDuration } from '../components/relative-time.ts';
+import type { TaskRecord } from '../api/responses.ts';
+import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 
 /** The label of each record type in a task's history. */
 const RECORD_LABELS: Readonly<Record<string, string>> = {
@@ -41,19 +41,15 @@ const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
 };
 
 /** Describes why due times were skipped. The reason is missing in records from older versions. */
-const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
+export const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
 
-/** Describes which due times were skipped, and why. The number of skipped due times is not stored. */
-export const describeMissedRuns = ({ from, through, reason }: Omit<MissedRuns, 'task' | 'at'>): string =>
-  `${formatDueTimeRange(Date.parse(from), Date.parse(through))}: ${describeSkipReason(reason)}`;
-
-/**
- * Formats a range of skipped due times. The end is shown as an exclusive bound, because it need not be a due time and
- * the next due time may follow a millisecond later.
- */
+/** Formats a range of skipped due times, such as `2027-01-01 21:51:00–21:53:00 UTC`. Their number is not stored. */
 export function formatDueTimeRange(fromMs: number, throughMs: number): string {
   if (throughMs - fromMs < SECOND_MS) return formatDateTimeWithZone(fromMs);
-  const endMs = Math.ceil((throughMs + 1) / SECOND_MS) * SECOND_MS;
-  return `${formatDateTime(fromMs)} and all due times before ${formatDateTimeWithZone(endMs)}, ${formatDuration(endMs - fromMs)} later`;
+  const [from, through] = [formatDateTime(fromMs), formatDateTimeWithZone(throughMs)];
+  return through.startsWith(from.slice(0, DATE_CHARS))
+    ? `${from}–${through.slice(DATE_CHARS)}`
+    : `${from} – ${through}`;
 }
 const SECOND_MS = 1_000;
+const DATE_CHARS = 'YYYY-MM-DD '.length;
