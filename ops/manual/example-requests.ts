@@ -98,6 +98,10 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
     show: 'items.task.key items.run items.state items.target next_cursor',
   });
   await record({ route: 'listFailureCauses' });
+  await record({
+    route: 'readHealth',
+    show: 'tasks incidents.kind incidents.target incidents.cause incidents.task_count truncated',
+  });
   await record({ route: 'listFailureGroups', show: 'items.task.key items.target items.reason items.count' });
   await record({ route: 'retryExecution', params: ['key:invoice', '1'], show: 'id key' });
   await advance('1s');

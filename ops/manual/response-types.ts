@@ -12,6 +12,7 @@ import { toSentence } from './markdown.ts';
 const CLIENT_TYPES = {
   TaskState: 'readTask.state',
   ExecutionState: 'readExecution.state',
+  HealthState: 'readTask.health',
   LastRun: 'readTask.last_run',
   DroppedRuns: 'readTask.dropped_runs',
   Task: 'readTask',
@@ -35,6 +36,8 @@ const CLIENT_TYPES = {
   ItemError: 'writeTasks.items[].error',
   BulkWriteResult: 'writeTasks.items[] -task',
   BulkActionResult: 'pauseTasks -next_cursor',
+  Incident: 'readHealth.incidents[]',
+  HealthReport: 'readHealth',
   Changed: 'setTarget',
   Calendar: 'getCalendar',
   TargetQueue: 'listTargets.items[].queues[]',

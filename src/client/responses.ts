@@ -12,6 +12,8 @@ export type ExecutionState =
   | 'cancelled'
   | 'unknown';
 
+export type HealthState = 'overdue' | 'failing' | 'blocked' | 'paused' | 'healthy';
+
 export interface LastRun {
   /** The id of the run, which the target receives as webhook-id. */
   readonly id: string;
@@ -123,6 +125,28 @@ export interface Task {
     readonly age?: string;
   } | null;
   readonly state: TaskState;
+  /** The first of these states that applies to the task. */
+  readonly health: HealthState;
+  /** When the task entered its health state. Null if it is healthy. */
+  readonly health_since: string | null;
+  /** Why the task is overdue, failing or blocked. Null in the other states. */
+  readonly health_cause: {
+    readonly kind:
+      | 'missed_deadline'
+      | 'target_down'
+      | 'no_worker'
+      | 'failed_runs'
+      | 'notification_failed'
+      | 'scheduling_paused'
+      | 'no_leader'
+      | 'no_sender'
+      | 'limit'
+      | 'target_concurrency'
+      | 'node_concurrency'
+      | 'queued';
+    /** The limit, the target or the worker. */
+    readonly name: string | null;
+  } | null;
   /** Increases each time a client changes the task. It is part of the ETag. */
   readonly version: number;
   /** The time of the next run. Null while the task is paused, and after its schedule has ended. */
@@ -617,6 +641,63 @@ export interface BulkActionResult {
     readonly task_id: string;
     readonly error: ItemError;
   }[];
+}
+
+export interface Incident {
+  /** The cause that the tasks have in common. */
+  readonly kind:
+    | 'missed_deadline'
+    | 'target_down'
+    | 'no_worker'
+    | 'failed_runs'
+    | 'notification_failed'
+    | 'scheduling_paused'
+    | 'no_leader'
+    | 'no_sender'
+    | 'limit'
+    | 'target_concurrency'
+    | 'node_concurrency'
+    | 'queued';
+  /** The worst state that the cause has led to. */
+  readonly health: 'overdue' | 'failing' | 'blocked';
+  /** The target or the worker. For a notification, only the origin of its URL. */
+  readonly target: string | null;
+  /** The name of the limit. */
+  readonly limit: string | null;
+  /** The status or the error, such as `HTTP 503` or `timeout`. */
+  readonly cause: string | null;
+  /** When the outage began, or the first task was affected. */
+  readonly since: string;
+  /** The number of affected tasks. */
+  readonly task_count: number;
+  /** The number of their runs that are held back. */
+  readonly queued: number;
+  /** The first 5 affected tasks. */
+  readonly tasks: readonly NamedTask[];
+}
+
+export interface HealthReport {
+  readonly tasks: {
+    /** All tasks, including finished ones, but without notification tasks. */
+    readonly total: number;
+    /** Tasks that have not succeeded since they missed a success deadline. */
+    readonly overdue: number;
+    /** Tasks whose newest result is a failure. */
+    readonly failing: number;
+    /** Tasks with a due run that is held back. */
+    readonly blocked: number;
+    /** Paused tasks that are neither overdue nor failing. */
+    readonly paused: number;
+    /** All other tasks. */
+    readonly healthy: number;
+  };
+  /** Worst first. An overdue task that is also failing or blocked is part of two incidents. */
+  readonly incidents: readonly Incident[];
+  /**
+   * True if there are more than 100 incidents, or if the cluster has more than 5000 tasks in one of the first three
+   * states. Their counts are then lower bounds.
+   */
+  readonly truncated: boolean;
 }
 
 export interface Changed {

@@ -213,6 +213,10 @@ export class PendingNode implements SchedulerNode {
     return this.#node?.overview ?? UNAVAILABLE_OVERVIEW;
   }
 
+  get taskHealth(): SchedulerNode['taskHealth'] {
+    return this.#node?.taskHealth ?? { summarize: unavailableRead, list: unavailableRead };
+  }
+
   get tracer(): Tracer {
     return this.#node?.tracer ?? this.#options.tracer;
   }

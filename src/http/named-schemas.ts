@@ -17,6 +17,7 @@ import {
   waitSchema,
 } from './responses/schemas.ts';
 import type { ApiRoute } from './route.ts';
+import { healthReportSchema, incidentSchema } from './routes/task-health.ts';
 
 /**
  * Component names for the schemas in /openapi.json, so that generated clients get one type `Task` instead of the same
@@ -45,6 +46,8 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   SchedulePreview: previewSchema,
   ClusterStatus: clusterStatusSchema,
   Health: healthSchema,
+  HealthReport: healthReportSchema,
+  Incident: incidentSchema,
   Problem: problemSchema,
 };
 

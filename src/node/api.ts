@@ -25,9 +25,12 @@ import type {
   TaskFilter,
 } from '../store/state/projection.ts';
 import type { ClusterRecord } from '../tasks/cluster-history.ts';
-import type { Command, CommandId, CreateTask, PutTask, Refusal } from '../tasks/command.ts';
+import type { AccessScope, Command, CommandId, CreateTask, PutTask, Refusal } from '../tasks/command.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { Execution } from '../tasks/execution.ts';
+import type { TaskHealth } from '../tasks/health.ts';
+import type { HealthState } from '../tasks/health-states.ts';
+import type { HealthSummary } from '../tasks/incidents.ts';
 import type { JobReport } from '../tasks/job.ts';
 import type { OccurrenceHistory } from '../tasks/ledger-history.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
@@ -118,6 +121,7 @@ export interface SchedulerNode {
   ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedRunsCursor>>>;
   /** Aggregate queries across all tasks. */
   readonly overview: OverviewService;
+  readonly taskHealth: TaskHealthService;
   /** Executes an admin operation at most once per `requestId`. If `requestId` is null, the node generates one. */
   operate(operation: ClusterOperation, context: RequestContext, requestId: CommandId | null): Promise<OperationOutcome>;
   /**
@@ -196,6 +200,24 @@ export interface TaskView {
   readonly task: Task;
   /** The retained runs, newest first. */
   readonly runs: readonly Execution[];
+  readonly health: TaskHealth;
+}
+
+export interface HealthReport extends HealthSummary {
+  /** True if there are more unhealthy tasks than were read, or more incidents than are listed. */
+  readonly isTruncated: boolean;
+}
+
+export interface TaskHealthService {
+  summarize(scope: AccessScope, consistency?: Consistency): Promise<ReadOutcome<HealthReport>>;
+  /** Lists the tasks in a health state, in id order. A page may be shorter than `limit` although it is not the last. */
+  list(
+    state: HealthState,
+    filter: TaskFilter,
+    after: TaskId | null,
+    limit: number,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>>;
 }
 
 export interface TaskOccurrences {

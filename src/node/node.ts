@@ -15,6 +15,7 @@ import type {
   OverviewService,
   QueueMetrics,
   SchedulerNode,
+  TaskHealthService,
   WorkerMetrics,
 } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
@@ -91,7 +92,7 @@ export class Node implements SchedulerNode {
   readExecution: SchedulerNode['readExecution'] = (...args) => this.#node.requests.queries.readExecution(...args);
   readOccurrences: SchedulerNode['readOccurrences'] = (taskId, consistency) =>
     this.#node.requests.queries.readOccurrences(taskId, this.planner, consistency);
-  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node.requests.queries.readTaskViews(...args);
+  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node.requests.readTaskViews(...args);
   operate: SchedulerNode['operate'] = (operation, { by }, requestId) =>
     this.#node.requests.adminService.operate(operation, by, requestId ?? this.#node.nextRpcId());
   operateLocally: SchedulerNode['operateLocally'] = (operation, { by }, requestId, work) =>
@@ -119,6 +120,9 @@ export class Node implements SchedulerNode {
   }
   get overview(): OverviewService {
     return this.#node.requests.overview;
+  }
+  get taskHealth(): TaskHealthService {
+    return this.#node.requests.taskHealth;
   }
   get tracer(): Tracer {
     return this.#node.tracer;

@@ -18,16 +18,25 @@ import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../service/command-router.ts';
 import { dryRunWrite } from '../service/dry-run.ts';
 import { JobReportHandler } from '../service/job-reports.ts';
+import { HEALTH_LEADER_WAIT_MS } from '../service/limits.ts';
 import { createOverviewService } from '../service/overview.ts';
 import { QueryService } from '../service/queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
+import { TaskHealthReader } from '../service/task-health.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
 import type { DecisionContext } from '../tasks/decide.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type { Consistency, DryRunResult, OverviewService, ReadOutcome, UnavailableReason } from './api.ts';
+import type {
+  Consistency,
+  DryRunResult,
+  OverviewService,
+  ReadOutcome,
+  SchedulerNode,
+  UnavailableReason,
+} from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
 
 /** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
@@ -63,6 +72,7 @@ export class RequestServices {
   readonly adminService: AdminService;
   readonly queries: QueryService;
   readonly overview: OverviewService;
+  readonly taskHealth: TaskHealthReader;
   readonly rpcServer: LeaderRpcServer;
   readonly jobReports: JobReportHandler;
   readonly targets: TargetQueries;
@@ -158,6 +168,16 @@ export class RequestServices {
       onClosed: options.writeUnavailableReason,
     });
     this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
+    this.taskHealth = new TaskHealthReader({
+      projection,
+      clock,
+      planner,
+      read: async (read, consistency) => {
+        const confirmed = await this.queries.list(async () => null, consistency);
+        return confirmed.ok ? ok(await read()) : confirmed;
+      },
+      readOutages: () => this.#queryLeaderBriefly(() => this.targets.listOutages()),
+    });
     this.rpcServer = new LeaderRpcServer({
       leadership,
       clock,
@@ -170,6 +190,20 @@ export class RequestServices {
   onTermStarted(): void {
     this.changeBarrier.onTermStarted();
     this.adminService.results.onTermStarted();
+  }
+
+  readTaskViews: SchedulerNode['readTaskViews'] = async (...args) => {
+    const read = await this.queries.readTaskViews(...args);
+    return read.ok ? ok(await this.taskHealth.addHealth(read.value)) : read;
+  };
+
+  /** Resolves to null if the leader is unknown or slow, because a stale read must work without it. */
+  async #queryLeaderBriefly<T>(query: () => Promise<T | null>): Promise<T | null> {
+    const { clock, leadership } = this.#options;
+    if (!leadership.mayDecide && leadership.remoteLeader === null) return null;
+    const { promise, resolve } = Promise.withResolvers<null>();
+    const timer = clock.setTimer(HEALTH_LEADER_WAIT_MS, () => resolve(null));
+    return Promise.race([query(), promise]).finally(() => timer.cancel());
   }
 
   async #findUnchangedOutcome(command: PutTask, by: string) {

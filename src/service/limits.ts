@@ -19,3 +19,11 @@ export const POLL_RETRY_MS = 50;
 
 /** The scan budget of one page of the list of all executions, in steps of `Projection.scanExecutions`. */
 export const EXECUTION_SCAN_STEPS_MAX = 10;
+
+/** The maximum number of overdue tasks, of failing tasks and of late runs that a health report reads. */
+export const HEALTH_CANDIDATES_MAX = 5_000;
+/** A list by health state ends its page after scanning this many tasks. */
+export const HEALTH_SCAN_MAX = 2_000;
+export const INCIDENTS_MAX = 100;
+/** After this time, a health read continues without the leader's response. */
+export const HEALTH_LEADER_WAIT_MS = 1_000;

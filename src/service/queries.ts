@@ -26,6 +26,8 @@ import type { TaskName } from '../tasks/task-name.ts';
 import { EXECUTION_SCAN_STEPS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import { readOccurrences } from './occurrence-reads.ts';
 
+type StoredTaskView = Pick<TaskView, 'task' | 'runs'>;
+
 /**
  * Serves client reads on any node. Unless the client accepts a stale read, a read reflects every previously
  * acknowledged write.
@@ -111,7 +113,7 @@ export class QueryService {
     tasks: readonly Task[],
     runs: number,
     consistency?: Consistency,
-  ): Promise<ReadOutcome<readonly TaskView[]>> {
+  ): Promise<ReadOutcome<readonly StoredTaskView[]>> {
     return this.#read((projection) => readTaskViews(projection, tasks, runs, this.#options.clock.nowMs()), consistency);
   }
 
@@ -255,7 +257,7 @@ async function readTaskViews(
   tasks: readonly Task[],
   count: number,
   nowMs: number,
-): Promise<readonly TaskView[]> {
+): Promise<readonly StoredTaskView[]> {
   // Load all rows by key in one request. This needs no extra write when a task fires, and a list reads only what it
   // shows.
   const refs = tasks.flatMap((task): readonly EntityRef[] =>
@@ -273,7 +275,7 @@ const newestRunsOf = ({ runCount }: Task, count: number): readonly number[] =>
   Array.from({ length: Math.min(count, runCount) }, (_, at) => runCount - at);
 const newestOpenRunsOf = ({ openRuns }: Task): readonly number[] => openRuns.slice(-OPEN_RUNS_SCAN_MAX);
 
-async function readTaskView(projection: Projection, task: Task, count: number, nowMs: number): Promise<TaskView> {
+async function readTaskView(projection: Projection, task: Task, count: number, nowMs: number): Promise<StoredTaskView> {
   const { taskId, runCount } = task;
   const runs: Execution[] = [];
   let hidden = 0;

@@ -157,6 +157,11 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       // The index covers all tasks. A scoped caller finds its namespaces in the inventory.
       namespaces: async () => ok([]),
     },
+    taskHealth: {
+      summarize: (wanted, consistency) =>
+        node.taskHealth.summarize({ ...wanted, ...pickAccessScope(scope) }, consistency),
+      list: (state, filter, ...args) => node.taskHealth.list(state, scopeFilter(filter), ...args),
+    },
     // A notification carries no data, and the read that follows it checks the scope.
     watchTask: (taskId, listener) => node.watchTask(taskId, listener),
     get feed() {

@@ -13,7 +13,7 @@ import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { CommandId } from '../tasks/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { parseTargetKeys } from '../tasks/outage.ts';
+import { type Outage, parseTargetKeys } from '../tasks/outage.ts';
 import { formatReceiverUrl } from '../tasks/receiver.ts';
 import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 
@@ -52,6 +52,15 @@ export class TargetQueries {
       unknown: () => unavailable('no_leader'),
     });
     return result.outcome === 'told' ? ok(result.seen) : { ...result, ok: false };
+  }
+
+  /** Lists the targets that are down. Returns null if the leader does not respond. */
+  async listOutages(): Promise<readonly Outage[] | null> {
+    const read = await this.query(null);
+    if (!read.ok) return null;
+    return read.value.targets.flatMap(({ target, state, sinceMs, reason }) =>
+      state === 'down' && sinceMs !== null && reason !== null ? [{ target, sinceMs, reason }] : [],
+    );
   }
 
   /** Executes the query on the leader. */

@@ -146,3 +146,8 @@ export const RECORDED_OUTAGES_MAX = 1_000;
 
 /** The maximum size of a run's stored result, as UTF-8. */
 export const RESULT_BYTES_MAX = 16 * 1_024;
+
+/** A task counts as blocked once a due run has been held back for this long. */
+export const BLOCKED_AFTER_MS = 5_000;
+/** The number of tasks that an incident names. */
+export const INCIDENT_TASKS_MAX = 5;

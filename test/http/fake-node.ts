@@ -23,8 +23,9 @@ import { dryRunWrite } from '../../src/service/dry-run.ts';
 import { readOccurrences } from '../../src/service/occurrence-reads.ts';
 import { createOverviewService } from '../../src/service/overview.ts';
 import { buildTargetList, retryTargets } from '../../src/service/target-queries.ts';
+import { TaskHealthReader } from '../../src/service/task-health.ts';
 import { TokenAuthenticator } from '../../src/service/token-authenticator.ts';
-import { compareMissedRuns, type Projection } from '../../src/store/state/projection.ts';
+import { compareMissedRuns, EMPTY_COUNTS, type Projection } from '../../src/store/state/projection.ts';
 import { createTaskPredicate } from '../../src/store/state/projection-reads.ts';
 import { listMissedDueTimes } from '../../src/store/state/row-columns.ts';
 import { isInScope } from '../../src/tasks/access-scope.ts';
@@ -168,11 +169,21 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
         async (...args: never[]) => (fn as (...args: never[]) => unknown)(...args),
       ]),
     ),
+    entities: state,
+    counts: EMPTY_COUNTS,
     load: async () => {},
     readTask: async (taskId: TaskId) => state.task(taskId),
     readExecution: async (taskId: TaskId, run: number) => state.execution(taskId, run),
     readKey: async (key: string) => state.key(key),
   } as unknown as Projection;
+  const taskHealth = new TaskHealthReader({
+    projection,
+    clock,
+    planner,
+    read: async (fn, consistency) => read(await fn(), consistency),
+    readOutages: async () =>
+      targetHealth.outages.map(({ name, sinceMs, reason }) => ({ target: name, sinceMs, reason })),
+  });
 
   return {
     tasks: state.tasks,
@@ -282,11 +293,13 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       read(await readOccurrences(projection, taskId, clock, planner), consistency),
     readTaskViews: async (tasks, count, consistency) =>
       read(
-        tasks.map((task) => {
-          const numbers = Array.from({ length: Math.min(count, task.runCount) }, (_, at) => task.runCount - at);
-          const runs = numbers.map((run) => state.execution(task.taskId, run));
-          return { task, runs: runs.filter((run) => run !== undefined) };
-        }),
+        await taskHealth.addHealth(
+          tasks.map((task) => {
+            const numbers = Array.from({ length: Math.min(count, task.runCount) }, (_, at) => task.runCount - at);
+            const runs = numbers.map((run) => state.execution(task.taskId, run));
+            return { task, runs: runs.filter((run) => run !== undefined) };
+          }),
+        ),
         consistency,
       ),
     async operate(operation, { by }, requestId) {
@@ -322,6 +335,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     tracer: new Tracer('n1', clock),
     feed: UNAVAILABLE_FEED,
     watchTask: () => () => {},
+    taskHealth,
     overview: createOverviewService(
       async (fn, consistency) => read(await fn(projection), consistency),
       projection,

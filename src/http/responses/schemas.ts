@@ -1,6 +1,7 @@
 import { type TSchema, Type } from 'typebox';
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health-states.ts';
 import { CALLBACK_METHODS } from '../../tasks/task.ts';
 import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/waits.ts';
 import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
@@ -166,6 +167,18 @@ export const taskSchema = Type.Object(
     ),
     ...tableFields,
     state: taskState,
+    health: enumSchema(HEALTH_STATES, 'The first of these states that applies to the task.'),
+    health_since: toSchema(orNull(timestampSchema('When the task entered its health state. Null if it is healthy.'))),
+    health_cause: toSchema({
+      type: ['object', 'null'],
+      description: 'Why the task is overdue, failing or blocked. Null in the other states.',
+      properties: {
+        kind: enumSchema(CAUSE_KINDS),
+        name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
+      },
+      required: ['kind', 'name'],
+      additionalProperties: false,
+    }),
     version: Type.Integer({
       minimum: 1,
       description: 'Increases each time a client changes the task. It is part of the ETag.',

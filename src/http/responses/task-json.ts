@@ -7,10 +7,12 @@ import { type Attempt, type Execution, type JobProgress, nominalMsOf } from '../
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import type { TaskHealth } from '../../tasks/health.ts';
 import { getJobDeadlineMs } from '../../tasks/job.ts';
 import { isReceiverUrl } from '../../tasks/receiver.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/waits.ts';
+import { serializeHealthFields } from './health-json.ts';
 
 /**
  * Serializes tasks for the /v1 API. The JSON is built by string concatenation, because a callback body must be returned
@@ -20,7 +22,7 @@ import { type QueuedStatus, sumWaits, toWait } from '../../tasks/waits.ts';
 const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
 const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
 
-export function serializeTask(task: Task, newestRun: Execution | undefined): string {
+export function serializeTask(task: Task, newestRun: Execution | undefined, health: TaskHealth): string {
   const { definition } = task;
   const { schedule, retry } = definition;
   return (
@@ -29,7 +31,7 @@ export function serializeTask(task: Task, newestRun: Execution | undefined): str
     `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${callbackJson(definition.callback)}` +
     `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
     `${tableFieldsJson(definition)}` +
-    `,"state":"${task.state}","version":${task.version}` +
+    `,"state":"${task.state}"${serializeHealthFields(health)},"version":${task.version}` +
     `,"next_at":${instantOrNull(nextAtMs(task))},"last_scheduled_at":${instantOrNull(task.lastScheduledAtMs)}` +
     `,"run_count":${task.runCount},"open_executions":${task.openRuns.length}` +
     `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)}` +

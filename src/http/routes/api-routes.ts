@@ -21,6 +21,7 @@ import { reportRunRoute } from './reports.ts';
 import { schedulePreviewRoutes } from './schedule-previews.ts';
 import { statisticsRoute } from './statistics.ts';
 import { targetRoutes } from './targets.ts';
+import { taskHealthRoute } from './task-health.ts';
 import { putTaskRoute, taskRoutes, updateTaskRoute } from './tasks.ts';
 import { tokenRoutes } from './tokens.ts';
 import { clusterTraceRoute } from './trace.ts';
@@ -44,6 +45,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   occurrenceReportRoute,
   ...schedulePreviewRoutes,
   ...overviewRoutes,
+  taskHealthRoute,
   ...clusterRoutes,
   ...targetRoutes,
   ...calendarRoutes,

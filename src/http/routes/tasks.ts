@@ -14,6 +14,9 @@ import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/command.ts';
 import { checkConditions } from '../../tasks/conditions.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
+import { assessTaskAlone, HEALTHY } from '../../tasks/health.ts';
+import { HEALTH_STATES, type HealthState } from '../../tasks/health-states.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../tasks/task-name.ts';
 import {
@@ -99,15 +102,22 @@ export async function buildTaskResponse(
   status = 200,
   headers: Headers = {},
 ): Promise<ApiResponse> {
-  if (task.runCount === 0) return toTaskResponse({ task, runs: [] }, status, headers);
+  if (task.runCount === 0 && status === 201 && task.version === 1)
+    return toTaskResponse(toNewTaskView(task), status, headers);
   // Another node may have made the change, and this node may not have applied the newest run yet.
-  const read = await node.readTaskViews([task], 1);
+  const read = await node.readTaskViews([task], 1, task.runCount === 0 ? 'stale' : 'linearizable');
   const available = read.ok ? read : await node.readTaskViews([task], 1, 'stale');
-  return toTaskResponse((available.ok ? available.value[0] : undefined) ?? { task, runs: [] }, status, headers);
+  return toTaskResponse((available.ok ? available.value[0] : undefined) ?? toFallbackView(task), status, headers);
 }
 
+const toNewTaskView = (task: Task): TaskView =>
+  task.state === 'scheduled' ? { task, runs: [], health: HEALTHY } : toFallbackView(task);
+
+/** The view of a task whose runs cannot be read, because the node is stopping. */
+const toFallbackView = (task: Task): TaskView => ({ task, runs: [], health: assessTaskAlone(task) });
+
 function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
-  const body = serializeTask(view.task, getLastRun(view));
+  const body = serializeTask(view.task, getLastRun(view), view.health);
   return { status, body, headers: { etag: computeTaskEtag(view.task, body), ...headers } };
 }
 
@@ -152,7 +162,7 @@ const createTask: ApiRoute = {
     const { task, created } = outcome;
     const location = `${basePath}/v1/tasks/${task.taskId}`;
     const response = created
-      ? toTaskResponse({ task, runs: [] }, 201, { location })
+      ? toTaskResponse(toNewTaskView(task), 201, { location })
       : await buildTaskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
     return addWriteEffects(response, context, task);
   },
@@ -296,7 +306,7 @@ const readTask: ApiRoute = {
     if ('failed' in task) return task;
     // The task was just read on this node, so a stale read of its runs is current enough.
     const view = await node.readTaskViews([task], 1, 'stale');
-    return toTaskResponse((view.ok ? view.value[0] : undefined) ?? { task, runs: [] }, 200, {});
+    return toTaskResponse((view.ok ? view.value[0] : undefined) ?? toFallbackView(task), 200, {});
   },
 };
 
@@ -365,6 +375,18 @@ const listTasks: ApiRoute = {
         '`true` lists tasks whose newest run has failed or is failing, starting with the task that began to fail most recently. The list may lag by a second.',
       ),
     ),
+    health: Type.Optional(
+      enumSchema(
+        HEALTH_STATES,
+        'Tasks in this health state. A page can be shorter than `limit` even if more tasks follow.',
+      ),
+    ),
+    notifications: Type.Optional(
+      enumSchema(
+        ['true', 'false'],
+        '`false` omits notification tasks. A filter by tag, namespace or health omits them by default.',
+      ),
+    ),
     runs: buildCountParameterSchema(
       RECENT_RUNS_MAX,
       'the maximum number of `recent_runs` per task; by default, none are included',
@@ -373,7 +395,12 @@ const listTasks: ApiRoute = {
   success: { status: 200, description: 'One page.', schema: taskPageSchema },
   errors: ['cursor_refused'],
   async handle({ query }, context) {
+    const health = query.health as HealthState | undefined;
+    const hidesNotifications =
+      query.notifications === 'false' ||
+      (health !== undefined && query.notifications === undefined && query.tag !== NOTIFICATION_TAG);
     const filter = {
+      ...(hidesNotifications ? { without: NOTIFICATION_TAG } : {}),
       ...(query.state === undefined ? {} : { state: query.state as TaskState }),
       ...(query.tag === undefined ? {} : { tag: query.tag }),
       ...(query.key === undefined ? {} : { key: { key: query.key } }),
@@ -384,7 +411,7 @@ const listTasks: ApiRoute = {
       ...(query.calendar === undefined ? {} : { calendar: query.calendar }),
       newestFirst: query.order === 'newest',
     };
-    const display = { runs: Number(query.runs ?? 0), consistency: parseConsistency(query) };
+    const display = { runs: Number(query.runs ?? 0), consistency: parseConsistency(query), health };
     if (query.failing !== undefined) {
       const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingTaskCursor);
       if (!page.ok) return page.error;
@@ -396,7 +423,9 @@ const listTasks: ApiRoute = {
       return listByNextRun(context, { ...display, limit: page.value.limit, filter }, page.value.after);
     }
     const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
-    return page.ok ? listPage(context, filter, page.value, display) : page.error;
+    if (!page.ok) return page.error;
+    if (health === undefined) return listPage(context, filter, page.value, display);
+    return listByHealth(context, { ...display, health, limit: page.value.limit, filter }, page.value.after);
   },
 };
 
@@ -450,6 +479,7 @@ interface ListOptions {
   readonly filter: TaskFilter;
   /** The number of recent runs to include with each task. */
   readonly runs: number;
+  readonly health: HealthState | undefined;
 }
 
 interface ListRow<Position> {
@@ -461,7 +491,7 @@ interface ListRow<Position> {
 type BatchReader<Position> = (
   after: Position | null,
   limit: number,
-) => Promise<ReadOutcome<ProjectionPage<ListRow<Position>, Position>>>;
+) => Promise<ReadOutcome<ProjectionPage<ListRow<Position>, Position> & { readonly isAtScanLimit?: boolean }>>;
 
 async function listFailing(
   context: ApiContext,
@@ -481,12 +511,29 @@ async function listFailing(
   };
   const [page, totals] = await Promise.all([
     listInBatches(context, options, after, read, encodeFailingTaskCursor),
-    after === null ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency) : null,
+    after === null && options.health === undefined
+      ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency)
+      : null,
   ]);
   if ('failed' in page || totals?.ok !== true) return page;
   // Prepend the totals, because the cursor must stay last (`encrypted-cursors.ts`).
   const { rows, through } = totals.value;
   return { ...page, body: `{"total":${rows.length},"more":${through !== null},${page.body.slice(1)}` };
+}
+
+function listByHealth(
+  context: ApiContext,
+  options: ListOptions & { readonly health: HealthState },
+  after: TaskId | null,
+) {
+  const { health, filter, consistency } = options;
+  const read: BatchReader<TaskId> = async (from, limit) => {
+    const found = await context.node.taskHealth.list(health, filter, from, limit, consistency);
+    if (!found.ok) return found;
+    const rows = found.value.rows.map((task) => ({ task, position: task.taskId }));
+    return { ok: true, value: { rows, through: found.value.through, isAtScanLimit: rows.length < limit } };
+  };
+  return listInBatches(context, options, after, read, encodeTaskCursor);
 }
 
 function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosition | null) {
@@ -505,7 +552,7 @@ function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosi
 
 async function listInBatches<Position>(
   { node, responseBudget }: ApiContext,
-  { limit, runs }: ListOptions,
+  { limit, runs, health }: ListOptions,
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
@@ -524,13 +571,14 @@ async function listInBatches<Position>(
       const views = await node.readTaskViews(tasks, Math.max(1, runs), 'stale');
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const [at, one] of views.value.entries()) {
+        if (health !== undefined && one.health.state !== health) continue;
         const text = listedTaskJson(one, runs, rows[at]?.failingSinceMs);
         chars += text.length;
         responseBudget.add(text.length);
         items.push(text);
       }
       position = through;
-      scanned += batchSize;
+      scanned += batch.value.isAtScanLimit === true ? LIST_SCAN_MAX : batchSize;
       const isPageDone = items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX;
       if (position === null || isPageDone)
         return { status: 200, body: serializePage(items, position === null ? null : cursorOf(position)) };
@@ -542,7 +590,7 @@ async function listInBatches<Position>(
 }
 
 /** Serializes a task as a list item, with its recent runs if they were requested. */
-function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingSinceMs?: number): string {
+function listedTaskJson({ task, runs: newest, health }: TaskView, runs: number, failingSinceMs?: number): string {
   const more = {
     ...(runs === 0
       ? {}
@@ -552,12 +600,12 @@ function listedTaskJson({ task, runs: newest }: TaskView, runs: number, failingS
         }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
-  const text = serializeTask(task, getLastRun({ task, runs: newest }));
+  const text = serializeTask(task, getLastRun({ task, runs: newest }), health);
   return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
 }
 
 /** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */
-export const getLastRun = ({ task, runs: [newest] }: TaskView): Execution | undefined =>
+export const getLastRun = ({ task, runs: [newest] }: Pick<TaskView, 'task' | 'runs'>): Execution | undefined =>
   newest?.run === task.runCount ? newest : undefined;
 
 type TaskStateCommand = PauseTask | ResumeTask | CancelTask;

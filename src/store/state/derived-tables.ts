@@ -73,7 +73,22 @@ const FAILING_TABLE: DerivedTable = {
   `,
 };
 
-export const DERIVED_TABLES: readonly DerivedTable[] = [MISSED_RUNS_TABLE, FAILING_TABLE];
+/** The tasks with a missed success deadline in their history, and the time of the last one. */
+const MISSED_DEADLINES_TABLE: DerivedTable = {
+  marker: 'missed_deadlines_index',
+  schema: 'CREATE TABLE IF NOT EXISTS missed_deadlines (id INTEGER PRIMARY KEY, at INTEGER NOT NULL) STRICT;',
+  fill: `
+    DELETE FROM missed_deadlines;
+    INSERT INTO missed_deadlines (id, at)
+      SELECT definitions.id, max(value ->> 'atMs')
+      FROM definitions, json_each(iif(json_valid(definition), definition, '{}'), '$.records')
+      WHERE instr(definition, '"SuccessMissed"') > 0 AND value ->> 'type' = 'SuccessMissed'
+        AND value ->> 'atMs' IS NOT NULL
+      GROUP BY definitions.id;
+  `,
+};
+
+export const DERIVED_TABLES: readonly DerivedTable[] = [MISSED_RUNS_TABLE, FAILING_TABLE, MISSED_DEADLINES_TABLE];
 
 /** Rebuilds each derived table that is not valid for the applied index of the file. */
 export function rebuildStaleDerivedTables(database: Database.Database, appliedIndex: number): void {
@@ -194,6 +209,17 @@ export function createFailingTasksWriter(database: Database.Database): FailingTa
   };
 }
 
+/** Returns a function that stores when a task last missed a deadline. Null removes the task from the table. */
+export function createMissedDeadlinesWriter(database: Database.Database): (id: bigint, atMs: number | null) => void {
+  const put = database.prepare<[bigint, number]>('INSERT OR REPLACE INTO missed_deadlines (id, at) VALUES (?, ?)');
+  const remove = database.prepare<[bigint]>('DELETE FROM missed_deadlines WHERE id = ?');
+  const rows = createRowPresence(database, 'missed_deadlines');
+  return (id, atMs) => {
+    if (atMs !== null) rows.onAdded(put.run(id, atMs));
+    else if (rows.mayExist) rows.onRemoved(remove.run(id));
+  };
+}
+
 export function prepareFailingTasksQuery(
   database: Database.Database,
 ): (query: WorkerRequest<'newest-failing'>) => WorkerResponse<'newest-failing'> {
@@ -214,7 +240,7 @@ export function prepareFailingTasksQuery(
 }
 
 /**
- * Caches whether a table has any rows. The `failing` and `missed` tables are usually empty, and every run would
+ * Caches whether a table has any rows. The derived tables are usually empty, and every run would
  * otherwise query them.
  */
 interface RowPresence {
@@ -223,7 +249,7 @@ interface RowPresence {
   onRemoved(result: Database.RunResult): void;
 }
 
-function createRowPresence(database: Database.Database, table: 'failing' | 'missed'): RowPresence {
+function createRowPresence(database: Database.Database, table: 'failing' | 'missed' | 'missed_deadlines'): RowPresence {
   const any = database.prepare<[], number>(`SELECT EXISTS (SELECT 1 FROM ${table})`).pluck();
   let mayExist = any.get() === 1;
   return {

@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { createFailingTasksWriter, createMissedRunsWriter } from './derived-tables.ts';
+import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
@@ -42,6 +42,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
   const statements = prepareWrites(database);
   const missedRows = createMissedRunsWriter(database);
   const failingRows = createFailingTasksWriter(database);
+  const putMissedDeadline = createMissedDeadlinesWriter(database);
   const newTasks = createRowBatch(database, 'tasks (id, state, due_at, finished_at, history, hash, status)', 7);
   const newDefinitions = createRowBatch(database, 'definitions (id, labelled, hash, definition)', 4);
   let state = opened;
@@ -166,6 +167,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(id, labels);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
+    putMissedDeadline(id, definitionRow.deadlineMissedAtMs);
   }
 
   function putLabels(id: bigint, labels: TaskLabels): void {
@@ -192,6 +194,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     statements.removeTask.run(id);
     statements.removeDefinition.run(id);
     missedRows.remove(id);
+    putMissedDeadline(id, null);
     failingRows.remove(id);
     replaceHash(old[0], 0n);
     replaceHash(definitionRow?.[0], 0n);

@@ -1,5 +1,7 @@
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
+import { failingSinceMs } from '../../tasks/failing-run.ts';
+import { lastMissedDeadlineMs } from '../../tasks/health.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import type { MissedDueTimes } from './projection.ts';
@@ -20,7 +22,12 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
     finishedAtMs,
     status: encodeTaskStatus(task),
     definitionRow: withDefinition
-      ? { definition: encodeTaskDefinition(task), labels: toTaskLabels(definition), missed: listMissedDueTimes(task) }
+      ? {
+          definition: encodeTaskDefinition(task),
+          labels: toTaskLabels(definition),
+          missed: listMissedDueTimes(task),
+          deadlineMissedAtMs: lastMissedDeadlineMs(task),
+        }
       : null,
   };
 }
@@ -59,19 +66,6 @@ export const findOpenAttempt = (execution: Execution) =>
  */
 export const toStateColumn = ({ state }: Pick<Execution, 'state'>) =>
   state === 'running' || state === 'held' ? 'attempting' : state;
-
-/**
- * Returns the time since which a run has been failing, or null if it is not failing. A run that is waiting for a retry
- * counts as failing.
- */
-export function failingSinceMs({ state, failures, attempts, endedAtMs, revivedAtMs = 0 }: Execution): number | null {
-  // Failed connections and spare attempts do not count in `failures`.
-  const hasFailed = failures > 0 || attempts.some((one) => one.isAway === true && (one.endedAtMs ?? 0) > revivedAtMs);
-  const isFailing =
-    state === 'failed' || state === 'unknown' || (hasFailed && ['waiting', 'attempting', 'running'].includes(state));
-  if (!isFailing) return null;
-  return attempts.find(({ result }) => result === 'failed' || result === 'lost')?.endedAtMs ?? endedAtMs;
-}
 
 export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDueTimes[] {
   const missed: MissedDueTimes[] = [];

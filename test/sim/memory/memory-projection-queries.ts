@@ -21,14 +21,17 @@ import { createTaskPredicate, getTaskComparator, toRunFailure } from '../../../s
 import { resolveRunLimits, selectPrunableRuns } from '../../../src/store/state/prunable-runs.ts';
 import {
   countsAsHistory,
-  failingSinceMs,
   findOpenAttempt,
   getExecutionDueAtMs,
   listMissedDueTimes,
 } from '../../../src/store/state/row-columns.ts';
+import { isInScope } from '../../../src/tasks/access-scope.ts';
 import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
+import { failingSinceMs } from '../../../src/tasks/failing-run.ts';
+import { lastMissedDeadlineMs } from '../../../src/tasks/health.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 
 type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;
@@ -44,6 +47,9 @@ type MemoryQueries = {
     | 'newestDeadLetters'
     | 'newestFailures'
     | 'newestFailing'
+    | 'failingOf'
+    | 'missedDeadlines'
+    | 'countTasks'
     | 'dueSchedules'
     | 'dueMinutes'
     | 'listNamespaces'
@@ -173,6 +179,28 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .filter((task) => below === null || compareFailingTasks(task, below) < 0)
         .sort((a, b) => compareFailingTasks(b, a))
         .slice(0, limit);
+    },
+    failingOf(taskIds) {
+      const executionsOf = byTask();
+      return createMemoryQueries({ tasks, executions, keys })
+        .newestFailing(null, tasks.size)
+        .filter(({ taskId }) => taskIds.includes(taskId))
+        .map((row) => ({
+          ...row,
+          run: runsOf(executionsOf(row.taskId), (one) => failingSinceMs(one) !== null).at(-1) ?? 0,
+        }));
+    },
+    missedDeadlines: (limit) =>
+      [...tasks.values()]
+        .filter((task) => task.state !== 'cancelled' && (lastMissedDeadlineMs(task) ?? 0) > (task.lastSuccessMs ?? 0))
+        .sort((a, b) => (lastMissedDeadlineMs(b) ?? 0) - (lastMissedDeadlineMs(a) ?? 0))
+        .slice(0, limit)
+        .map(({ taskId }) => taskId),
+    countTasks(scope) {
+      const counted = [...tasks.values()].filter(
+        (task) => isInScope(task, scope) && !task.definition.tags.includes(NOTIFICATION_TAG),
+      );
+      return { total: counted.length, paused: counted.filter(({ state }) => state === 'paused').length };
     },
     dueSchedules: (after, untilMs) => ({
       rows: dueTasks(untilMs)

@@ -1,0 +1,102 @@
+import { type TSchema, Type } from 'typebox';
+import { HEALTH_CANDIDATES_MAX, INCIDENTS_MAX } from '../../service/limits.ts';
+import { CAUSE_KINDS } from '../../tasks/health-states.ts';
+import type { Incident } from '../../tasks/incidents.ts';
+import { INCIDENT_TASKS_MAX } from '../../tasks/limits.ts';
+import { NAMESPACE_PATTERN } from '../namespaces.ts';
+import { CONSISTENCY_PARAMETER, parseConsistency } from '../requests/shared-parameters.ts';
+import { enumSchema } from '../requests/task-schema.ts';
+import { apiError, unavailableError } from '../responses/api-error.ts';
+import { taskReferenceSchema } from '../responses/schemas.ts';
+import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
+import type { ApiRoute } from '../route.ts';
+
+const noAdditionalProperties = { additionalProperties: false } as const;
+const count = (description: string) => Type.Integer({ minimum: 0, description });
+const textOrNull = (description: string): TSchema => Type.Unsafe({ type: ['string', 'null'], description });
+
+export const incidentSchema = Type.Object(
+  {
+    kind: enumSchema(CAUSE_KINDS, 'The cause that the tasks have in common.'),
+    health: enumSchema(['overdue', 'failing', 'blocked'], 'The worst state that the cause has led to.'),
+    target: textOrNull('The target or the worker. For a notification, only the origin of its URL.'),
+    limit: textOrNull('The name of the limit.'),
+    cause: textOrNull('The status or the error, such as `HTTP 503` or `timeout`.'),
+    since: Type.String({ format: 'date-time', description: 'When the outage began, or the first task was affected.' }),
+    task_count: count('The number of affected tasks.'),
+    queued: count('The number of their runs that are held back.'),
+    tasks: Type.Array(taskReferenceSchema, { description: `The first ${INCIDENT_TASKS_MAX} affected tasks.` }),
+  },
+  noAdditionalProperties,
+);
+
+export const healthReportSchema = Type.Object(
+  {
+    tasks: Type.Object(
+      {
+        total: count('All tasks, including finished ones, but without notification tasks.'),
+        overdue: count('Tasks that have not succeeded since they missed a success deadline.'),
+        failing: count('Tasks whose newest result is a failure.'),
+        blocked: count('Tasks with a due run that is held back.'),
+        paused: count('Paused tasks that are neither overdue nor failing.'),
+        healthy: count('All other tasks.'),
+      },
+      noAdditionalProperties,
+    ),
+    incidents: Type.Array(incidentSchema, {
+      description: 'Worst first. An overdue task that is also failing or blocked is part of two incidents.',
+    }),
+    truncated: Type.Boolean({
+      description: `True if there are more than ${INCIDENTS_MAX} incidents, or if the cluster has more than ${HEALTH_CANDIDATES_MAX} tasks in one of the first three states. Their counts are then lower bounds.`,
+    }),
+  },
+  noAdditionalProperties,
+);
+
+export const taskHealthRoute: ApiRoute = {
+  id: 'readHealth',
+  method: 'GET',
+  path: '/v1/health',
+  summary: 'Count the tasks by health state, and list the incidents by cause',
+  query: Type.Object(
+    {
+      namespace: Type.Optional(
+        Type.String({ pattern: NAMESPACE_PATTERN, description: 'Only the tasks of this namespace.' }),
+      ),
+      ...CONSISTENCY_PARAMETER,
+    },
+    noAdditionalProperties,
+  ),
+  success: {
+    status: 200,
+    description: 'The health of the tasks that the token can see. With many tasks, the result is cached.',
+    schema: healthReportSchema,
+  },
+  errors: [],
+  async handle({ query }, { node, caller }) {
+    const { namespace } = query;
+    if (namespace !== undefined && caller.namespace !== null && namespace !== caller.namespace)
+      return apiError(
+        'forbidden',
+        `this request covers the namespace ${namespace}, but your token is scoped to tasks in the namespace ${caller.namespace}`,
+      );
+    const read = await node.taskHealth.summarize(namespace === undefined ? {} : { namespace }, parseConsistency(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { counts, incidents, isTruncated } = read.value;
+    const total = Object.values(counts).reduce((sum, tasks) => sum + tasks);
+    const body = { tasks: { total, ...counts }, incidents: incidents.map(toIncidentJson), truncated: isTruncated };
+    return { status: 200, body: JSON.stringify(body) };
+  },
+};
+
+const toIncidentJson = ({ cause, state, sinceMs, taskCount, queued, tasks }: Incident) => ({
+  kind: cause.kind,
+  health: state,
+  target: cause.target,
+  limit: cause.limit,
+  cause: cause.detail,
+  since: toTimestamp(sinceMs),
+  task_count: taskCount,
+  queued,
+  tasks: tasks.map(toTaskReference),
+});

@@ -1,0 +1,263 @@
+import type { Clock } from '../clock.ts';
+import type { Consistency, HealthReport, ReadOutcome, TaskHealthService, TaskView } from '../node/api.ts';
+import { compareTaskIds, type Projection, type TaskFilter } from '../store/state/projection.ts';
+import { createTaskPredicate, getTaskComparator } from '../store/state/projection-reads.ts';
+import type { AccessScope } from '../tasks/command.ts';
+import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { EntityRef } from '../tasks/entry.ts';
+import type { Execution } from '../tasks/execution.ts';
+import { assessHealth, type HealthFacts, type TaskHealth } from '../tasks/health.ts';
+import type { HealthState } from '../tasks/health-states.ts';
+import { type AssessedTask, summarizeHealth, type TaskTotals } from '../tasks/incidents.ts';
+import { BLOCKED_AFTER_MS } from '../tasks/limits.ts';
+import { excludeNotifications } from '../tasks/notification.ts';
+import type { Outage } from '../tasks/outage.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from './limits.ts';
+
+interface TaskHealthOptions {
+  readonly projection: Projection;
+  readonly clock: Clock;
+  readonly planner: SchedulePlanner;
+  /** Runs a read after the read barrier. */
+  readonly read: <T>(read: () => Promise<T>, consistency?: Consistency) => Promise<ReadOutcome<T>>;
+  /** Returns the targets that the leader sees as down, or null if no leader responds. */
+  readonly readOutages: () => Promise<readonly Outage[] | null>;
+}
+
+/** All overdue, failing and blocked tasks, in id order. */
+interface UnhealthyTasks {
+  readonly tasks: readonly AssessedTask[];
+  readonly isTruncated: boolean;
+  /** The number of tasks that were read. */
+  readonly scanned: number;
+}
+
+const BATCH_SIZE = 100;
+/** How many of a task's newest runs, and of its oldest open runs, are read. */
+const RUNS_PER_END = 3;
+/** A result is cached in proportion to its cost. A small one is always current. */
+const CACHE_MS_PER_SCANNED_TASK = 4;
+const UNCACHED_TASKS_MAX = 200;
+const CACHE_MS_PER_COUNTED_TASK = 0.05;
+const UNCACHED_TOTAL_MAX = 10_000;
+const CACHED_SCOPES_MAX = 1_000;
+
+/**
+ * Reads the facts that determine task health. Indexes supply the tasks that may be unhealthy, so healthy tasks are
+ * only counted. All work happens on request: there is no timer.
+ */
+export class TaskHealthReader implements TaskHealthService {
+  readonly #options: TaskHealthOptions;
+  readonly #unhealthy: ResultCache<UnhealthyTasks>;
+  readonly #totals = new Map<string, ResultCache<TaskTotals>>();
+
+  constructor(options: TaskHealthOptions) {
+    this.#options = options;
+    this.#unhealthy = new ResultCache(
+      options.clock,
+      () => this.#findUnhealthy(),
+      ({ scanned }) => (scanned - UNCACHED_TASKS_MAX) * CACHE_MS_PER_SCANNED_TASK,
+    );
+  }
+
+  /** Adds the health to views that were just read. */
+  async addHealth(views: readonly Omit<TaskView, 'health'>[]): Promise<readonly TaskView[]> {
+    const healths = await this.#assess(views.map(({ task }) => task));
+    return views.map((view, at) => ({ ...view, health: healths[at] as TaskHealth }));
+  }
+
+  summarize(scope: AccessScope, consistency?: Consistency): Promise<ReadOutcome<HealthReport>> {
+    return this.#options.read(async () => {
+      const [{ tasks, isTruncated }, totals] = await Promise.all([this.#unhealthy.read(), this.#readTotals(scope)]);
+      const { counts, incidents } = summarizeHealth(tasks, scope, totals);
+      return {
+        counts,
+        incidents: incidents.slice(0, INCIDENTS_MAX),
+        isTruncated: isTruncated || incidents.length > INCIDENTS_MAX,
+      };
+    }, consistency);
+  }
+
+  list: TaskHealthService['list'] = (state, filter, after, limit, consistency) =>
+    this.#options.read(async () => {
+      const rows: Task[] = [];
+      const readPage = await this.#selectSource(state, excludeNotifications(filter));
+      for (let [cursor, scanned] = [after, 0]; ; scanned += BATCH_SIZE) {
+        const page = await readPage(cursor);
+        const healths = await this.#assess(page.tasks);
+        rows.push(...page.tasks.filter((_, at) => healths[at]?.state === state));
+        const last = rows[limit - 1];
+        if (last !== undefined && (rows.length > limit || page.through !== null))
+          return { rows: rows.slice(0, limit), through: last.taskId };
+        if (page.through === null || scanned >= HEALTH_SCAN_MAX) return { rows, through: page.through };
+        cursor = page.through;
+      }
+    }, consistency);
+
+  /** Returns a function that reads the next tasks that match the filter and may have this state. */
+  async #selectSource(state: HealthState, filter: TaskFilter) {
+    const { projection } = this.#options;
+    const unhealthy = state === 'healthy' || state === 'paused' ? null : await this.#unhealthy.read();
+    const toPage = (tasks: readonly Task[]) => ({ tasks, through: tasks[BATCH_SIZE - 1]?.taskId ?? null });
+    if (unhealthy === null || unhealthy.isTruncated) {
+      const narrowed: TaskFilter = state === 'paused' ? { state, ...filter } : filter;
+      return async (after: TaskId | null) => toPage(await projection.listTasks(narrowed, after, BATCH_SIZE));
+    }
+    const [matches, compare] = [createTaskPredicate(filter), getTaskComparator(filter)];
+    const ids = unhealthy.tasks
+      .filter(({ task, health }) => health.state === state && matches(task))
+      .map(({ task }) => task.taskId)
+      .sort(compare);
+    return async (after: TaskId | null) => {
+      const next = ids.filter((taskId) => after === null || compare(taskId, after) > 0).slice(0, BATCH_SIZE);
+      return { tasks: (await this.#readTasks(next)).filter(matches), through: next[BATCH_SIZE - 1] ?? null };
+    };
+  }
+
+  #readTotals(scope: AccessScope): Promise<TaskTotals> {
+    const { clock, projection } = this.#options;
+    const key = JSON.stringify([scope.namespace, scope.within]);
+    if (this.#totals.size >= CACHED_SCOPES_MAX) this.#totals.clear();
+    const cache =
+      this.#totals.get(key) ??
+      new ResultCache(
+        clock,
+        () => projection.countTasks(scope),
+        () => (countAll(projection) - UNCACHED_TOTAL_MAX) * CACHE_MS_PER_COUNTED_TASK,
+      );
+    this.#totals.set(key, cache);
+    return cache.read();
+  }
+
+  async #findUnhealthy(): Promise<UnhealthyTasks> {
+    const { projection, clock, readOutages } = this.#options;
+    const sources = await Promise.all([
+      projection.missedDeadlines(HEALTH_CANDIDATES_MAX),
+      projection.newestFailing(null, HEALTH_CANDIDATES_MAX).then(toTaskIds),
+      projection.scanDue(null, clock.nowMs() - BLOCKED_AFTER_MS, HEALTH_CANDIDATES_MAX).then(toTaskIds),
+    ]);
+    const ids = [...new Set(sources.flat())].sort(compareTaskIds);
+    const tasks: AssessedTask[] = [];
+    let outages: ReturnType<typeof readOutages> | undefined;
+    for (let at = 0; at < ids.length; at += BATCH_SIZE) {
+      const batch = await this.#readTasks(ids.slice(at, at + BATCH_SIZE));
+      const healths = await this.#assess(batch, () => (outages ??= readOutages()));
+      for (const [index, health] of healths.entries())
+        if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
+    }
+    return { tasks, isTruncated: sources.some(({ length }) => length === HEALTH_CANDIDATES_MAX), scanned: ids.length };
+  }
+
+  async #readTasks(taskIds: readonly TaskId[]): Promise<readonly Task[]> {
+    const { projection } = this.#options;
+    await projection.load(
+      taskIds.map((taskId): EntityRef => ({ kind: 'task', taskId })),
+      false,
+    );
+    const tasks = await Promise.all(taskIds.map((taskId) => projection.readTask(taskId)));
+    return tasks.filter((task) => task !== undefined);
+  }
+
+  /** Assesses tasks from the local state. The leader is only needed for the cause of a problem. */
+  async #assess(tasks: readonly Task[], readOutages = this.#options.readOutages): Promise<readonly TaskHealth[]> {
+    const { projection, clock, planner } = this.#options;
+    const stored = await readRuns(projection, tasks);
+    const { outages: recorded = [], healthChecks = {}, schedulingPaused } = projection.entities.meta();
+    const common = {
+      nowMs: clock.nowMs(),
+      planner,
+      checkedPrefixes: Object.keys(healthChecks),
+      isSchedulingPaused: schedulingPaused === true,
+    };
+    const assessAll = (outages: readonly Outage[] | null): readonly TaskHealth[] =>
+      tasks.map((task, at) =>
+        assessHealth(task, {
+          ...common,
+          ...(stored[at] as StoredFacts),
+          outages: outages ?? recorded,
+          hasLeader: outages !== null,
+        }),
+      );
+    const local = assessAll(null);
+    const needsLeader = local.some(({ problems }) => problems.some(({ state }) => state !== 'overdue'));
+    return needsLeader ? assessAll(await readOutages()) : local;
+  }
+}
+
+type StoredFacts = Pick<HealthFacts, 'runs' | 'failingSinceMs'>;
+
+/** Reads the runs that determine the health of each task. */
+async function readRuns(projection: Projection, tasks: readonly Task[]): Promise<readonly StoredFacts[]> {
+  const readAll = async (runsOf: (task: Task, at: number) => readonly number[]): Promise<Execution[][]> => {
+    const refs = tasks.map((task, at) =>
+      [...new Set(runsOf(task, at))].map((run) => ({ kind: 'execution' as const, taskId: task.taskId, run })),
+    );
+    if (refs.some(({ length }) => length > 0)) await projection.load(refs.flat(), false);
+    const read = refs.map((own) => Promise.all(own.map(({ taskId, run }) => projection.readExecution(taskId, run))));
+    return (await Promise.all(read)).map((runs) => runs.filter((run) => run !== undefined));
+  };
+  const first = await readAll(({ runCount, openRuns }) =>
+    runCount === 0 ? [] : [runCount, ...openRuns.slice(0, RUNS_PER_END), ...openRuns.slice(-RUNS_PER_END)],
+  );
+  // A task whose newest run has succeeded is not failing, so its earlier runs do not matter.
+  const unclear = new Set(
+    tasks.filter(({ runCount }, at) => {
+      const newest = first[at]?.[0];
+      return runCount > 1 && (newest?.run !== runCount || newest.state !== 'succeeded');
+    }),
+  );
+  if (unclear.size === 0) return first.map((runs) => ({ runs, failingSinceMs: undefined }));
+  const rows = new Map((await projection.failingOf(toTaskIds([...unclear]))).map((row) => [row.taskId, row]));
+  const earlier = await readAll((task, at) => {
+    if (!unclear.has(task)) return [];
+    const newest = Array.from({ length: RUNS_PER_END }, (_, back) => task.runCount - 1 - back);
+    return [...newest, rows.get(task.taskId)?.run ?? 0].filter(
+      (run) => run > 0 && first[at]?.some((one) => one.run === run) !== true,
+    );
+  });
+  return tasks.map(({ taskId }, at) => ({
+    runs: [...(first[at] ?? []), ...(earlier[at] ?? [])],
+    failingSinceMs: rows.get(taskId)?.sinceMs,
+  }));
+}
+
+const toTaskIds = (rows: readonly { readonly taskId: TaskId }[]): readonly TaskId[] => rows.map(({ taskId }) => taskId);
+
+const countAll = ({ counts }: Projection): number => Object.values(counts.tasks).reduce((sum, count) => sum + count);
+
+/** Drops the large parts of a task, which filters and incidents do not need, before it is cached (invariant I10). */
+const stripTask = ({ ledger: _ledger, definition, ...task }: Task): Task => ({
+  ...task,
+  records: [],
+  definition: { ...definition, callback: { ...definition.callback, headers: {}, body: null } },
+});
+
+/** Shares one computation among concurrent callers, and keeps its result for a time that depends on the result. */
+class ResultCache<T> {
+  readonly #clock: Clock;
+  readonly #compute: () => Promise<T>;
+  readonly #ttlMsOf: (result: T) => number;
+  #latest: { untilMs: number; readonly result: Promise<T> } | null = null;
+
+  constructor(clock: Clock, compute: () => Promise<T>, ttlMsOf: (result: T) => number) {
+    this.#clock = clock;
+    this.#compute = compute;
+    this.#ttlMsOf = ttlMsOf;
+  }
+
+  read(): Promise<T> {
+    if (this.#latest !== null && this.#clock.monotonicMs() < this.#latest.untilMs) return this.#latest.result;
+    const latest = { untilMs: Number.POSITIVE_INFINITY, result: this.#compute() };
+    this.#latest = latest;
+    latest.result.then(
+      (result) => {
+        latest.untilMs = this.#clock.monotonicMs() + this.#ttlMsOf(result);
+      },
+      () => {
+        this.#latest = null;
+      },
+    );
+    return latest.result;
+  }
+}

@@ -1,0 +1,183 @@
+import { nextPollAtMs, type SchedulePlanner } from './due-times.ts';
+import type { Execution } from './execution.ts';
+import { failingSinceMs } from './failing-run.ts';
+import type { CauseKind, HealthState } from './health-states.ts';
+import { BLOCKED_AFTER_MS, TASK_HISTORY_RECORDS_MAX } from './limits.ts';
+import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from './outage.ts';
+import { NOT_CONNECTED_REASON, resolveCallbackUrl } from './receiver.ts';
+import { nextDeadlineWatch } from './success-deadline.ts';
+import type { Task } from './task.ts';
+
+/** Computes the health state of a task. The API, the CLI, the dashboard and the metrics all show this result. */
+
+export interface HealthCause {
+  readonly kind: CauseKind;
+  readonly target: string | null;
+  readonly limit: string | null;
+  /** The status or the error, such as `HTTP 503` or `timeout`. */
+  readonly detail: string | null;
+}
+
+/** One reason why a task is not healthy. */
+export interface HealthProblem {
+  readonly state: 'overdue' | 'failing' | 'blocked';
+  readonly sinceMs: number;
+  readonly cause: HealthCause;
+  /** The start of the outage, if the cause is one. */
+  readonly downSinceMs?: number;
+}
+
+export interface TaskHealth {
+  readonly state: HealthState;
+  /** Null for a healthy task. */
+  readonly sinceMs: number | null;
+  /** The first problem determines the state. An overdue task has a second one if it is also failing or blocked. */
+  readonly problems: readonly HealthProblem[];
+  /** The number of runs that have been due for longer than the grace period. */
+  readonly queued: number;
+}
+
+export interface HealthFacts {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner | null;
+  /** Some runs of the task, in any order: the newest ones, open ones, and the last one that failed. */
+  readonly runs: readonly Execution[];
+  /** The start of the task's failures according to the `failing` table, which can lag behind `runs`. */
+  readonly failingSinceMs: number | undefined;
+  /** The targets that are down. */
+  readonly outages: readonly Outage[];
+  /** The URL prefixes that have a health check. */
+  readonly checkedPrefixes: readonly string[];
+  readonly isSchedulingPaused: boolean;
+  readonly hasLeader: boolean;
+}
+
+export const HEALTHY: TaskHealth = { state: 'healthy', sinceMs: null, problems: [], queued: 0 };
+
+export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
+  if (task.state === 'cancelled') return HEALTHY;
+  const late = listLateRuns(task, facts);
+  const blocked = late.length === 0 ? null : describeBlocked(task, Math.min(...late), facts);
+  const problems = [findOverdue(task, facts), findFailing(task, blocked, facts) ?? blocked].filter(
+    (problem) => problem !== null,
+  );
+  const [worst] = problems;
+  if (worst !== undefined) return { state: worst.state, sinceMs: worst.sinceMs, problems, queued: late.length };
+  if (task.state !== 'paused') return HEALTHY;
+  const pause = task.records.findLast(({ type }) => type.startsWith('TaskPaused'));
+  return { ...HEALTHY, state: 'paused', sinceMs: pause?.atMs ?? task.updatedAtMs };
+}
+
+/** Assesses a task without its runs and the state of the cluster. */
+export const assessTaskAlone = (task: Task): TaskHealth =>
+  assessHealth(task, {
+    nowMs: 0,
+    planner: null,
+    runs: [],
+    failingSinceMs: undefined,
+    outages: [],
+    checkedPrefixes: [],
+    isSchedulingPaused: false,
+    hasLeader: false,
+  });
+
+const createCause = (kind: CauseKind, fields: Partial<HealthCause> = {}): HealthCause => ({
+  kind,
+  target: null,
+  limit: null,
+  detail: null,
+  ...fields,
+});
+
+/** The time of the last missed success deadline in the task's history, or null. */
+export const lastMissedDeadlineMs = ({ records }: Pick<Task, 'records'>): number | null =>
+  records.findLast(({ type }) => type === 'SuccessMissed')?.atMs ?? null;
+
+function findOverdue(task: Task, { runs, planner }: HealthFacts): HealthProblem | null {
+  if (task.definition.expect === undefined) return null;
+  const ends = runs.map(({ state, endedAtMs }) => (state === 'succeeded' ? (endedAtMs ?? 0) : 0));
+  const succeededAtMs = Math.max(task.lastSuccessMs ?? 0, ...ends);
+  const { records } = task;
+  const missed = records.find(({ type, atMs }) => type === 'SuccessMissed' && atMs > succeededAtMs);
+  if (missed === undefined) return null;
+  // A full history may have lost the first missed deadline, so the schedule determines it.
+  const isCut = records.length >= TASK_HISTORY_RECORDS_MAX && (records[0]?.atMs ?? 0) > succeededAtMs;
+  const first =
+    isCut && planner !== null ? nextDeadlineWatch(task, Math.max(succeededAtMs, task.createdAtMs), planner) : null;
+  const sinceMs = Math.min(missed.atMs, first?.checkAtMs ?? missed.atMs);
+  return { state: 'overdue', sinceMs, cause: createCause('missed_deadline') };
+}
+
+function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFacts): HealthProblem | null {
+  const goodRun = Math.max(0, ...facts.runs.map(({ state, run }) => (state === 'succeeded' ? run : 0)));
+  const failing = facts.runs
+    .filter((execution) => execution.run > goodRun && failingSinceMs(execution) !== null)
+    .sort((a, b) => b.run - a.run);
+  const [newest] = failing;
+  if (newest === undefined) return null;
+  // A row that predates the last success describes earlier failures.
+  const { failingSinceMs: recordedMs = 0 } = facts;
+  const sinceMs = Math.min(
+    recordedMs > (task.lastSuccessMs ?? 0) ? recordedMs : Infinity,
+    ...failing.map((execution) => failingSinceMs(execution) ?? Infinity),
+  );
+  if (blocked?.downSinceMs !== undefined) return { ...blocked, state: 'failing', sinceMs };
+  const attempt = newest.attempts.findLast(({ result }) => result === 'failed' || result === 'lost');
+  const outage = attempt?.isAway === true || attempt?.startedAtMs == null ? findOutage(task, facts) : undefined;
+  if (outage !== undefined) return { state: 'failing', sinceMs, ...describeOutage(outage) };
+  const reason = attempt?.error ?? attempt?.status ?? null;
+  const detail = reason === null ? null : describeFailure(String(reason));
+  return { state: 'failing', sinceMs, cause: createCause('failed_runs', { target: originOf(task), detail }) };
+}
+
+/** Returns the due times of the runs that should have been sent more than the grace period ago. */
+function listLateRuns(task: Task, { runs, nowMs }: Pick<HealthFacts, 'runs' | 'nowMs'>): readonly number[] {
+  if (task.state !== 'scheduled') return [];
+  // With `overlap: queue`, a run waits for the previous one by design.
+  const isSerial = task.definition.overlap === 'queue';
+  const waiting = runs.filter(({ state, run }) => state === 'waiting' && (!isSerial || run === task.openRuns[0]));
+  const nextMs = isSerial && task.openRuns.length > 0 ? null : nextPollAtMs(task);
+  return [nextMs, ...waiting.map(({ nextAttemptAtMs }) => nextAttemptAtMs)].filter(
+    (dueAtMs): dueAtMs is number => dueAtMs !== null && dueAtMs <= nowMs - BLOCKED_AFTER_MS,
+  );
+}
+
+function describeBlocked(task: Task, sinceMs: number, facts: HealthFacts): HealthProblem {
+  const blockedBy = (cause: HealthCause): HealthProblem => ({ state: 'blocked', sinceMs, cause });
+  if (facts.isSchedulingPaused) return blockedBy(createCause('scheduling_paused'));
+  const outage = findOutage(task, facts);
+  if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
+  return blockedBy(createCause(facts.hasLeader ? 'queued' : 'no_leader'));
+}
+
+/** Returns the widest outage that covers the task's URL. */
+function findOutage({ definition }: Task, { outages, checkedPrefixes }: HealthFacts): Outage | undefined {
+  const url = resolveCallbackUrl(definition);
+  if (outages.length === 0 || !URL.canParse(url)) return undefined;
+  const { origin, path, location } = parseTargetKeys(url);
+  const covers = ({ target }: Outage): boolean =>
+    target === origin ||
+    target === path ||
+    (isPathOfOrigin(`${location}/`, target) && checkedPrefixes.includes(target));
+  return outages.filter(covers).sort((a, b) => a.target.length - b.target.length)[0];
+}
+
+function describeOutage({ target, reason, sinceMs }: Outage): Pick<HealthProblem, 'cause' | 'downSinceMs'> {
+  const cause =
+    reason === NOT_CONNECTED_REASON
+      ? createCause('no_worker', { target })
+      : createCause('target_down', { target, detail: describeFailure(reason) });
+  return { cause, downSinceMs: sinceMs };
+}
+
+/** Formats an HTTP status or an error code. */
+function describeFailure(reason: string): string {
+  if (/^\d+$/.test(reason)) return `HTTP ${reason}`;
+  return reason.endsWith('_timeout') && !isUnreachable(reason) ? 'timeout' : reason;
+}
+
+/** The origin of the task's URL, which has no credentials, path or query. */
+export function originOf({ definition }: Task): string | null {
+  const url = resolveCallbackUrl(definition);
+  return URL.canParse(url) ? parseTargetKeys(url).origin : null;
+}
