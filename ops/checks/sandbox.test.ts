@@ -48,9 +48,22 @@ describe('the sandbox in a browser', () => {
 
   const sandboxUrl = () => `${node.url.replace(/\/scheduler$/, '')}/scheduler/sandbox`;
 
+  test('the sandbox opens with a leader failure, after which the target has received one request', async (t) => {
+    const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
+    await nodeOf(page, 'Target').getByText('0 requests received').waitFor();
+    await stepUntil(page, /has received task\s1 once/);
+    await nodeOf(page, 'Target').getByText('1 request received').waitFor();
+    await page.getByRole('link', { name: 'the sender dies after sending' }).click();
+    await page.getByRole('button', { name: 'Pause' }).click();
+    await stepUntil(page, /with the same webhook-id/);
+    await nodeOf(page, 'Target').getByText('2 requests received, 1 duplicate').waitFor();
+    assert.deepEqual(pageErrors, []);
+  });
+
   test('the sandbox steps through an election after the leader stops, and its link reproduces it', async (t) => {
     const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
-    await page.getByText('Press “Next step”').waitFor();
+    await page.getByRole('link', { name: 'a new cluster starts' }).click();
+    await page.getByText('Three nodes have just started').waitFor();
     await stepUntil(page, /^.*n1 has two of three votes/);
     await waitForLeader(page, 'n1');
     await nodeOf(page, 'n1').getByRole('button', { name: 'Stop this node' }).press('Enter');
@@ -77,7 +90,7 @@ describe('the sandbox in a browser', () => {
     const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
     const [first] = PRESET_SCENARIOS;
     await page.getByRole('link', { name: first?.title ?? '' }).click();
-    await page.getByText('It starts a pre-vote').waitFor();
+    await page.getByText('It loses the state in its memory').waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByRole('button', { name: 'Play' }).waitFor();
     assert.deepEqual(pageErrors, []);
@@ -123,10 +136,10 @@ describe('the sandbox in a browser', () => {
     writeFileSync(file, out);
     const { href } = pathToFileURL(file);
     const { page, pageErrors } = await openPage(t, browser, href);
-    await stepUntil(page, /n2 follows n1/);
     await nodeOf(page, 'n2').getByRole('button', { name: 'Create a task' }).click();
-    await stepUntil(page, /n2 responds to the client: task\s1 is created/);
-    assert.match(page.url(), /#v=\d+\.\d+\.\d+&seed=1&do=\w+t1$/);
+    await stepUntil(page, /n2 responds to the client: task\s2 is created/);
+    await stepUntil(page, /The target receives the callback of task\s2/);
+    assert.match(page.url(), /#v=\d+\.\d+\.\d+&seed=1&from=\w+&do=\w+n0\.0n1$/);
     assert.deepEqual(
       pageErrors.filter((error) => !error.startsWith(`asked ${href}`)),
       [],

@@ -7,12 +7,22 @@ import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
 import { ScenarioPlayer } from '../../src/ui/sandbox/scenario-player.ts';
+import { TARGET_LANE } from '../../src/ui/sandbox/simulated-target.ts';
 import { isThorough } from '../thorough.ts';
 
 /** Tests the sandbox without a browser: scenarios, links and narration. */
 
 const VERSION = '1.2.3';
-const ACTION_KINDS: readonly SandboxActionKind[] = ['stop', 'start', 'cut', 'mend', 'slow', 'quicken', 'task', 'task'];
+const ACTION_KINDS: readonly SandboxActionKind[] = [
+  'stop',
+  'start',
+  'cut',
+  'mend',
+  'slow',
+  'quicken',
+  'task',
+  'schedule',
+];
 const SEEDS = isThorough ? 200 : 12;
 const MOVES = 70;
 
@@ -60,7 +70,7 @@ describe('sandbox scenarios', () => {
       for (const { sentence, node, nodes } of sandbox.moments) {
         assert.match(sentence, /^[A-Zn].*\.$/, `seed ${seed}`);
         assert.doesNotMatch(sentence, /undefined|null|NaN|\[object|a task|i1/, `seed ${seed}`);
-        assert.ok(node === null || nodes.some((seen) => seen.node === node));
+        assert.ok(node === null || node === TARGET_LANE || nodes.some((seen) => seen.node === node));
         for (const seen of nodes)
           assert.match(
             describeNodeRole(seen),
@@ -73,7 +83,7 @@ describe('sandbox scenarios', () => {
 
   test('every kind of user action is narrated', () => {
     for (const what of new Set(ACTION_KINDS)) {
-      const player = new ScenarioPlayer('', VERSION);
+      const player = new ScenarioPlayer(`#v=${VERSION}&seed=1`, VERSION);
       if (what === 'start') player.act('stop', 1);
       if (what === 'mend') player.act('cut', 1);
       const before = player.sandbox.moments.length;
@@ -92,9 +102,9 @@ describe('sandbox scenarios', () => {
 
   test('the sandbox draws messages as delivered unless a node is stopped or partitioned', () => {
     const { arrows } = playToEnd('#slow-disk');
-    assert.ok(arrows.all.length > 10);
-    assert.ok(arrows.all.every(({ sentAt, arrivedAt, isLost }) => !isLost && arrivedAt !== null && arrivedAt > sentAt));
-    const cut = playToEnd('#network-cut').arrows.all;
+    assert.ok(arrows.length >= 8);
+    assert.ok(arrows.every(({ sentAt, arrivedAt, isLost }) => !isLost && arrivedAt !== null && arrivedAt > sentAt));
+    const cut = playToEnd('#network-cut').arrows;
     assert.ok(cut.some(({ isLost, from }) => isLost && from === 'n1'));
   });
 });
@@ -102,22 +112,73 @@ describe('sandbox scenarios', () => {
 describe('built-in sandbox scenarios', () => {
   const EXPECTED_NARRATION: Readonly<Record<string, readonly RegExp[]>> = {
     'leader-dies': [
-      /n1 is down/,
-      /n[23] detects that n1 is down/,
-      /It is now the leader.*It is now the leader/s,
-      /n1 restarts.*n1 follows/s,
+      /Task 1 is due\.\nn1 is down.*It is now the leader.*claim on task 1 .* committed.*sends the callback/s,
+      /n1 restarts.*n1 follows.*has received task 1 once\.$/s,
     ],
-    'network-cut': [/The network of n1 is cut/, /n1 .*steps down/, /n1 discards task 1/, /task 1 is not created/],
+    'sender-dies': [/webhook-id (\d+-\d+),.*n1 is down.*again, with the same webhook-id \1\..*task 1 twice\.$/s],
+    'network-cut': [
+      /The network of n1 is cut.*n1 writes a claim.*n1 .*steps down.*n1 discards a claim on task 1.*task 1 once\.$/s,
+    ],
     'slow-disk': [/The disk of n\d is slow.*task 1 is created.*The disk of n\d is slow.*task 2 is created/s],
-    'one-was-away': [/n\d is down.*task 2 is created.*n\d restarts.*n\d has task 1 and task 2 on its disk/s],
+    'one-was-away': [/n\d is down.*The target receives.*n\d restarts.*the result of task 1 on its disk.*once\.$/s],
   };
   for (const { name } of PRESET_SCENARIOS) {
     test(name, () => {
       const narration = narrationOf(playToEnd(`#${name}`));
       const patterns = EXPECTED_NARRATION[name] ?? assert.fail('has no test');
       for (const pattern of patterns) assert.match(narration, pattern);
+      assert.match(narration, /^n1 is the leader/, 'the first election is skipped');
     });
   }
+
+  test('a URL without a fragment opens the leader failure', () => {
+    assert.equal(narrationOf(playToEnd('')), narrationOf(playToEnd('#leader-dies')));
+  });
+
+  test('the target receives the callback whichever node stops at whichever step', () => {
+    const steps = playToEnd('#one-was-away').moments.length;
+    for (let step = 0; step < steps; step += 1)
+      for (const node of [0, 1, 2]) {
+        const player = new ScenarioPlayer('#sender-dies', VERSION);
+        for (let at = 0; at < step; at += 1) player.next();
+        player.act('stop', node);
+        for (const one of [0, 1, 2]) if (one !== node) player.act('start', one);
+        while (!player.sandbox.isAtEnd) player.next();
+        assert.equal(player.sandbox.deliveries.length, 1, player.link);
+      }
+  });
+
+  test('the link of a modified built-in scenario starts at the same moment', () => {
+    for (const steps of [0, 3]) {
+      const player = new ScenarioPlayer('#leader-dies', VERSION);
+      for (let at = 0; at < steps; at += 1) player.next();
+      player.act('cut', 1);
+      while (!player.sandbox.isAtEnd) player.next();
+      assert.equal(narrationOf(playToEnd(player.link)), narrationOf(player.sandbox));
+    }
+  });
+});
+
+describe('a tied pre-vote', () => {
+  test('the narration names the tie-break, and the node that withdraws does not campaign', () => {
+    const reasons = new Set<string>();
+    for (let seed = 1; seed <= 150; seed += 1) {
+      // One follower may miss the task before the leader is cut off, so that the logs differ.
+      const actions = [
+        { atUs: 600_000, what: 'task', node: seed % 3 },
+        { atUs: 600_800, what: 'cut', node: seed % 3 },
+      ] as const;
+      const sentences = narrationOf(playToEnd(encodeScenarioLink({ seed, actions }, VERSION))).split('\n');
+      for (const [at, sentence] of sentences.entries()) {
+        const [, reason, loser] = /(higher ID|more up to date), so (n\d) withdraws/.exec(sentence) ?? [];
+        if (reason === undefined) continue;
+        reasons.add(reason);
+        const campaign = sentences.slice(at).find((later) => later.includes('votes for itself'));
+        assert.doesNotMatch(campaign ?? '', new RegExp(`${loser} votes for itself`), `seed ${seed}`);
+      }
+    }
+    assert.deepEqual([...reasons].sort(), ['higher ID', 'more up to date']);
+  });
 });
 
 describe('scenario links', () => {
@@ -131,6 +192,17 @@ describe('scenario links', () => {
     const link = encodeScenarioLink({ seed: 42, actions }, VERSION);
     assert.equal(link, '#v=1.2.3&seed=42&do=QGLJx2.0t0.1M7GAHs2');
     assert.deepEqual(parseScenarioLink(link, VERSION), { scenario: { seed: 42, actions }, problem: null });
+  });
+
+  test('a link from release 0.1.0 replays the same events at the same times', () => {
+    const { moments, deliveries } = playToEnd('#v=0.1.0&seed=1&do=D9SWt0.AUJKx0.BV3Kt1.AUJKs0');
+    assert.match(moments[0]?.sentence ?? '', /have just started/);
+    const last = moments.at(-2);
+    assert.deepEqual(
+      [last?.atMs, last?.sentence],
+      [2216.074, 'n1 has task 2 on its disk too, and acknowledges that to n2.'],
+    );
+    assert.deepEqual(deliveries, []);
   });
 
   test('a scenario link from another version is parsed with a warning', () => {
@@ -148,6 +220,7 @@ describe('scenario links', () => {
     ['#v=1.2.3&seed=1e9', 0, /no scenario/],
     ['#/tasks', 0, /no scenario/],
     ['#%E0%A4%A', 0, /no scenario/],
+    ['#seed=7&from=ZZZZZZZ', 0, /unknown version/],
     ['#seed=7', 0, /unknown version/],
   ] as const) {
     test(`the sandbox plays the valid prefix of the malformed scenario link ${hash.slice(0, 50)}, and shows a warning`, () => {

@@ -102,7 +102,6 @@ class NodeStatusTracker {
       isUnknown: !isSelfReported && role === 'follower',
       isCutOff: false,
       isSlow: false,
-      tasks: [],
     }));
   }
 

@@ -3,6 +3,7 @@ import { ArrowLayer } from './arrow-layer.tsx';
 import type { MessageArrow } from './message-arrows.ts';
 import { getNodeStyle } from './node-labels.ts';
 import type { NarratedStep } from './sandbox.ts';
+import { TARGET_LANE } from './simulated-target.ts';
 
 type NarratedMoment = Pick<NarratedStep, 'atMs' | 'node' | 'sentence' | 'nodes'>;
 
@@ -12,24 +13,32 @@ interface SequenceDiagramProps {
   /** A suggestion for what to try next, shown below the last sentence. */
   readonly hint?: string | null;
   readonly clock: (atMs: number) => string;
+  /** Whether the diagram has a lane for the target, after those of the nodes. */
+  readonly hasTarget?: boolean;
 }
 
 /** Shows the narration as a sequence diagram: time runs downward, and each sentence is placed on its node's lane. */
-export function SequenceDiagram({ moments, arrows, hint = null, clock }: SequenceDiagramProps) {
+export function SequenceDiagram({ moments, arrows, hint = null, clock, hasTarget = false }: SequenceDiagramProps) {
   const list = useRef<HTMLOListElement | null>(null);
   const newest = moments.length;
-  const nodes = (moments[0]?.nodes ?? []).map(({ node }) => node);
+  const lanes = [...(moments[0]?.nodes ?? []).map(({ node }) => node), ...(hasTarget ? [TARGET_LANE] : [])];
   useLayoutEffect(() => {
     if (newest > 1) list.current?.querySelector('.moment:last-of-type')?.scrollIntoView({ block: 'nearest' });
   }, [newest]);
   return (
-    <div class="story" style={{ '--lanes': nodes.length }}>
+    <div class="story" style={{ '--lanes': lanes.length }}>
       <ol class="moments" ref={list} aria-label="What happens" aria-live="polite">
         {moments.map((moment, at) => (
-          <MomentRow key={at} moment={moment} time={clock(moment.atMs)} hint={at === newest - 1 ? hint : null} />
+          <MomentRow
+            key={at}
+            moment={moment}
+            time={clock(moment.atMs)}
+            hint={at === newest - 1 ? hint : null}
+            hasTarget={hasTarget}
+          />
         ))}
       </ol>
-      <ArrowLayer list={list} arrows={arrows} nodes={nodes} />
+      <ArrowLayer list={list} arrows={arrows} nodes={lanes} />
     </div>
   );
 }
@@ -38,24 +47,29 @@ interface MomentRowProps {
   readonly moment: NarratedMoment;
   readonly time: string;
   readonly hint: string | null;
+  readonly hasTarget: boolean;
 }
 
-function MomentRow({ moment, time, hint }: MomentRowProps) {
+function MomentRow({ moment, time, hint, hasTarget }: MomentRowProps) {
   const { node, sentence, nodes } = moment;
-  const laneIndex = nodes.findIndex((one) => one.node === node);
-  const status = nodes[laneIndex];
+  const lanes = [
+    ...nodes.map((one) => ({ name: one.node, style: getNodeStyle(one), isCutOff: one.isCutOff })),
+    ...(hasTarget ? [{ name: TARGET_LANE, style: 'target', isCutOff: false }] : []),
+  ];
+  const laneIndex = lanes.findIndex(({ name }) => name === node);
+  const ownLane = lanes[laneIndex];
   return (
-    <li class={`moment${status === undefined ? ' at-all' : ''}`} style={{ '--own': laneIndex }}>
-      {nodes.map((one, nth) => (
+    <li class={`moment${ownLane === undefined ? ' at-all' : ''}`} style={{ '--own': laneIndex }}>
+      {lanes.map(({ name, style, isCutOff }, nth) => (
         <span
-          key={one.node}
-          class={`lane-line look-${getNodeStyle(one)}${one.isCutOff ? ' lane-cut' : ''}`}
+          key={name}
+          class={`lane-line look-${style}${isCutOff ? ' lane-cut' : ''}`}
           style={{ '--nth': nth }}
           aria-hidden="true"
         />
       ))}
       <span class="moment-time small quiet number">{time}</span>
-      <div class={`moment-says${status === undefined ? '' : ` look-${getNodeStyle(status)}`}`}>
+      <div class={`moment-says${ownLane === undefined ? '' : ` look-${ownLane.style}`}`}>
         <p>
           <Sentence sentence={sentence} node={node} />
         </p>

@@ -1,5 +1,5 @@
-import { decodeEntry } from '../../tasks/entry-codec.ts';
 import type { NoteRecord, StepRecord, TracedEntry, TracedMessage, TraceRecord } from '../../trace/format.ts';
+import { EntryDescriber, type EntryDescription, formatEntry, UNKNOWN_ENTRY } from './entry-describer.ts';
 
 /**
  * Narrates a trace for readers who do not know Raft: one short text per significant line. Each rule is explained the
@@ -8,8 +8,9 @@ import type { NoteRecord, StepRecord, TracedEntry, TracedMessage, TraceRecord } 
 export class Narrator {
   readonly #scope: 'all' | 'leaders';
   readonly #nodes = new Map<string, NodeState>();
-  /** Task names by entry index and term, because only the first trace line with an entry includes its data. */
-  readonly #names = new Map<string, string>();
+  /** Entries by index and term, because only the first trace line with an entry includes its data. */
+  readonly #entries = new Map<string, EntryDescription>();
+  readonly #describer = new EntryDescriber();
   /** The highest log index whose commit has been narrated. */
   #committedIndex = 0;
   readonly #explained = new Set<string>();
@@ -37,6 +38,11 @@ export class Narrator {
     return [...new Set(sentences)].filter((sentence) => sentence !== null).join(' ') || null;
   }
 
+  /** Explains each rule again, for a reader who has not seen the narration so far. */
+  resetExplanations(): void {
+    this.#explained.clear();
+  }
+
   #getOrCreateState(node: string): NodeState {
     const state = this.#nodes.get(node) ?? {
       log: new Map(),
@@ -44,6 +50,7 @@ export class Narrator {
       ackedIndex: 0,
       downLeader: null,
       isTransferee: false,
+      isCollectingPreVotes: false,
       voteRequests: new Map(),
     };
     this.#nodes.set(node, state);
@@ -66,8 +73,9 @@ export class Narrator {
   #describeNote({ node, kind, says }: NoteRecord): string | null {
     if (kind === 'started' && node !== undefined) this.#getOrCreateState(node).hasRestarted = true;
     const template = Object.hasOwn(NOTE_TEMPLATES, kind) ? NOTE_TEMPLATES[kind] : undefined;
-    if (kind === 'task is created') return `${template?.(node, says)}${this.#explainOnce(COMMIT_BEFORE_RESPONSE)}`;
-    return template?.(node, says) ?? null;
+    if (template === undefined) return null;
+    const rule = NOTE_EXPLANATIONS[kind];
+    return `${template(node, says)}${rule === undefined ? '' : this.#explainOnce(rule)}`;
   }
 
   #role(state: NodeState, { node, role, leader, before, moves = [], got = [], sent = [] }: StepRecord): string | null {
@@ -111,14 +119,34 @@ export class Narrator {
   }
 
   #describeVoteResponses(state: NodeState, line: StepRecord): readonly string[] {
-    const responses = (line.sent ?? []).filter(({ kind }) => kind === 'vote-answer' || kind === 'pre-vote-answer');
-    return responses.map(({ kind, peer, says }) => {
+    const sentences = (line.sent ?? []).flatMap(({ kind, peer, says }) => {
+      if (kind === 'pre-vote') state.isCollectingPreVotes = true;
+      if (kind !== 'vote-answer' && kind !== 'pre-vote-answer') return [];
       const isVote = kind === 'vote-answer';
-      if (says.granted === true && isVote) return `${line.node} votes for ${peer}.`;
-      if (says.granted === true)
-        return `${line.node} would vote for ${peer}.${this.#explainOnce(NO_LEADER_EXPLANATION)}`;
-      return `${line.node} ${isVote ? 'does' : 'would'} not vote for ${peer}: ${explainVoteRejection(state, line, peer)}.`;
+      if (says.granted !== true)
+        return `${line.node} ${isVote ? 'does' : 'would'} not vote for ${peer}: ${explainVoteRejection(state, line, peer)}.`;
+      if (isVote) return `${line.node} votes for ${peer}.`;
+      if (state.isCollectingPreVotes && state.voteRequests.has(peer)) return this.#describeTie(state, line, peer);
+      return `${line.node} would vote for ${peer}.${this.#explainOnce(NO_LEADER_EXPLANATION)}`;
     });
+    if (line.role !== 'preCandidate') state.isCollectingPreVotes = false;
+    return sentences;
+  }
+
+  /** Describes a pre-vote that one pre-candidate grants to another. See `senderHasPriority` in src/raft/election.ts. */
+  #describeTie(state: NodeState, { node, last }: StepRecord, peer: string): string {
+    const request = state.voteRequests.get(peer)?.says;
+    // A trace may begin after the last entry was written.
+    const lastTerm = state.log.get(last)?.term ?? request?.lastTerm;
+    const isSameLog = request?.lastIndex === last && request.lastTerm === lastTerm;
+    const tie = `${node} would vote for ${peer}, but both are pre-candidates.${this.#explainOnce(TIE_EXPLANATION)}`;
+    if (isSameLog && node > peer)
+      return `${tie} Their logs are equal and ${node} has the higher ID, so ${node} continues.`;
+    state.isCollectingPreVotes = false;
+    const why = isSameLog
+      ? `Their logs are equal and ${peer} has the higher ID`
+      : `The log of ${peer} is more up to date`;
+    return `${tie} ${why}, so ${node} withdraws.`;
   }
 
   #describeDiscarded({ log, ...state }: NodeState, { node, wrote = [] }: StepRecord): string | null {
@@ -128,22 +156,27 @@ export class Narrator {
     for (const { index } of replaced) log.delete(index);
     for (const entry of wrote) {
       log.set(entry.index, entry);
-      if (entry.kind === 'events' && entry.data !== undefined) this.#names.set(entryKeyOf(entry), taskName(entry.data));
+      if (this.#scope === 'all' && entry.kind === 'events' && entry.data !== undefined)
+        this.#entries.set(entryKeyOf(entry), this.#describer.describe(entry.data));
     }
     // After a crash, a node may rewrite an entry that had not reached its disk. Such an entry is not lost.
     const lost = replaced.filter((entry) => entry.kind === 'events' && log.get(entry.index)?.term !== entry.term);
     if (replaced.length > 0) this.#getOrCreateState(node).ackedIndex = Math.min(state.ackedIndex, first.index - 1);
     if (lost.length === 0) return null;
-    return `${node} discards ${this.#listTaskNames(lost)}. Only ${node} had ${pronounFor(lost)}, and no client received a success response.`;
+    const effects = [
+      this.#includes(lost, 'task') ? ' No client received a success response.' : '',
+      this.#includes(lost, 'claim') ? ' No request is sent for an uncommitted claim.' : '',
+    ];
+    return `${node} discards ${this.#listEntries(lost)}, which ${lost.length === 1 ? 'was' : 'were'} never committed.${effects.join('')}`;
   }
 
   #describeWritten(state: NodeState, { node, role, commit, wrote = [], sent = [] }: StepRecord): string | null {
     if (role === 'leader') {
       state.ackedIndex = Math.max(state.ackedIndex, commit);
       const events = wrote.filter(({ kind }) => kind === 'events');
-      return events.length === 0
-        ? null
-        : `${node} writes ${this.#listTaskNames(events)} to its disk, and sends ${pronounFor(events)} to the others.`;
+      if (events.length === 0) return null;
+      const rule = this.#includes(events, 'claim') ? this.#explainOnce(CLAIM_EXPLANATION) : '';
+      return `${node} writes ${this.#listEntries(events)} to its disk, and sends ${pronounFor(events)} to the others.${rule}`;
     }
     const response = sent.findLast(({ kind }) => kind === 'appended');
     const through = Number(response?.says.matchIndex ?? 0);
@@ -153,7 +186,7 @@ export class Narrator {
     state.ackedIndex = Math.max(state.ackedIndex, through);
     return events.length === 0
       ? null
-      : `${node} has ${this.#listTaskNames(events)} on its disk too, and acknowledges that to ${response?.peer}.`;
+      : `${node} has ${this.#listEntries(events)} on its disk too, and acknowledges that to ${response?.peer}.`;
   }
 
   /** Uses the commit index, because the `committed` effect comes later if the leader's own disk is slow. */
@@ -165,12 +198,17 @@ export class Narrator {
     this.#committedIndex = commit;
     if (events.length === 0) return null;
     const are = events.length === 1 ? 'is' : 'are';
-    return `${capitalize(this.#listTaskNames(events))} ${are} on the disks of a majority, and therefore committed.${this.#explainOnce(LEADER_COMPLETENESS)}`;
+    const rule = this.#includes(events, 'task') ? this.#explainOnce(LEADER_COMPLETENESS) : '';
+    const subject = capitalize(this.#listEntries(events).replaceAll('a claim', 'the claim'));
+    return `${subject} ${are} on the disks of a majority, and therefore committed.${rule}`;
   }
 
-  #listTaskNames(entries: readonly TracedEntry[]): string {
-    const names = entries.map((entry) => this.#names.get(entryKeyOf(entry)) ?? 'a task');
-    return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
+  #includes(entries: readonly TracedEntry[], kind: EntryDescription['kind']): boolean {
+    return entries.some((entry) => this.#entries.get(entryKeyOf(entry))?.kind === kind);
+  }
+
+  #listEntries(entries: readonly TracedEntry[]): string {
+    return joinWithAnd(entries.map((entry) => formatEntry(this.#entries.get(entryKeyOf(entry)) ?? UNKNOWN_ENTRY)));
   }
 }
 
@@ -185,6 +223,8 @@ interface NodeState {
   downLeader: string | null;
   /** Whether the leader is transferring leadership to the node, which then campaigns without a pre-vote. */
   isTransferee: boolean;
+  /** Whether the node has started a pre-vote and has not withdrawn from it. */
+  isCollectingPreVotes: boolean;
   /** The latest vote or pre-vote request from each peer. */
   readonly voteRequests: Map<string, TracedMessage>;
 }
@@ -197,7 +237,15 @@ const MAJORITY_EXPLANATION = 'That is a majority, so no other node can win this 
 const ONE_WINNER_EXPLANATION = 'No other node can win this election.';
 const LEADER_COMPLETENESS =
   'A node votes only for a candidate whose log is at least as up to date as its own, so every later leader has all committed entries.';
-const COMMIT_BEFORE_RESPONSE = 'A client gets this response only after the task is committed.';
+const TIE_EXPLANATION =
+  'If both continued, they could split the vote. The more up-to-date log breaks the tie, and then the higher node ID.';
+const CLAIM_EXPLANATION = 'A claim names the one node that may send the callback, and only once it is committed.';
+
+const NOTE_EXPLANATIONS: Readonly<Record<string, string>> = {
+  'task is created': 'A client gets this response only after the task is committed.',
+  'response received': 'Until this result is committed, no other node knows that the callback has arrived.',
+  'claim lost': 'The log does not show whether the request was sent, so xcron sends it again rather than lose it.',
+};
 
 function explainVoteRejection(
   { log, voteRequests }: NodeState,
@@ -226,7 +274,8 @@ const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: N
   connected: (node) => `The network of ${node} works again.`,
   'disk is slow': (node) => `The disk of ${node} is slow now: it takes a hundred times as long to write.`,
   'disk is quick': (node) => `The disk of ${node} is fast again.`,
-  'asked for a task': (node, says) => `A client sends ${node} a request to create ${says?.task}.`,
+  'asked for a task': (node, says) =>
+    `A client sends ${node} a request to create ${says?.task}, due in ${Number(says?.dueInMs) / 1_000} s.`,
   'is off': (node) => `There is no response: ${node} is down.`,
   'passes on': (node, says) => `${node} is not the leader, so it forwards the request to ${says?.to}.`,
   'knows no leader': (node, says) => `${node} responds that it cannot create ${says?.task} now: it has no leader.`,
@@ -235,18 +284,25 @@ const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: N
     `${node} gets no response from ${says?.to}, so it cannot confirm that ${says?.task} is created.`,
   'task is created': (node, says) => `${node} responds to the client: ${says?.task} is created.`,
   'task is refused': (node, says) => `${node} responds to the client: ${says?.task} is not created, please retry.`,
+  'task is due': (_, says) =>
+    `${capitalize(String(says?.task))} is due.${says?.hasLeader === true ? '' : ' It has to wait, because only a leader can claim it.'}`,
+  'callback sent': (node, says) =>
+    `${node} sends the callback of ${says?.task} to the target${says?.attempt === 1 ? '' : `, as attempt ${says?.attempt}`}.`,
+  'callback received': (_, says) =>
+    says?.count === 1
+      ? `The target receives the callback of ${says.task} with webhook-id ${says.webhookId}, and responds with 200 OK.`
+      : `The target receives ${says?.task} again, with the same webhook-id ${says?.webhookId}. It can recognize the duplicate by this ID, and responds with 200 OK.`,
+  'response received': (node, says) => `${node} receives the response for ${says?.task}.`,
+  'callback timed out': (node, says) => `${node} gets no response from the target for ${says?.task}.`,
+  'claim lost': (node, says) =>
+    `${node} finds a claim on ${says?.task} without a result. Its holder, ${says?.holder}, ${says?.hasRestarted === true ? 'has restarted since' : 'does not respond'}.`,
 };
 
 const entryKeyOf = ({ index, term }: TracedEntry): string => `${index}/${term}`;
 const pronounFor = ({ length }: readonly TracedEntry[]): string => (length === 1 ? 'it' : 'them');
-const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+export const joinWithAnd = (items: readonly string[]): string =>
+  items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`;
+export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Returns the node ID of a member ID such as `n1/i1`. */
 export const extractMemberNodeId = (member: string): string => member.split('/', 1)[0] ?? member;
-
-/** Returns the name of the task that a log entry creates. */
-function taskName(data: string): string {
-  const read = decodeEntry(data);
-  const event = read.ok ? read.value.pairs[0]?.events[0] : undefined;
-  return (event?.type === 'TaskCreated' ? event.definition.name : null) ?? 'a task';
-}

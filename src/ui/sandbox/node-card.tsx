@@ -1,18 +1,19 @@
 import { Button } from '../components/button.tsx';
+import { formatEntry } from './entry-describer.ts';
 import { describeNodeRole, getNodeStyle } from './node-labels.ts';
-import type { SandboxNodeStatus } from './sandbox.ts';
+import type { SandboxNode, SandboxNodeStatus } from './sandbox.ts';
 import type { SandboxActionKind } from './scenario.ts';
 
 interface NodeCardProps {
-  readonly status: SandboxNodeStatus;
+  readonly status: SandboxNode;
   readonly onAction: (action: SandboxActionKind) => void;
 }
 
-const VISIBLE_TASKS_MAX = 4;
+const VISIBLE_ENTRIES_MAX = 4;
 
-/** Shows one sandbox node: its role, the tasks on its disk, and the buttons that act on it. */
+/** Shows one sandbox node: its role, the log on its disk, and the buttons that act on it. */
 export function NodeCard({ status, onAction }: NodeCardProps) {
-  const { node, role, isCutOff, isSlow, tasks } = status;
+  const { node, role, isCutOff, isSlow, log } = status;
   const isOff = role === null;
   const button = (action: SandboxActionKind, text: string, label: string, disabled = false) => (
     <Button disabled={disabled} label={label} onClick={() => onAction(action)}>
@@ -23,11 +24,12 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
     <section class={`node look-${getNodeStyle(status)}`} aria-labelledby={`node-${node}`} data-node={node}>
       <NodeHeader status={status} />
       <p class="node-disk small quiet">
-        {tasks.length === 0 ? 'No tasks yet' : <span class="node-disk-label">On its disk: </span>}
-        {tasks.length > VISIBLE_TASKS_MAX ? '… ' : ''}
-        {tasks.slice(-VISIBLE_TASKS_MAX).map((task) => (
-          <span key={task} class="node-task">
-            {task}
+        <span class="node-disk-label">Log</span>
+        {log.length === 0 ? <span>empty</span> : null}
+        {log.length > VISIBLE_ENTRIES_MAX ? <span>…</span> : null}
+        {log.slice(-VISIBLE_ENTRIES_MAX).map((entry, at) => (
+          <span key={at} class="node-task" title={formatEntry(entry)}>
+            {entry.kind === 'task' ? entry.task : entry.kind}
           </span>
         ))}
       </p>
@@ -41,13 +43,13 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
         {isSlow
           ? button('quicken', 'Restore its disk', `Restore its disk, ${node}`)
           : button('slow', 'Slow its disk', `Slow its disk, ${node}`)}
-        {button('task', 'Create a task', `Create a task on ${node}`, isOff)}
+        {button('schedule', 'Create a task', `Create a task on ${node}`, isOff)}
       </div>
     </section>
   );
 }
 
-export function NodeHeader({ status }: Pick<NodeCardProps, 'status'>) {
+export function NodeHeader({ status }: { readonly status: SandboxNodeStatus }) {
   return (
     <div class="node-head">
       <h2 id={`node-${status.node}`}>{status.node}</h2>

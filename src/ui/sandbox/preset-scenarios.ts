@@ -1,14 +1,16 @@
 import type { SandboxActionKind } from './scenario.ts';
 
 /**
- * A built-in sandbox scenario. It names no times or nodes, so it works in every version: each action waits until the
- * cluster is idle, and then targets the current leader or a follower.
+ * A built-in sandbox scenario. It names no times or nodes, so it works in every version: each action waits for an
+ * event, and then targets the current leader or a follower. The first election is not shown.
  */
 export interface PresetScenario {
   /** The URL fragment that selects the scenario. */
   readonly name: string;
   /** The link text, which completes "Watch what happens when". */
   readonly title: string;
+  /** The actions that run before the narration starts. */
+  readonly setup: readonly Omit<PresetAction, 'after'>[];
   readonly actions: readonly PresetAction[];
 }
 
@@ -16,44 +18,47 @@ export interface PresetAction {
   readonly what: SandboxActionKind;
   /** The node to act on. Defaults to the node whose fault the action ends. */
   readonly who?: 'leader' | 'follower';
-  /** Runs right after the previous action, without waiting for the cluster to be idle. */
-  readonly isImmediate?: boolean;
+  /** The event that triggers the action. By default, the action waits until the cluster is idle. */
+  readonly after?: 'previous step' | 'task is due' | 'callback received';
 }
+
+const CREATE_TASK = { what: 'schedule', who: 'leader' } as const;
+const CREATE_LATER_TASK = { what: 'task', who: 'leader' } as const;
 
 export const PRESET_SCENARIOS: readonly PresetScenario[] = [
   {
     name: 'leader-dies',
-    title: 'the leader dies',
-    actions: [{ what: 'task', who: 'leader' }, { what: 'stop', who: 'leader' }, { what: 'start' }],
+    title: 'the leader dies as a task is due',
+    setup: [CREATE_TASK],
+    actions: [{ what: 'stop', who: 'leader', after: 'task is due' }, { what: 'start' }],
+  },
+  {
+    name: 'sender-dies',
+    title: 'the sender dies after sending',
+    setup: [CREATE_TASK],
+    actions: [{ what: 'stop', who: 'leader', after: 'callback received' }],
   },
   {
     name: 'network-cut',
     title: 'the network is cut in two',
-    actions: [
-      { what: 'cut', who: 'leader' },
-      { what: 'task', who: 'leader', isImmediate: true },
-      { what: 'task', who: 'leader' },
-      { what: 'mend' },
-    ],
+    setup: [CREATE_TASK],
+    actions: [{ what: 'cut', who: 'leader', after: 'task is due' }, { what: 'mend' }],
   },
   {
     name: 'slow-disk',
     title: 'a disk is slow',
+    setup: [],
     actions: [
+      { what: 'slow', who: 'follower', after: 'previous step' },
+      { ...CREATE_LATER_TASK, after: 'previous step' },
       { what: 'slow', who: 'follower' },
-      { what: 'task', who: 'leader' },
-      { what: 'slow', who: 'follower' },
-      { what: 'task', who: 'leader' },
+      CREATE_LATER_TASK,
     ],
   },
   {
     name: 'one-was-away',
     title: 'a node was down',
-    actions: [
-      { what: 'stop', who: 'follower' },
-      { what: 'task', who: 'leader' },
-      { what: 'task', who: 'leader' },
-      { what: 'start' },
-    ],
+    setup: [{ what: 'stop', who: 'follower' }, CREATE_TASK],
+    actions: [{ what: 'start' }],
   },
 ];

@@ -11,7 +11,10 @@ import { NodeCard } from './node-card.tsx';
 import { PlaybackControls } from './playback-controls.tsx';
 import { PRESET_SCENARIOS } from './preset-scenarios.ts';
 import type { Sandbox } from './sandbox.ts';
+import { emptyScenario, encodeScenarioLink } from './scenario.ts';
 import { ScenarioPlayer } from './scenario-player.ts';
+import { formatSimulatedTime } from './summaries.ts';
+import { TargetCard } from './target-card.tsx';
 
 export function SandboxPage({ page }: { readonly page: PageContext }) {
   const [, redraw] = useState(0);
@@ -40,8 +43,8 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
         <div>
           <h1>Sandbox</h1>
           <p class="quiet">
-            Three xcron nodes replicate the same tasks. Inject faults and watch how the nodes recover. They run the real
-            code in this page; only their network, disks and clocks are simulated.
+            Three xcron nodes deliver a callback while you break them. The consensus and task code is real; networks,
+            disks, clocks and the target are simulated.
           </p>
         </div>
       </div>
@@ -59,23 +62,28 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
             {title}
           </a>
         ))}
+        <a class="button button-chip" href={encodeScenarioLink(emptyScenario, version)}>
+          a new cluster starts
+        </a>
       </nav>
       {player.problem === null ? null : (
         <Alert kind="warn" title={player.problem.title}>
           {player.problem.detail}
         </Alert>
       )}
-      <div class="card world">
+      <div class="card world world-sandbox">
         <div class="nodes">
           {sandbox.nodes.map((status, node) => (
             <NodeCard key={status.node} status={status} onAction={(what) => act(() => player.act(what, node))} />
           ))}
+          <TargetCard deliveries={sandbox.deliveries} />
         </div>
         <SequenceDiagram
           moments={sandbox.moments}
-          arrows={sandbox.arrows.all}
+          arrows={sandbox.arrows}
+          hasTarget
           hint={nextSandboxHint(sandbox)}
-          clock={(atMs) => `${(atMs / 1_000).toFixed(3)} s`}
+          clock={formatSimulatedTime}
         />
         <PlaybackControls
           sentence={sandbox.moments.at(-1)?.sentence ?? ''}
@@ -89,6 +97,11 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
         />
       </div>
       <div class="below">
+        <p class="guarantee">
+          <strong>Delivery is at least once.</strong> A node sends a callback only after its claim is committed. If the
+          node fails between sending the request and committing the result, the request is repeated with the same{' '}
+          <code>webhook-id</code>, so that the target can ignore the duplicate.
+        </p>
         <p class="quiet">
           This link replays your actions exactly:{' '}
           <CopyButton text={new URL(player.link, location.href).href} subject="the link" />

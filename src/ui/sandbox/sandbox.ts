@@ -3,14 +3,19 @@ import type { Host } from '../../sim/host.ts';
 import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
 import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
-import { MessageArrowMatcher } from './message-arrows.ts';
+import { CallbackArrows } from './callback-arrows.ts';
+import { EntryDescriber, type EntryDescription } from './entry-describer.ts';
+import { type MessageArrow, MessageArrowMatcher } from './message-arrows.ts';
 import { extractMemberNodeId, Narrator } from './narrator.ts';
-import type { PresetAction } from './preset-scenarios.ts';
+import type { PresetAction, PresetScenario } from './preset-scenarios.ts';
 import type { SandboxAction, SandboxActionKind, SandboxScenario } from './scenario.ts';
 import { SimulatedClients } from './simulated-clients.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+import { type Delivery, TARGET_LANE } from './simulated-target.ts';
+import { describeIdleCluster, describeOpening } from './summaries.ts';
 
 /**
- * The sandbox: three nodes that run the real consensus code in the deterministic simulator, with a narration. Time
+ * The sandbox: three nodes that run the real consensus and task code in the deterministic simulator, with a narration. Time
  * advances only when the caller requests the next sentence. The same scenario yields the same trace, regardless of how
  * many steps it is played in.
  */
@@ -22,6 +27,10 @@ const SLOW_DISK_FACTOR = 100;
  * to a slow disk.
  */
 const IDLE_THRESHOLD_MS = 500;
+/** The time from a creation to the due time. A `schedule` task is due before the cluster counts as idle. */
+const DUE_IN_MS = { schedule: 400, task: 60_000 } as const;
+/** The time from the setup of a built-in scenario to its first sentence. */
+const SETUP_MS = 100;
 
 export interface SandboxNodeStatus {
   readonly node: string;
@@ -33,14 +42,17 @@ export interface SandboxNodeStatus {
   readonly leader: string | null;
   readonly isCutOff: boolean;
   readonly isSlow: boolean;
-  /** The names of the tasks on the node's disk. */
-  readonly tasks: readonly string[];
+}
+
+export interface SandboxNode extends SandboxNodeStatus {
+  /** The entries on the node's disk that concern tasks. */
+  readonly log: readonly EntryDescription[];
 }
 
 /** One narrated step of a scenario. */
 export interface NarratedStep {
   readonly atMs: number;
-  /** The node that the moment concerns, or null if it concerns the whole cluster. */
+  /** The node that the moment concerns, `TARGET_LANE` for the target, or null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly sentence: string;
   /** Whether the cluster is idle, so that nothing more happens until the user acts. */
@@ -53,8 +65,11 @@ export class Sandbox {
   readonly header: TraceHeader;
   readonly lines: TraceRecord[] = [];
   readonly moments: NarratedStep[] = [];
-  readonly arrows = new MessageArrowMatcher();
+  #messageArrows = new MessageArrowMatcher();
+  #callbackArrows = new CallbackArrows();
   readonly #world: World;
+  readonly #cluster: SimulatedCluster;
+  readonly #entries = new EntryDescriber();
   readonly #requests: SimulatedClients;
   readonly #seed: number;
   readonly #narrator = new Narrator();
@@ -62,19 +77,22 @@ export class Sandbox {
   /** The remaining actions of a scenario that was loaded from a link. */
   #planned: readonly SandboxAction[];
   /** The remaining actions of a built-in scenario. */
-  #presetActions: readonly PresetAction[];
+  #presetActions: readonly PresetAction[] = [];
+  /** The kinds of the notes that the last step narrated. */
+  #lastNotes: readonly string[] = [];
+  #fromUs: number | undefined;
   #nowUs = 0;
   #narratedLines = 0;
 
-  constructor({ seed, actions }: SandboxScenario, presetActions: readonly PresetAction[] = []) {
+  constructor({ seed, actions, fromUs }: SandboxScenario, preset: PresetScenario | null = null) {
     this.#seed = seed;
     this.#planned = actions;
-    this.#presetActions = presetActions;
     const file = createTraceFile((line) => {
       if ('what' in line) this.lines.push(line as TraceRecord);
     });
     this.#world = new World({ seed, file, checker: null, shape: CLUSTER_SHAPE });
     this.#world.isHealed = true;
+    this.#cluster = new SimulatedCluster(this.#world);
     this.#requests = new SimulatedClients(this.#world);
     const nodes = this.#world.hosts.map(({ nodeId }) => nodeId);
     const made = 'the sandbox';
@@ -82,15 +100,50 @@ export class Sandbox {
     this.#world.startAll();
     this.#narratedLines = this.lines.length;
     this.#addMoment(null, 'Three nodes have just started, and there is no leader yet.');
+    if (preset !== null) this.#setUp(preset);
+    else if (fromUs !== undefined) this.#skipTo(fromUs);
   }
 
-  get nodes(): readonly SandboxNodeStatus[] {
-    return this.#world.hosts.map((host) => this.#viewOf(host));
+  #setUp({ setup, actions }: PresetScenario): void {
+    while (!this.isAtEnd) this.next();
+    for (const action of setup) this.#executePreset(action);
+    this.#skipTo(this.#nowUs + SETUP_MS * 1_000);
+    this.#presetActions = actions;
+  }
+
+  /** Runs the simulation up to a time, and replaces the narration so far with a summary. */
+  #skipTo(fromUs: number): void {
+    while (this.#world.queue.nextMs * 1_000 <= fromUs || (this.#planned[0]?.atUs ?? fromUs) < fromUs)
+      this.#processNext();
+    this.#narrate();
+    this.#nowUs = fromUs;
+    this.#fromUs = fromUs;
+    this.moments.length = 0;
+    this.#messageArrows = new MessageArrowMatcher();
+    this.#callbackArrows = new CallbackArrows();
+    this.#narrator.resetExplanations();
+    this.#addMoment(null, describeOpening(this.nodes, this.#cluster.unfinishedTasks));
+  }
+
+  get nodes(): readonly SandboxNode[] {
+    return this.#world.hosts.map((host) => ({
+      ...this.#statusOf(host),
+      log: host.disk.entries.filter(({ kind }) => kind === 'events').map(({ data }) => this.#entries.describe(data)),
+    }));
+  }
+
+  get deliveries(): readonly Delivery[] {
+    return this.#cluster.target.deliveries;
+  }
+
+  get arrows(): readonly MessageArrow[] {
+    return [...this.#messageArrows.all, ...this.#callbackArrows.all];
   }
 
   /** The scenario: the actions executed so far, followed by the planned ones. */
   get scenario(): SandboxScenario {
-    return { seed: this.#seed, actions: [...this.#executed, ...this.#planned] };
+    const from = this.#fromUs === undefined ? {} : { fromUs: this.#fromUs };
+    return { seed: this.#seed, actions: [...this.#executed, ...this.#planned], ...from };
   }
 
   get isAtEnd(): boolean {
@@ -100,12 +153,14 @@ export class Sandbox {
   /** Advances to the next narrated sentence. */
   next(): void {
     const [nextPreset] = this.#presetActions;
-    if (nextPreset?.isImmediate !== true && this.#runUntilNarrated()) return;
+    const trigger = nextPreset?.after;
+    const isTriggered = trigger === 'previous step' || this.#lastNotes.some((kind) => kind === trigger);
+    if (!isTriggered && this.#runUntilNarrated()) return;
     if (nextPreset !== undefined) this.#executePreset(nextPreset);
     else {
       // If the cluster was already idle, the last sentence is replaced, so only its time changes.
       if (this.moments.at(-1)?.isIdle === true) this.moments.pop();
-      this.#addMoment(null, describeIdleCluster(this.nodes), true);
+      this.#addMoment(null, describeIdleCluster(this.nodes, this.deliveries), true);
     }
   }
 
@@ -154,7 +209,7 @@ export class Sandbox {
     const { queue } = this.#world;
     const [action] = this.#planned;
     if (action === undefined || queue.nextMs * 1_000 <= action.atUs) {
-      this.#world.step();
+      this.#cluster.step();
       this.#nowUs = Math.max(this.#nowUs, Math.ceil(queue.nowMs * 1_000));
       return;
     }
@@ -162,21 +217,27 @@ export class Sandbox {
     this.#executed.push(action);
     // The action is scheduled as a simulator event, because its effects are timed relative to the last event.
     queue.after(action.atUs / 1_000 - queue.nowMs, () => this.#execute(action));
-    this.#world.step();
+    this.#cluster.step();
     this.#nowUs = action.atUs;
   }
 
   /** Narrates the new trace lines. Returns false if they produced no sentence. */
   #narrate(): boolean {
     const before = this.moments.length;
-    for (const line of this.lines.slice(this.#narratedLines)) {
-      this.arrows.trackDeliveries(line, this.moments.length);
+    const lines = this.lines.slice(this.#narratedLines);
+    for (const line of lines) {
+      this.#messageArrows.trackDeliveries(line, this.moments.length);
       const sentence = this.#narrator.narrate(line);
-      if (sentence !== null) {
-        this.#addMoment(line.node ?? null, sentence);
-        this.arrows.addArrows(line, this.moments.length - 1, (to) => this.#canReach(line.node, to));
-      }
+      if (sentence === null) continue;
+      const moment = this.moments.length;
+      this.#addMoment(
+        line.what === 'note' && line.kind === 'callback received' ? TARGET_LANE : (line.node ?? null),
+        sentence,
+      );
+      this.#messageArrows.addArrows(line, moment, (to) => this.#canReach(line.node, to));
+      if (line.what === 'note') this.#callbackArrows.track(line, moment, (to) => this.#canReach(to, to));
     }
+    this.#lastNotes = lines.flatMap((line) => (line.what === 'note' ? [line.kind] : []));
     this.#narratedLines = this.lines.length;
     return this.moments.length > before;
   }
@@ -188,10 +249,11 @@ export class Sandbox {
   }
 
   #addMoment(node: string | null, sentence: string, isIdle = false): void {
-    this.moments.push({ atMs: this.#nowUs / 1_000, node, sentence, isIdle, nodes: this.nodes });
+    const nodes = this.#world.hosts.map((host) => this.#statusOf(host));
+    this.moments.push({ atMs: this.#nowUs / 1_000, node, sentence, isIdle, nodes });
   }
 
-  #viewOf(host: Host): SandboxNodeStatus {
+  #statusOf(host: Host): SandboxNodeStatus {
     const { process: running, disk, nodeId } = host;
     const role = running?.core.role;
     return {
@@ -200,7 +262,6 @@ export class Sandbox {
       leader: role?.context.leader == null ? null : extractMemberNodeId(role.context.leader),
       isCutOff: this.#world.isCutOff(host),
       isSlow: disk.slowness > 1,
-      tasks: disk.entries.filter(({ kind }) => kind === 'events').map(({ data }) => this.#requests.nameOf(data)),
     };
   }
 
@@ -228,14 +289,8 @@ export class Sandbox {
         world.note(host, what === 'slow' ? 'disk is slow' : 'disk is quick', 0, 0);
         break;
       case 'task':
-        this.#requests.createTask(host);
+      case 'schedule':
+        this.#requests.createTask(host, DUE_IN_MS[what]);
     }
   }
-}
-
-function describeIdleCluster(nodes: readonly SandboxNodeStatus[]): string {
-  const leader = nodes.find(({ role }) => role === 'leader');
-  if (leader !== undefined)
-    return `The cluster is idle. ${leader.node} is the leader and keeps sending heartbeats to the other nodes.`;
-  return 'The cluster cannot make progress. To elect a leader, two of the three nodes must be running and able to reach each other.';
 }

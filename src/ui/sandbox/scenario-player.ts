@@ -22,7 +22,8 @@ export class ScenarioPlayer {
 
   constructor(hash: string, version: string) {
     this.#version = version;
-    this.preset = PRESET_SCENARIOS.find(({ name }) => hash === `#${name}`) ?? null;
+    // A URL without a fragment selects the first built-in scenario.
+    this.preset = PRESET_SCENARIOS.find(({ name }) => hash === `#${name}` || hash === '') ?? null;
     const { scenario, problem } = parseScenarioLink(this.preset === null ? hash : '', version);
     this.#scenario = scenario;
     this.problem = problem;
@@ -30,7 +31,7 @@ export class ScenarioPlayer {
   }
 
   #createSandbox(): Sandbox {
-    return new Sandbox(this.#scenario, this.preset?.actions);
+    return new Sandbox(this.#scenario, this.preset);
   }
 
   get isAtStart(): boolean {
@@ -56,7 +57,7 @@ export class ScenarioPlayer {
     this.sandbox = this.#createSandbox();
   }
 
-  /** The URL fragment that reproduces the steps played so far. Empty for a new scenario without actions. */
+  /** The URL fragment that reproduces the steps played so far. */
   get link(): string {
     const hasUserActions = this.#moves.some(({ what }) => what !== 'next');
     return this.preset !== null && !hasUserActions

@@ -5,6 +5,8 @@
 export interface SandboxScenario {
   readonly seed: number;
   readonly actions: readonly SandboxAction[];
+  /** The simulated time at which the narration starts. Absent if it starts with the nodes. */
+  readonly fromUs?: number;
 }
 
 export type SandboxActionKind = keyof typeof ACTION_CODES;
@@ -17,7 +19,17 @@ export interface SandboxAction {
   readonly node: number;
 }
 
-const ACTION_CODES = { stop: 'x', start: 's', cut: 'c', mend: 'm', slow: 'd', quicken: 'q', task: 't' } as const;
+/** `schedule` creates a task that is due shortly, and `task` creates one that is due in a minute. */
+const ACTION_CODES = {
+  stop: 'x',
+  start: 's',
+  cut: 'c',
+  mend: 'm',
+  slow: 'd',
+  quicken: 'q',
+  task: 't',
+  schedule: 'n',
+} as const;
 const ACTION_BY_CODE = new Map(
   Object.entries(ACTION_CODES).map(([what, letter]) => [letter as string, what as SandboxActionKind]),
 );
@@ -25,26 +37,27 @@ const ACTION_BY_CODE = new Map(
 /** The time is upper-case base 36, so it ends at the lower-case action code. */
 const ACTION_PATTERN = /^([0-9A-Z]{1,7})([a-z])([0-2])$/;
 const SEED_PATTERN = /^\d{1,9}$/;
+const FROM_PATTERN = /^[0-9A-Z]{1,7}$/;
 const ACTIONS_MAX = 500;
 /** The maximum simulated time of a scenario. A browser plays this much in about a second. */
 const SCENARIO_US_MAX = 120_000_000;
 
 const DEFAULT_SEED = 1;
-const emptyScenario: SandboxScenario = { seed: DEFAULT_SEED, actions: [] };
+export const emptyScenario: SandboxScenario = { seed: DEFAULT_SEED, actions: [] };
 
 /**
  * Encodes a scenario as a URL fragment, such as `#v=0.1.0&seed=1&do=BCJKx0.4GSs0`. Each action has the time since the
  * previous one, an action code and a node index.
  */
-export function encodeScenarioLink({ seed, actions }: SandboxScenario, version: string): string {
-  if (seed === emptyScenario.seed && actions.length === 0) return '';
+export function encodeScenarioLink({ seed, actions, fromUs }: SandboxScenario, version: string): string {
   let lastUs = 0;
   const encoded = actions.map(({ atUs, what, node }) => {
     const sinceUs = atUs - lastUs;
     lastUs = atUs;
     return `${sinceUs.toString(36).toUpperCase()}${ACTION_CODES[what]}${node}`;
   });
-  return `#v=${encodeURIComponent(version)}&seed=${seed}${encoded.length === 0 ? '' : `&do=${encoded.join('.')}`}`;
+  const from = fromUs === undefined ? '' : `&from=${fromUs.toString(36).toUpperCase()}`;
+  return `#v=${encodeURIComponent(version)}&seed=${seed}${from}${encoded.length === 0 ? '' : `&do=${encoded.join('.')}`}`;
 }
 
 export interface ParsedScenarioLink {
@@ -63,7 +76,7 @@ export function parseScenarioLink(hash: string, version: string): ParsedScenario
   }
   const encoded = (fields.get('do') ?? '').split('.').filter((part) => part !== '');
   const actions = parseActions(encoded);
-  const scenario = { seed: Number(seed), actions };
+  const scenario = { seed: Number(seed), actions, ...parseStart(fields.get('from') ?? '') };
   if (actions.length < encoded.length) {
     const first = actions.length === 1 ? 'action' : `${actions.length} actions`;
     const kept = actions.length === 0 ? 'None' : `Only the first ${first}`;
@@ -75,6 +88,12 @@ export function parseScenarioLink(hash: string, version: string): ParsedScenario
   const origin = from === null ? 'an unknown version of xcron' : `xcron ${from.slice(0, 40)}`;
   const detail = `The link was created by ${origin}, but this is version ${version}. The nodes may behave differently.`;
   return { scenario, problem: { title: 'This scenario comes from another version', detail } };
+}
+
+/** An invalid start time is ignored, so that the whole scenario is narrated. */
+function parseStart(text: string): Pick<SandboxScenario, 'fromUs'> {
+  const fromUs = Number.parseInt(text, 36);
+  return FROM_PATTERN.test(text) && fromUs <= SCENARIO_US_MAX ? { fromUs } : {};
 }
 
 /** Parses actions up to the first invalid one. */

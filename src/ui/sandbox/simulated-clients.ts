@@ -1,15 +1,20 @@
 import type { Host } from '../../sim/host.ts';
 import type { World } from '../../sim/world.ts';
+import type { TaskDraft } from '../../tasks/command.ts';
+import { decideCreate } from '../../tasks/decide.ts';
 import { encodeEntry } from '../../tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
 import { extractMemberNodeId } from './narrator.ts';
+import { oneTimePlanner } from './one-time-planner.ts';
+import { canReach } from './simulated-node.ts';
 
 /** The time that a node takes to forward a request to the leader. */
 const FORWARD_DELAY_MS = 1;
 
 interface Request {
   readonly task: string;
+  readonly dueAtMs: number;
   readonly entryNode: Host;
   readonly leader: Host;
 }
@@ -20,23 +25,18 @@ interface Request {
  */
 export class SimulatedClients {
   readonly #world: World;
-  /** Task names, keyed by the data of their log entries. */
-  readonly #names = new Map<string, string>();
   readonly #inFlight = new Set<Request>();
   #count = 0;
+  #lastTaskId = 0;
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  nameOf(entry: string): string {
-    return this.#names.get(entry) ?? '';
-  }
-
-  createTask(entryNode: Host): void {
+  createTask(entryNode: Host, dueInMs: number): void {
     this.#count += 1;
     const task = `task ${this.#count}`;
-    this.#recordNote(entryNode, 'asked for a task', { task });
+    this.#recordNote(entryNode, 'asked for a task', { task, dueInMs });
     const leaderId = entryNode.process?.core.role.context.leader ?? null;
     const leader = this.#world.hosts.find(
       ({ nodeId }) => leaderId !== null && nodeId === extractMemberNodeId(leaderId),
@@ -45,7 +45,7 @@ export class SimulatedClients {
       this.#recordNote(entryNode, entryNode.process === null ? 'is off' : 'knows no leader', { task });
       return;
     }
-    const request: Request = { task, entryNode, leader };
+    const request: Request = { task, dueAtMs: Math.round(this.#world.queue.nowMs) + dueInMs, entryNode, leader };
     this.#inFlight.add(request);
     if (entryNode === leader) this.#propose(request);
     else {
@@ -63,18 +63,17 @@ export class SimulatedClients {
   }
 
   #propose(request: Request): void {
-    const { task, leader } = request;
+    const { leader } = request;
     if (!this.#inFlight.has(request)) return;
     if (!this.#canReachLeader(request)) this.#respond(request, 'gets no answer');
     else
-      leader.process?.propose(this.#encodeTaskEntry(task), ({ kind }) =>
+      leader.process?.propose(this.#encodeTaskEntry(request), ({ kind }) =>
         this.#respond(request, kind === 'committed' ? 'task is created' : 'task is refused'),
       );
   }
 
   #canReachLeader({ entryNode, leader }: Request): boolean {
-    if (entryNode === leader) return true;
-    return leader.process !== null && !this.#world.isCutOff(entryNode) && !this.#world.isCutOff(leader);
+    return entryNode === leader || canReach(this.#world, entryNode, leader);
   }
 
   #respond(request: Request, kind: string): void {
@@ -87,23 +86,29 @@ export class SimulatedClients {
     this.#world.note(host, kind, this.#count, 0, () => says);
   }
 
-  #encodeTaskEntry(name: string): string {
-    const atMs = Math.round(this.#world.queue.nowMs);
-    const taskId = name.replace(' ', '-') as TaskId;
-    const definition: TaskDefinition = {
-      name,
+  #encodeTaskEntry({ task, dueAtMs }: Request): string {
+    const nowMs = Math.floor(this.#world.queue.nowMs);
+    const draft: TaskDraft = {
+      name: task,
       tags: [],
-      schedule: { kind: 'once', format: 'instant', atMs: atMs + 60_000 },
+      schedule: new Date(dueAtMs).toISOString(),
+      timezone: 'UTC',
+      dst: 'once',
       callback: { url: 'https://example.com/', method: 'POST', headers: {}, body: null },
-      retry: { attempts: 1, backoffMs: 1_000, backoffMaxMs: 1_000 },
+      retry: { attempts: 10, backoffMs: 100, backoffMaxMs: 200 },
       misfire: 'latest',
       overlap: 'skip',
       delivery: 'at_least_once',
     };
-    const event = { type: 'TaskCreated', taskId, definition, nextAtMs: atMs + 60_000 } as const;
-    const pair = { requires: [{ type: 'task-is-new', taskId }], events: [event], by: 'you' } as const;
-    const data = encodeEntry({ v: ENTRY_VERSION, atMs, pairs: [pair] });
-    this.#names.set(data, name);
-    return data;
+    // Ids must increase in log order, so they are issued when the leader decides.
+    this.#lastTaskId += 1;
+    const context = { nowMs, logTimeMs: nowMs, planner: oneTimePlanner, by: 'you', level: ENTRY_VERSION };
+    const decided = decideCreate(
+      { type: 'CreateTask', draft, idempotency: null },
+      String(this.#lastTaskId) as TaskId,
+      context,
+    );
+    if (!decided.ok) throw new Error(decided.error.message);
+    return encodeEntry({ v: ENTRY_VERSION, atMs: nowMs, pairs: [decided.value] });
   }
 }
