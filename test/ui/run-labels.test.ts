@@ -44,7 +44,8 @@ describe('attempt result labels', () => {
     [{ result: 'failed', status: null, error: 'of_a_newer_node' }, 'failed: of_a_newer_node'],
     [{ result: 'failed', status: null }, 'failed: no response'],
     [{ result: 'lost' }, 'lost because its node failed; the outcome of the request is unknown'],
-    [{ result: 'withheld' }, 'not sent, because the task was changed first'],
+    [{ result: 'withheld' }, 'not sent: the reason was not recorded'],
+    [{ result: 'withheld', withheld_reason: 'slot_timeout' }, 'not sent: the wait for a slot timed out'],
   ];
   for (const [changes, label] of cases)
     test(label, () => assert.equal(describeAttempt({ ...ATTEMPT, ...changes }), label));

@@ -1,41 +1,23 @@
 import type { Attempt, Execution } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { formatElapsed, startDelayMs } from './run-labels.ts';
+import { buildRunTimeline, describeStartDelay, getRunStartMs } from './run-timeline.ts';
 
-/** Explains what delayed a run and for how long, as far as its timestamps show. */
-
-/** The shortest start delay that the dashboard explains. Shorter delays are normal. */
+/** The shortest start delay that lists point out. Shorter delays are normal. */
 export const START_DELAY_THRESHOLD_MS = 1_000;
 
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);
 
-/**
- * Describes when a run was due and how much later it was sent. `earlier` is the previous run, if this run may have
- * waited for it to finish.
- */
-export function describeRunStart(run: Execution, earlier: Execution | null): string {
-  const { trigger, scheduled_at, created_at, attempts } = run;
-  const isDue = trigger === 'schedule';
-  const beganAt = isDue ? scheduled_at : created_at;
-  const what = isDue ? 'Due' : trigger === 'manual' ? 'Started manually' : 'Backfill requested';
-  const began = `${what} at ${formatDateTimeWithZone(Date.parse(beganAt))}`;
-  const lateMs = startDelayMs(beganAt, attempts);
-  if (lateMs === null) return `${began}.`;
-  if (lateMs < START_DELAY_THRESHOLD_MS) return `${began}, sent ${formatElapsed(Math.max(0, lateMs))} later.`;
-  return `${began}, sent ${formatElapsed(lateMs)} late${explainDelay(beganAt, attempts[0], earlier)}.`;
-}
-
-function explainDelay(beganAt: string, first: Attempt | undefined, earlier: Execution | null): string {
-  if (first === undefined) return '';
-  const [dueMs, claimedMs] = [Date.parse(beganAt), Date.parse(first.claimed_at)];
-  const endedMs = earlier?.ended_at == null ? 0 : Date.parse(earlier.ended_at);
-  if (endedMs > dueMs && endedMs <= claimedMs)
-    return `: run ${earlier?.run} was still in progress until ${formatTime(earlier?.ended_at ?? '')}`;
-  const heldMs = first.started_at === null ? 0 : Date.parse(first.started_at) - Math.max(claimedMs, dueMs);
-  // Any remaining delay occurred before the claim.
-  return heldMs < START_DELAY_THRESHOLD_MS
-    ? ''
-    : `: ${first.node_id} held it for ${formatElapsed(heldMs)} before it could send it`;
+/** Describes when a run was due, and what it waited for before its first request. */
+export function describeRunStart(run: Execution, nowMs: number): string {
+  const { trigger, attempts } = run;
+  const startMs = getRunStartMs(run);
+  const what = trigger === 'schedule' ? 'Due' : trigger === 'manual' ? 'Started manually' : 'Backfill requested';
+  const start = `${what} at ${formatDateTimeWithZone(startMs)}`;
+  const delay = describeStartDelay(buildRunTimeline(run, nowMs));
+  if (delay !== null) return `${start}, ${delay}.`;
+  const lateMs = startDelayMs(new Date(startMs).toISOString(), attempts);
+  return lateMs === null ? `${start}.` : `${start}, sent ${formatElapsed(Math.max(0, lateMs))} later.`;
 }
 
 /** Describes when an attempt was sent, and how long after the previous attempt. */

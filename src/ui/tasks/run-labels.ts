@@ -1,4 +1,5 @@
 import { isTargetFailure } from '../../tasks/outage.ts';
+import { describeWithheld, formatWaitDuration } from '../../tasks/waits.ts';
 import type { Attempt, LastRun } from '../api/responses.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
 
@@ -85,7 +86,7 @@ export function describeRunDetails({ state, status, error, attempts }: LastRun):
 }
 
 /** Describes the result of an attempt. */
-export function describeAttempt({ result, status, error }: Attempt): string {
+export function describeAttempt({ result, status, error, withheld_reason }: Attempt): string {
   switch (result) {
     case 'open':
       return 'is running';
@@ -98,7 +99,7 @@ export function describeAttempt({ result, status, error }: Attempt): string {
     case 'lost':
       return 'lost because its node failed; the outcome of the request is unknown';
     case 'withheld':
-      return 'not sent, because the task was changed first';
+      return `not sent: ${describeWithheld(withheld_reason ?? null)}`;
   }
 }
 
@@ -139,5 +140,6 @@ export function formatElapsed(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`;
   if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
   const seconds = Math.round(ms / 1_000);
+  if (seconds >= 3_600) return formatWaitDuration(ms);
   return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }

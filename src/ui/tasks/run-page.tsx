@@ -1,29 +1,36 @@
-import { useState } from 'preact/hooks';
+import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
+import { useEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import { type Execution, parseRunResponse, type RunWithBody, type Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
-import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
-import { StateBadge } from '../components/badge.tsx';
+import { Badge, StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { LoadingPage } from '../components/placeholders.tsx';
+import { useNow } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { runUrl } from '../route.ts';
+import { inspectorUrl, runUrl } from '../route.ts';
 import { AttemptList, NextAttempt, TriggerBadges } from './executions.tsx';
-import { describeRunStart, START_DELAY_THRESHOLD_MS } from './run-delays.ts';
-import { startDelayMs } from './run-labels.ts';
+import { describeRunStart } from './run-delays.ts';
+import { RunStatechart } from './run-statechart.tsx';
+import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
+import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
 
 /** The run is also polled, because the live event stream may disconnect. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;
+/** No event announces that a run has left a queue. */
+const QUEUED_POLL_INTERVAL_MS = 1_000;
 
 interface RunPageProps {
   readonly page: PageContext;
@@ -48,9 +55,13 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
     fetchedRun.reload();
   };
   useReloadOnEvent(events, (event) => event.task_id === taskId, reload);
+  const isQueued = fetchedRun.value?.queued != null;
+  useEffect(() => {
+    const timer = isQueued ? setInterval(fetchedRun.reload, QUEUED_POLL_INTERVAL_MS) : undefined;
+    return () => clearInterval(timer);
+  }, [isQueued, fetchedRun.reload]);
   const isSchedulingPaused = useSchedulingPaused(page);
-  const downTargets = useDownTargets(page);
-  const earlier = usePreviousRun(client, task.value, fetchedRun.value);
+  const nowMs = useNow();
   const name = task.value === null ? `task ${taskId}` : formatTaskLabel(task.value);
   useTitle(`Run ${run} of ${isolateBidi(name)}`);
   const problem = fetchedRun.problem ?? task.problem;
@@ -72,50 +83,53 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   const { state, attempts } = execution;
   const isOpen = execution.ended_at === null;
   const isPaused = task.value?.state === 'paused';
-  const downTarget = isOpen && task.value !== null ? findDownTarget(task.value, downTargets) : undefined;
   return (
     <>
-      <div class="title-row">
-        <div class="task-title">
-          <h1>
-            Run {run} of{' '}
-            <a href={`#/tasks/${taskId}`}>
-              <bdi>{escapeBidiOverrides(name)}</bdi>
-            </a>
-          </h1>
-          <StateBadge state={state} attempts={attempts.length} />
-          <TriggerBadges execution={execution} />
-          <LiveBadge events={events} />
-        </div>
+      <PageHeader
+        breadcrumbs={[
+          { label: 'Tasks', href: '#/tasks' },
+          { label: isolateBidi(name), href: `#/tasks/${taskId}` },
+        ]}
+        title={
+          <>
+            Run {run} of <bdi>{escapeBidiOverrides(name)}</bdi>
+          </>
+        }
+        status={
+          <>
+            {isQueued ? <Badge tone="warn">queued</Badge> : <StateBadge state={state} attempts={attempts.length} />}
+            <TriggerBadges execution={execution} />
+            <LiveBadge events={events} />
+          </>
+        }
+        description={<WithResourceLinks text={describeRunStart(execution, nowMs)} />}
+      >
         <RunActions client={client} execution={execution} onDone={reload} />
-      </div>
+      </PageHeader>
       {problem === null ? null : <ProblemAlert problem={problem} />}
       {isOpen && isSchedulingPaused ? <SchedulingPausedAlert /> : null}
-      {downTarget === undefined ? null : (
-        <TargetDownAlert page={page} target={downTarget} onDone={downTargets.reload} />
-      )}
-      <div class="task-columns">
-        <section class="card card-body" aria-labelledby="answers">
-          <h2 id="answers">Timeline</h2>
-          <p>{describeRunStart(execution, earlier)}</p>
-          {attempts.length === 0 ? null : <AttemptList attempts={attempts} showsReason isExpanded />}
-          {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
-          <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} />
-        </section>
-        <SentRequest run={execution} />
+      <div class="run-columns">
+        <div class="stack">
+          <Panel title="Timeline" icon={ChartNoAxesGantt} note="Waits are summed per reason">
+            <RunWaterfall startMs={getRunStartMs(execution)} spans={buildRunTimeline(execution, nowMs)} />
+          </Panel>
+          <Panel title="Attempts" icon={Reply} isPadded>
+            {attempts.length === 0 ? (
+              <p class="quiet">No attempts.</p>
+            ) : (
+              <AttemptList attempts={attempts} showsReason isExpanded />
+            )}
+            {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
+            <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} />
+          </Panel>
+          <SentRequest run={execution} />
+        </div>
+        <Panel title="Statechart" icon={Workflow} note="The path that this run took">
+          <RunStatechart run={execution} completion={task.value?.completion} />
+        </Panel>
       </div>
     </>
   );
-}
-
-/** Fetches the previous run if this run was late and its task queues overlapping runs. */
-function usePreviousRun(client: ApiClient, task: Task | null, fetchedRun: Execution | null): Execution | null {
-  const isLate =
-    fetchedRun !== null &&
-    (startDelayMs(fetchedRun.scheduled_at, fetchedRun.attempts) ?? 0) >= START_DELAY_THRESHOLD_MS;
-  const mayHaveWaited = isLate && fetchedRun.trigger === 'schedule' && fetchedRun.run > 1 && task?.overlap === 'queue';
-  const path = mayHaveWaited ? `v1/tasks/${fetchedRun.task_id}/executions/${fetchedRun.run - 1}` : null;
-  return useFetch<Execution>(client, path, {}, 0).value;
 }
 
 interface RunActionsProps {
@@ -144,7 +158,7 @@ function RunActions({ client, execution: { task_id, run, state }, onDone }: RunA
           </Button>
         ) : null}
         <CopyButton text={new URL(runUrl(task_id, run), location.href).href} subject="the link" showsSubject />
-        <a class="button" href={`./debug#task=${task_id}&run=${run}`}>
+        <a class="button" href={inspectorUrl('run', `${task_id}/${run}`)}>
           Debugger
         </a>
       </div>
@@ -159,8 +173,11 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
   const isSent = attempts.length > 0;
   const headers = Object.entries(sent?.headers ?? {});
   return (
-    <section class="card card-body" aria-labelledby="sent">
-      <h2 id="sent">{isSent || ended_at !== null ? 'Sent request' : 'Pending request'}</h2>
+    <Panel
+      title={ended_at !== null || (isSent && run.queued == null) ? 'Sent request' : 'Pending request'}
+      icon={Send}
+      isPadded
+    >
       {!isSent && ended_at !== null ? <p>The run ended before a request was sent.</p> : null}
       {sent == null ? (
         <p class="quiet">
@@ -208,6 +225,6 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
           </>
         )}
       </dl>
-    </section>
+    </Panel>
   );
 }

@@ -1,0 +1,93 @@
+import { describeWait, formatWaitDuration, type Wait } from '../../tasks/waits.ts';
+import type { Attempt, Execution } from '../api/responses.ts';
+
+/** Divides the lifetime of a run into spans. Time for which the node recorded no reason is labelled as such. */
+
+/** The shortest time without a recorded reason that is shown. Shorter delays are normal. */
+const UNEXPLAINED_MIN_MS = 1_000;
+
+export type TimelineSpan = {
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The span has not ended. */
+  readonly isOpen?: true;
+} & (
+  | { readonly kind: 'wait'; readonly reason: Wait['reason'] | null; readonly name: string | null }
+  | { readonly kind: 'unexplained' | 'not_retained' }
+  | { readonly kind: 'attempt'; readonly attempt: Attempt }
+);
+
+/** When the run became due. A manual or backfill run is due when it is requested. */
+export const getRunStartMs = ({ trigger, scheduled_at, created_at }: Execution): number =>
+  Date.parse(trigger === 'schedule' ? scheduled_at : created_at);
+
+const sumDurations = (waits: readonly Wait[]): number => waits.reduce((sum, wait) => sum + wait.duration_ms, 0);
+
+/** Waits are sums per reason. They are laid out in their stored order, and end where the request starts. */
+export function buildRunTimeline(run: Execution, nowMs: number): readonly TimelineSpan[] {
+  const spans: TimelineSpan[] = [];
+  let atMs = getRunStartMs(run);
+  const skipTo = (toMs: number, kind: 'unexplained' | 'not_retained' = 'unexplained'): void => {
+    if (kind === 'not_retained' || toMs - atMs >= UNEXPLAINED_MIN_MS)
+      spans.push({ kind, fromMs: atMs, toMs: Math.max(atMs, toMs) });
+    atMs = Math.max(atMs, toMs);
+  };
+  const { attempts, queued, next_attempt_at: nextAttemptAt, ended_at: endedAt } = run;
+  for (const attempt of attempts) {
+    const { waits = [], result, number, claimed_at, started_at, ended_at } = attempt;
+    const sentMs = Date.parse(started_at ?? (result === 'withheld' ? ended_at : null) ?? claimed_at);
+    const [backoffs, others] = [true, false].map((is) => waits.filter(({ reason }) => (reason === 'backoff') === is));
+    if (attempt === attempts[0] && number > 1) skipTo(sentMs - sumDurations(waits), 'not_retained');
+    const add = ({ reason, name, duration_ms }: Wait): void => {
+      spans.push({ kind: 'wait', reason, name, fromMs: atMs, toMs: atMs + duration_ms });
+      atMs += duration_ms;
+    };
+    backoffs?.forEach(add);
+    skipTo(sentMs - sumDurations(others ?? []));
+    others?.forEach(add);
+    if (result === 'open' && queued != null) break;
+    const toMs = Math.max(atMs, ended_at === null ? nowMs : Date.parse(ended_at));
+    spans.push({ kind: 'attempt', attempt, fromMs: atMs, toMs, ...(result === 'open' ? { isOpen: true } : {}) });
+    atMs = toMs;
+  }
+  if (endedAt !== null) skipTo(Date.parse(endedAt));
+  const isBackoff = run.state === 'waiting' && attempts.at(-1)?.result === 'failed' && nextAttemptAt !== null;
+  if (isBackoff && Date.parse(nextAttemptAt) > atMs) {
+    const toMs = Date.parse(nextAttemptAt);
+    spans.push({
+      kind: 'wait',
+      reason: 'backoff',
+      name: null,
+      fromMs: atMs,
+      toMs,
+      ...(toMs > nowMs ? { isOpen: true } : {}),
+    });
+    atMs = toMs;
+  }
+  if (queued != null) {
+    const { reason, name } = queued;
+    spans.push({ kind: 'wait', reason, name, fromMs: atMs, toMs: Math.max(atMs, nowMs), isOpen: true });
+  }
+  return spans;
+}
+
+/** Explains the delay before the run's first request: "queued 45 s behind limit `warehouse-db`". Null if there was none. */
+export function describeStartDelay(spans: readonly TimelineSpan[]): string | null {
+  const firstSent = spans.findIndex((span) => span.kind === 'attempt' && span.attempt.result !== 'withheld');
+  const before = firstSent < 0 ? spans : spans.slice(0, firstSent);
+  if (before.some(({ kind }) => kind === 'not_retained')) return null;
+  const sums = new Map<string, Wait>();
+  let unexplainedMs = 0;
+  for (const span of before) {
+    const durationMs = span.toMs - span.fromMs;
+    if (span.kind === 'wait' && span.reason !== null) {
+      const { reason, name } = span;
+      const key = JSON.stringify([reason, name]);
+      sums.set(key, { reason, name, duration_ms: durationMs + (sums.get(key)?.duration_ms ?? 0) });
+    } else if (span.kind !== 'attempt') unexplainedMs += durationMs;
+  }
+  const parts = [...sums.values()].map(describeWait);
+  if (unexplainedMs >= UNEXPLAINED_MIN_MS)
+    parts.push(`waited ${formatWaitDuration(unexplainedMs)} for which no reason was recorded`);
+  return parts.length === 0 ? null : parts.join(', and ');
+}

@@ -1,0 +1,92 @@
+import { describeWaitCause } from '../../tasks/waits.ts';
+import { formatDateTime } from '../components/relative-time.ts';
+import { limitUrl, targetUrl } from '../route.ts';
+import { describeAttempt, formatElapsed } from './run-labels.ts';
+import type { TimelineSpan } from './run-timeline.ts';
+
+interface RunWaterfallProps {
+  readonly startMs: number;
+  readonly spans: readonly TimelineSpan[];
+}
+
+/** Draws the spans of a run on one time axis. The text of each row carries the same facts as its bar. */
+export function RunWaterfall({ startMs, spans }: RunWaterfallProps) {
+  const totalMs = Math.max(1, ...spans.map(({ toMs }) => toMs - startMs));
+  const percent = (ms: number): string => `${(100 * ms) / totalMs}%`;
+  return (
+    <ol class="waterfall" aria-label="Waterfall">
+      <li>
+        <span class="strong">Due</span>
+        <span class="waterfall-axis quiet small number">
+          <span>{formatTime(startMs)}</span>
+          <span>{formatTime(startMs + totalMs)}</span>
+        </span>
+      </li>
+      {spans.map((span, at) => (
+        <li key={at}>
+          <span>
+            <SpanLabel span={span} />
+          </span>
+          <span class="waterfall-track" title={`${formatTime(span.fromMs)} to ${formatTime(span.toMs)}`}>
+            <span
+              class={`waterfall-bar waterfall-${toneOf(span)}${span.isOpen === true ? ' waterfall-open' : ''}`}
+              style={{
+                left: `min(${percent(span.fromMs - startMs)}, 100% - 3px)`,
+                width: percent(span.toMs - span.fromMs),
+              }}
+            />
+          </span>
+          <span class="waterfall-duration number">{formatElapsed(span.toMs - span.fromMs)}</span>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+const formatTime = (ms: number): string => formatDateTime(ms).slice(11);
+
+const toneOf = (span: TimelineSpan): string =>
+  span.kind === 'attempt'
+    ? span.attempt.result
+    : span.kind !== 'wait'
+      ? 'gap'
+      : span.reason === 'backoff'
+        ? 'backoff'
+        : 'queued';
+
+function SpanLabel({ span }: { readonly span: TimelineSpan }) {
+  switch (span.kind) {
+    case 'attempt':
+      return (
+        <>
+          <span class="strong">Attempt {span.attempt.number}</span> {describeAttempt(span.attempt)}
+        </>
+      );
+    case 'unexplained':
+      return <span class="quiet">No reason was recorded</span>;
+    case 'not_retained':
+      return <span class="quiet">Earlier attempts, no longer retained</span>;
+    case 'wait':
+      if (span.reason === 'backoff') return <span class="strong">Backoff</span>;
+      return (
+        <>
+          <span class="strong">Queued</span> <WithResourceLinks text={describeWaitCause(span)} />
+        </>
+      );
+  }
+}
+
+/** Turns the quoted names in the description of a wait into links. Only the name of a target contains `://`. */
+export const WithResourceLinks = ({ text }: { readonly text: string }) => (
+  <>
+    {text.split('`').map((part, at) =>
+      at % 2 === 0 ? (
+        part
+      ) : (
+        <a key={at} href={part.includes('://') ? targetUrl(part) : limitUrl(part)}>
+          <code>{part}</code>
+        </a>
+      ),
+    )}
+  </>
+);
