@@ -148,6 +148,7 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
 
   await record({ route: 'setLimitCluster', body: { name: 'mail', concurrency: 5, rate: '10/s' } });
   await record({ route: 'auditCluster', show: 'items.at items.by items.operation items.outcome' });
+  await record({ route: 'listLimits' });
   await record({ route: 'removeLimitCluster', body: { name: 'mail' } });
   await record({ route: 'setRetentionCluster', body: { runs: 200, dead_letters: '14d' } });
 
@@ -156,6 +157,11 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   const show = 'items.target items.state items.concurrency items.queued more';
   await record({ route: 'setTarget', body: { url, concurrency: 8 } });
   await record({ route: 'listTargets', show });
+  await record({
+    route: 'readTargetStats',
+    query: 'target=xcron://reports',
+    show: 'items.target items.state items.tasks items.queued items.paths.path',
+  });
   await record({ route: 'retryTarget', body: retry, show });
   await record({ route: 'setTargetCluster', body: { url, concurrency: 16 } });
   await record({ route: 'targetsCluster', show });

@@ -60,6 +60,13 @@ const DASHBOARD_TYPES = {
   StatisticsBucketResponse: 'readStatistics.buckets[]',
   SlowTargetResponse: 'readStatistics.slow_targets[]',
   StatisticsResponse: 'readStatistics',
+  QueueResponse: 'listLimits.items[].queues[]',
+  PathLatencyResponse: 'readTargetStats.items[].paths[]',
+  TargetUsageResponse: 'readTargetStats.items[]',
+  TargetStatsResponse: 'readTargetStats',
+  LimitResponse: 'listLimits.items[]',
+  LimitListResponse: 'listLimits',
+  CalendarListResponse: 'listCalendars',
 };
 
 const HEADER = '// Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.';

@@ -217,6 +217,10 @@ export class PendingNode implements SchedulerNode {
     return this.#node?.taskHealth ?? { summarize: unavailableRead, list: unavailableRead };
   }
 
+  get resources(): SchedulerNode['resources'] {
+    return this.#node?.resources ?? { targets: unavailableRead, limits: unavailableRead };
+  }
+
   get tracer(): Tracer {
     return this.#node?.tracer ?? this.#options.tracer;
   }

@@ -10,6 +10,7 @@ import type { Result } from '../result.ts';
 import type { WorkerPoll } from '../rpc/poll-messages.ts';
 import type { Calendars } from '../schedule/types.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import type { ResourceStatsService } from '../service/resource-stats.ts';
 import type { InventoryScope, TaskInventory } from '../service/task-inventory.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { ExecutionFilter, ExecutionPosition } from '../store/state/execution-filter.ts';
@@ -122,6 +123,7 @@ export interface SchedulerNode {
   /** Aggregate queries across all tasks. */
   readonly overview: OverviewService;
   readonly taskHealth: TaskHealthService;
+  readonly resources: ResourceStatsService;
   /** Executes an admin operation at most once per `requestId`. If `requestId` is null, the node generates one. */
   operate(operation: ClusterOperation, context: RequestContext, requestId: CommandId | null): Promise<OperationOutcome>;
   /**
@@ -345,6 +347,23 @@ export interface TargetStatusList {
   /** Absent if the overflow queues are empty. */
   readonly overflow?: QueueBacklog;
   /** True if the list is truncated. */
+  readonly isCut: boolean;
+  /** Set if the request had a scope and the leader supports it. */
+  readonly usage?: QueueUsage;
+}
+
+/** Selects the queues of one namespace, one origin or worker, or one named limit. */
+export interface UsageScope {
+  readonly namespace?: string;
+  readonly target?: string;
+  readonly limit?: string;
+}
+
+export interface QueueUsage {
+  /** The queues in the scope, largest first. */
+  readonly queues: readonly QueueStats[];
+  /** By origin: the claimed runs that wait in the local queue of a sender. */
+  readonly queuedAtSenders: Readonly<Record<string, number>>;
   readonly isCut: boolean;
 }
 

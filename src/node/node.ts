@@ -6,6 +6,7 @@ import type { Tracer } from '../observability/tracer.ts';
 import { selectWorkerMetrics, sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import type { NodeId } from '../raft/types.ts';
+import { createResourceStatsService, type ResourceStatsService } from '../service/resource-stats.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type {
@@ -123,6 +124,18 @@ export class Node implements SchedulerNode {
   }
   get taskHealth(): TaskHealthService {
     return this.#node.requests.taskHealth;
+  }
+  get resources(): ResourceStatsService {
+    const { requests, observability, clock, meta } = this.#node;
+    return createResourceStatsService({
+      overview: requests.overview,
+      meta,
+      queryLeader: async (scope) => {
+        const read = this.status().leaderId === null ? null : await requests.targets.query(null, scope);
+        return read?.ok === true ? read.value : null;
+      },
+      readLatency: (window) => observability.pathLatency.read(window, clock.nowMs()),
+    });
   }
   get tracer(): Tracer {
     return this.#node.tracer;

@@ -7,6 +7,7 @@ import {
   TRACE_RPC_TIMEOUT_MS,
   TRACE_WATCH_MS_MAX,
 } from '../observability/limits.ts';
+import { PathLatencyCollector } from '../observability/path-latency.ts';
 import { StatisticsCollector } from '../observability/statistics.ts';
 import { TaskWatchers } from '../observability/task-watchers.ts';
 import type { Tracer } from '../observability/tracer.ts';
@@ -33,6 +34,7 @@ interface ObservabilityOptions extends Pick<NodeDeps, 'identity' | 'log' | 'proj
 export class Observability {
   readonly feed: AppliedEventFeed;
   readonly statistics: StatisticsCollector;
+  readonly pathLatency: PathLatencyCollector;
   readonly traces: PeerTraces;
   readonly taskWatchers = new TaskWatchers();
 
@@ -47,17 +49,20 @@ export class Observability {
       appliedIndex: () => replica.appliedIndex,
     });
     this.statistics = new StatisticsCollector(projection.entities, health);
+    this.pathLatency = new PathLatencyCollector(projection.entities);
     this.traces = new PeerTraces({ core, clock, tracer, send, incarnation: identity.incarnation });
   }
 
   applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {
     this.statistics.applied(content, results);
+    this.pathLatency.applied(content, results);
     this.feed.applied(index, content);
     this.taskWatchers.applied(content);
   }
 
   onStateReplaced(): void {
     this.statistics.onStateReplaced();
+    this.pathLatency.onStateReplaced();
     this.taskWatchers.onStateReplaced();
   }
 }

@@ -245,7 +245,7 @@ export class RequestServices {
       case 'operate':
         return { type: 'operated', outcome: await this.adminService.decide(request.operation, request.by, rpcId) };
       case 'targets':
-        return { type: 'targets', seen: this.targets.queryLocally(request.retry) };
+        return { type: 'targets', seen: this.targets.queryLocally(request.retry, request.scope) };
       case 'report':
         return toAckResponse(await resultHandler.decide(request.report));
       case 'operation-ended':

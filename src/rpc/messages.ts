@@ -1,5 +1,12 @@
 import { invariant } from '../invariant.ts';
-import type { BulkItemOutcome, OperationOutcome, SubmitOutcome, TargetStatusList, WriteCommand } from '../node/api.ts';
+import type {
+  BulkItemOutcome,
+  OperationOutcome,
+  SubmitOutcome,
+  TargetStatusList,
+  UsageScope,
+  WriteCommand,
+} from '../node/api.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK_BYTES } from '../raft/limits.ts';
 import { isConfiguration } from '../raft/membership.ts';
 import type { Message, SnapshotMetadata } from '../raft/messages.ts';
@@ -35,7 +42,7 @@ export type RpcRequest =
       readonly nodeId: string;
     }
   /** Lists the targets that are down. If `retry` is a URL, the matching targets are also retried immediately. */
-  | { readonly type: 'targets'; readonly retry: string | null }
+  | { readonly type: 'targets'; readonly retry: string | null; readonly scope?: UsageScope }
   /** Registers a node's new incarnation, so that it can be assigned claims. */
   | { readonly type: 'start'; readonly nodeId: string; readonly instance: string; readonly incarnation: number };
 

@@ -41,7 +41,7 @@ import {
 } from './limits.ts';
 import { isTargetQueueKey, type QueueKey, QueueRouter } from './queues/queue-key.ts';
 import type { WaitReason } from './queues/queue-kinds.ts';
-import { collectQueueStats, type QueueStats, type RunLocation } from './queues/queue-stats.ts';
+import { collectQueueStats, type QueueStats, type QueueView, type RunLocation } from './queues/queue-stats.ts';
 import { type QueuePriority, RunQueues } from './queues/run-queues.ts';
 import { FormerClaimHolderTracker, type SenderPool } from './sender-pool.ts';
 
@@ -251,6 +251,10 @@ export class Scheduler {
     if (this.#phase !== 'active') return [];
     const queues = [...this.#queues.list(this.#clock.nowMs()), ...this.#limiter.listQueuedAtSenders()];
     return collectQueueStats(queues, this.#hasSender);
+  }
+  /** Lists the claimed runs that wait in the local queue of a sender, one entry per run. */
+  queuedAtSenders(): readonly QueueView[] {
+    return this.#phase === 'active' ? this.#limiter.listQueuedAtSenders() : [];
   }
   /** The earliest due time of a queued run. It may be in the future. */
   get oldestQueuedAtMs(): number | null {

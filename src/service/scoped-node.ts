@@ -162,6 +162,11 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
         node.taskHealth.summarize({ ...wanted, ...pickAccessScope(scope) }, consistency),
       list: (state, filter, ...args) => node.taskHealth.list(state, scopeFilter(filter), ...args),
     },
+    // These statistics know no tags, so their routes reject a caller that is scoped to tags.
+    resources: {
+      targets: (usageScope, window) => node.resources.targets({ ...usageScope, ...namespaceField(namespace) }, window),
+      limits: (usageScope) => node.resources.limits({ ...usageScope, ...namespaceField(namespace) }),
+    },
     // A notification carries no data, and the read that follows it checks the scope.
     watchTask: (taskId, listener) => node.watchTask(taskId, listener),
     get feed() {

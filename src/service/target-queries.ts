@@ -1,4 +1,11 @@
-import type { QueueBacklog, ReadOutcome, TargetStatus, TargetStatusList, UnavailableReason } from '../node/api.ts';
+import type {
+  QueueBacklog,
+  ReadOutcome,
+  TargetStatus,
+  TargetStatusList,
+  UnavailableReason,
+  UsageScope,
+} from '../node/api.ts';
 import { sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
@@ -15,6 +22,7 @@ import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import { type Outage, parseTargetKeys } from '../tasks/outage.ts';
 import { formatReceiverUrl } from '../tasks/receiver.ts';
+import { getTargetOrigin, getWorkerNamespace } from '../tasks/target-filter.ts';
 import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
@@ -26,7 +34,7 @@ interface TargetQueriesOptions {
   readonly nextRpcId: () => CommandId;
   readonly health: TargetHealthTracker;
   readonly leaderForwarder: LeaderForwarder;
-  readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'retryTargets'>;
+  readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'queuedAtSenders' | 'retryTargets'>;
 }
 
 /** Lists and retries targets for an operator. Requests go to the leader, which alone has the queued runs. */
@@ -37,15 +45,19 @@ export class TargetQueries {
     this.#options = options;
   }
 
-  /** Lists the targets. If `retry` is a URL, retries the matching targets immediately instead. */
-  async query(retry: string | null): Promise<ReadOutcome<TargetStatusList>> {
+  /**
+   * Lists the targets. If `retry` is a URL, retries the matching targets immediately instead. With a `scope`, the
+   * response has the outages, workers and queues in that scope.
+   */
+  async query(retry: string | null, scope?: UsageScope): Promise<ReadOutcome<TargetStatusList>> {
     const { core, nextRpcId, leaderForwarder } = this.#options;
     // Until all members support outages, no run is queued for a target, and an older leader would not respond.
-    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.outages) return ok(this.queryLocally(retry));
+    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.outages)
+      return scope === undefined ? ok(this.queryLocally(retry)) : { ...unavailable('no_leader'), ok: false };
     const result = await leaderForwarder.execute<TargetQueryOutcome>({
       rpcId: nextRpcId(),
-      body: { type: 'targets', retry },
-      runLocally: async () => ({ outcome: 'told', seen: this.queryLocally(retry) }),
+      body: { type: 'targets', retry, ...(scope === undefined ? {} : { scope }) },
+      runLocally: async () => ({ outcome: 'told', seen: this.queryLocally(retry, scope) }),
       parseResponse: (response) => (response.type === 'targets' ? { outcome: 'told', seen: response.seen } : null),
       unavailable,
       // Retrying a target twice is harmless.
@@ -64,8 +76,9 @@ export class TargetQueries {
   }
 
   /** Executes the query on the leader. */
-  queryLocally(retry: string | null): TargetStatusList {
+  queryLocally(retry: string | null, scope?: UsageScope): TargetStatusList {
     const { health, meta, scheduler } = this.#options;
+    if (scope !== undefined) return buildScopedList(health.outages, meta(), scheduler, scope);
     if (retry === null)
       return buildTargetList(health.outages, meta(), scheduler.connectedWorkers, scheduler.queueStats());
     return retryTargets(scheduler, retry);
@@ -141,6 +154,44 @@ export function buildTargetList(
     ...(queuesByTarget.has(null) ? { overflow: describeBacklog(null) } : {}),
     targets: listed.map((one) => ({ ...one, backlog: describeBacklog(one.target) })),
     isCut: listed.length < tripped.length + backlogged.length + idleCount,
+  };
+}
+
+export function buildScopedList(
+  tripped: readonly TrackedTarget[],
+  { targets: _settings, ...meta }: StateMeta,
+  scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'queuedAtSenders'>,
+  { namespace, target, limit }: UsageScope,
+): TargetStatusList {
+  const isTargetInScope = (name: string | null): boolean =>
+    target === undefined || getTargetOrigin(name ?? '') === target;
+  const isQueueInScope = (queue: Pick<QueueStats, 'namespace' | 'target' | 'limit'>): boolean =>
+    queue.namespace === (namespace ?? queue.namespace) &&
+    queue.limit === (limit ?? queue.limit) &&
+    isTargetInScope(queue.target);
+  const workers = Object.entries(scheduler.connectedWorkers).filter(([receiver]) => {
+    const url = formatReceiverUrl(receiver);
+    return isTargetInScope(url) && (namespace === undefined || getWorkerNamespace(url) === namespace);
+  });
+  const queues = scheduler.queueStats().filter(isQueueInScope);
+  const atSenders = Map.groupBy(
+    scheduler.queuedAtSenders().filter(({ key }) => isQueueInScope(key)),
+    ({ key }) => key.target ?? '',
+  );
+  const fits = createByteBudget();
+  const queuedAtSenders = [...atSenders].map(([name, runs]) => [name, runs.length] as const).filter(fits);
+  const listed = queues.toSorted((one, other) => other.depth - one.depth).filter(fits);
+  return {
+    ...buildTargetList(
+      tripped.filter(({ name }) => isTargetInScope(name)),
+      meta,
+      Object.fromEntries(workers),
+    ),
+    usage: {
+      queues: listed,
+      queuedAtSenders: Object.fromEntries(queuedAtSenders),
+      isCut: listed.length < queues.length,
+    },
   };
 }
 

@@ -1,16 +1,19 @@
 import type { Clock } from '../clock.ts';
 import type { Projection, TaskFilter } from '../store/state/projection.ts';
+import { toTaskLabels } from '../store/state/row-columns.ts';
 import { NOTIFICATION_TAG } from '../tasks/notification.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
 import { resolveCallbackUrl } from '../tasks/receiver.ts';
 import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
 
-/** The number of unfinished tasks that use each namespace, target and limit. Notification tasks are not counted. */
+/** The number of unfinished tasks that use each namespace, target, limit and calendar, without notifications. */
 export interface TaskInventory {
   readonly namespaces: ReadonlyMap<string, number>;
   /** By origin, or by `xcron://NAME`. */
   readonly targets: ReadonlyMap<string, TargetTasks>;
   readonly limits: ReadonlyMap<string, number>;
+  /** By the name in the schedule, which includes the task's namespace even if the calendar is global. */
+  readonly calendars: ReadonlyMap<string, number>;
   /** False if the scan reached its limit. The counts are then lower bounds. */
   readonly isComplete: boolean;
 }
@@ -59,6 +62,7 @@ export class TaskInventoryCache {
 async function scanTasks(projection: TaskSource, scope: InventoryScope) {
   const namespaces = new Map<string, number>();
   const limits = new Map<string, number>();
+  const calendars = new Map<string, number>();
   const targets = new Map<string, TargetTasks>();
   let isComplete = true;
   let scanned = 0;
@@ -70,6 +74,7 @@ async function scanTasks(projection: TaskSource, scope: InventoryScope) {
       for (const { definition } of page) {
         increment(namespaces, definition.namespace);
         increment(limits, definition.limit);
+        for (const calendar of toTaskLabels(definition).calendars ?? []) increment(calendars, calendar);
         addTarget(targets, definition);
       }
       scanned += page.length;
@@ -80,7 +85,7 @@ async function scanTasks(projection: TaskSource, scope: InventoryScope) {
       break;
     }
   }
-  return { namespaces, limits, targets, isComplete, scanned };
+  return { namespaces, limits, calendars, targets, isComplete, scanned };
 }
 
 function increment(counts: Map<string, number>, name: string | null | undefined): void {

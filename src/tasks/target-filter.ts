@@ -11,3 +11,10 @@ export function targetMatchesUrl(target: string, url: string): boolean {
 /** Whether a task calls the target. The name of a worker in a namespace is `xcron://NAME.NAMESPACE`. */
 export const matchesTarget = (target: string, definition: Parameters<typeof resolveCallbackUrl>[0]): boolean =>
   targetMatchesUrl(target, resolveCallbackUrl(definition));
+
+/** Returns the origin or worker to which a target belongs. The target may be a route or a URL prefix. */
+export const getTargetOrigin = (target: string): string => target.split('/', 3).join('/');
+
+/** Returns the namespace of `xcron://NAME.NAMESPACE`, or null for any other target. */
+export const getWorkerNamespace = (target: string): string | null =>
+  /^xcron:\/\/[^./]+\.([^/]+)/.exec(target)?.[1] ?? null;

@@ -8,6 +8,7 @@ import type {
   SubmitOutcome,
 } from '../../src/node/api.ts';
 import { EMPTY_FEED_COUNTERS, UNAVAILABLE_FEED } from '../../src/observability/events/event-feed.ts';
+import { PathLatencyCollector } from '../../src/observability/path-latency.ts';
 import { selectQueueMetrics } from '../../src/observability/queue-metrics.ts';
 import { StatisticsCollector } from '../../src/observability/statistics.ts';
 import { Tracer } from '../../src/observability/tracer.ts';
@@ -22,7 +23,8 @@ import { toBulkItemOutcome, unchangedOutcome } from '../../src/service/command-h
 import { dryRunWrite } from '../../src/service/dry-run.ts';
 import { readOccurrences } from '../../src/service/occurrence-reads.ts';
 import { createOverviewService } from '../../src/service/overview.ts';
-import { buildTargetList, retryTargets } from '../../src/service/target-queries.ts';
+import { createResourceStatsService } from '../../src/service/resource-stats.ts';
+import { buildScopedList, buildTargetList, retryTargets } from '../../src/service/target-queries.ts';
 import { TaskHealthReader } from '../../src/service/task-health.ts';
 import { TokenAuthenticator } from '../../src/service/token-authenticator.ts';
 import { compareMissedRuns, EMPTY_COUNTS, type Projection } from '../../src/store/state/projection.ts';
@@ -67,6 +69,7 @@ const SERVING: NodeHealth = { state: 'serving', ready: true, reason: null };
 export function createFakeNode(clock = createManualClock()): FakeNode {
   const state = new InMemoryEntities();
   const planner = createCalendarPlanner({ ...schedulePlanner, tzdata: 'of this node' }, () => state.meta().calendars);
+  const pathLatency = new PathLatencyCollector(state);
   const statistics = new StatisticsCollector(state);
   const submitted: Command[] = [];
   const targetHealth = new TargetHealthTracker();
@@ -87,7 +90,9 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
   const apply = (pairs: EntryContent['pairs']): void => {
     const atMs = Math.max(clock.nowMs(), state.meta().logTimeMs);
     const content = { v: ENTRY_VERSION, atMs, pairs };
-    statistics.applied(content, applyEntry(state, content));
+    const results = applyEntry(state, content);
+    statistics.applied(content, results);
+    pathLatency.applied(content, results);
   };
 
   const contextOf = (by: string): DecisionContext => ({
@@ -184,6 +189,13 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     readOutages: async () =>
       targetHealth.outages.map(({ name, sinceMs, reason }) => ({ target: name, sinceMs, reason })),
   });
+
+  const overview = createOverviewService(
+    async (fn, consistency) => read(await fn(projection), consistency),
+    projection,
+    clock,
+    planner,
+  );
 
   return {
     tasks: state.tasks,
@@ -335,13 +347,20 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     tracer: new Tracer('n1', clock),
     feed: UNAVAILABLE_FEED,
     watchTask: () => () => {},
+    overview,
+    resources: createResourceStatsService({
+      overview,
+      meta: () => state.meta(),
+      queryLeader: async (scope) =>
+        buildScopedList(
+          targetHealth.outages,
+          state.meta(),
+          { connectedWorkers: {}, queueStats: () => queues, queuedAtSenders: () => [] },
+          scope,
+        ),
+      readLatency: (window) => pathLatency.read(window, clock.nowMs()),
+    }),
     taskHealth,
-    overview: createOverviewService(
-      async (fn, consistency) => read(await fn(projection), consistency),
-      projection,
-      clock,
-      planner,
-    ),
     planner,
     statistics: (window) => statistics.read(window, clock.nowMs()),
     readTrace: async () => null,

@@ -18,6 +18,7 @@ import { overviewRoutes } from './overview.ts';
 import { pollReceiverRoute } from './polls.ts';
 import { connectReceiverRoute } from './receivers.ts';
 import { reportRunRoute } from './reports.ts';
+import { resourceStatsRoutes } from './resource-stats.ts';
 import { schedulePreviewRoutes } from './schedule-previews.ts';
 import { statisticsRoute } from './statistics.ts';
 import { targetRoutes } from './targets.ts';
@@ -48,6 +49,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   taskHealthRoute,
   ...clusterRoutes,
   ...targetRoutes,
+  ...resourceStatsRoutes,
   ...calendarRoutes,
   listNamespacesRoute,
   ...tokenRoutes,

@@ -8,6 +8,7 @@ import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';
+import { enumSchema } from '../requests/task-schema.ts';
 import {
   type ApiError,
   apiError,
@@ -145,24 +146,64 @@ const listCalendars: ApiRoute = {
   method: 'GET',
   path: '/v1/calendars',
   summary: 'List the holiday calendars that tasks can reference',
+  query: Type.Object({
+    usage: Type.Optional(
+      enumSchema(
+        ['true'],
+        '`true` adds `tasks` and `complete`. Without a namespace in the path, it also lists the calendars of every namespace that the token may read.',
+      ),
+    ),
+  }),
   success: {
     status: 200,
     description: 'All calendars that tasks in this namespace can reference, sorted by name.',
-    schema: Type.Object({ items: Type.Array(Type.Object(calendar, noAdditionalProperties)) }, noAdditionalProperties),
+    schema: Type.Object(
+      {
+        items: Type.Array(
+          Type.Object(
+            {
+              ...calendar,
+              tasks: Type.Optional(
+                Type.Integer({ minimum: 0, description: 'The number of scheduled and paused tasks that use it.' }),
+              ),
+            },
+            noAdditionalProperties,
+          ),
+        ),
+        complete: Type.Optional(
+          Type.Boolean({ description: 'False if there are too many tasks to count. `tasks` is then a lower bound.' }),
+        ),
+      },
+      noAdditionalProperties,
+    ),
   },
   errors: ['validation_failed'],
-  async handle({ params: { namespace } }, { node }) {
+  async handle({ params, query }, { node, caller }) {
     const calendars = await readCalendars(node);
     if (isError(calendars)) return calendars;
-    const isVisible = (qualifiedName: string): boolean =>
-      !qualifiedName.includes('/') || qualifiedName.startsWith(`${namespace}/`);
-    const items = Object.entries(calendars).flatMap(([qualifiedName, text]) =>
-      isVisible(qualifiedName) ? [calendarJson(qualifiedName, text)] : [],
-    );
-    items.sort((one, other) => (one.name < other.name ? -1 : 1));
-    return { status: 200, body: JSON.stringify({ items }) };
+    const inventory = query.usage === undefined ? null : await node.overview.inventory({}, 'stale');
+    if (inventory?.ok === false) return unavailableError(inventory.reason, inventory.retryAfterMs);
+    const namespace = params.namespace ?? (inventory === null ? null : caller.namespace);
+    const listsAll = inventory !== null && namespace === null;
+    const counts = new Map<string, number>();
+    for (const [referenced, tasks] of inventory?.value.calendars ?? []) {
+      const resolved = resolveCalendarName(calendars, referenced);
+      counts.set(resolved, (counts.get(resolved) ?? 0) + tasks);
+    }
+    const items = Object.entries(calendars)
+      .map(([qualifiedName, text]) => ({
+        ...calendarJson(qualifiedName, text),
+        ...(inventory === null ? {} : { tasks: counts.get(qualifiedName) ?? 0 }),
+      }))
+      .filter((item) => listsAll || item.namespace === null || item.namespace === namespace)
+      .sort((one, other) => (one.name < other.name ? -1 : 1));
+    return { status: 200, body: JSON.stringify({ items, complete: inventory?.value.isComplete }) };
   },
 };
+
+/** A calendar in the task's namespace shadows a global calendar of the same name. */
+const resolveCalendarName = (calendars: Calendars, referenced: string): string =>
+  Object.hasOwn(calendars, referenced) ? referenced : stripCalendarNamespace(referenced);
 
 const readOneCalendar: ApiRoute = {
   id: 'getCalendar',
@@ -230,13 +271,9 @@ async function checkNotInUse(
       SCAN_BATCH_SIZE,
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    // A calendar in the task's namespace shadows a global calendar of the same name.
     const referencingTask = read.value.find(({ finishedAtMs, definition: { schedule } }) => {
       const named = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
-      return (
-        finishedAtMs === null &&
-        named?.some((one) => (Object.hasOwn(calendars, one) ? one : stripCalendarNamespace(one)) === qualifiedName)
-      );
+      return finishedAtMs === null && named?.some((one) => resolveCalendarName(calendars, one) === qualifiedName);
     });
     if (referencingTask !== undefined) {
       const named = describeTaskName(

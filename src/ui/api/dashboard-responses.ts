@@ -1,6 +1,6 @@
 // Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.
 
-import type { BulkActionResult, FailureCause, RunOfTask } from '../../client/responses.ts';
+import type { BulkActionResult, FailureCause, NamedTask, RunOfTask } from '../../client/responses.ts';
 
 export interface ActiveRunsResponse {
   readonly items: readonly RunOfTask[];
@@ -258,4 +258,171 @@ export interface StatisticsResponse {
    * counted.
    */
   readonly slow_targets: readonly SlowTargetResponse[];
+}
+
+export interface QueueResponse {
+  /** The namespace of its tasks. */
+  readonly namespace: string | null;
+  /** The target of its tasks. Null for an overflow queue. */
+  readonly target: string | null;
+  /** The limit of its tasks. */
+  readonly limit: string | null;
+  /** The number of due runs in it. */
+  readonly depth: number;
+  /** When its oldest run was due. */
+  readonly oldest_scheduled_at: string;
+  /** What blocks the queue, as in `GET /v1/targets`. */
+  readonly blocked_by:
+    | 'target_concurrency'
+    | 'task_concurrency'
+    | 'limit_concurrency'
+    | 'rate_limit'
+    | 'node_concurrency'
+    | 'target_down'
+    | 'retry_budget'
+    | 'no_sender'
+    | null;
+}
+
+export interface PathLatencyResponse {
+  /** The path without its query. `*` stands for an id. Null for all paths after the first 50 of a target. */
+  readonly path: string | null;
+  /** The number of attempts that ended in the window, on all nodes. */
+  readonly requests: number;
+  /** How many of them failed. */
+  readonly failures: number;
+  /**
+   * The median latency, at most 9 % too high. Timeouts count, but failed connections and tasks with completion `report`
+   * do not.
+   */
+  readonly p50_ms: number | null;
+  /** The 99th percentile of the latency. */
+  readonly p99_ms: number | null;
+  /** The highest latency. */
+  readonly max_ms: number | null;
+}
+
+export interface TargetUsageResponse {
+  /** An origin, or a worker: `xcron://NAME`, or `xcron://NAME.NAMESPACE` in a namespace. */
+  readonly target: string;
+  /** The state as in `GET /v1/targets`. Null if the leader has not reported it. */
+  readonly state: 'up' | 'down' | 'returning' | null;
+  /** The parts of the target that are not up. */
+  readonly outages: readonly {
+    /** The target itself, or one of its routes or URL prefixes. */
+    readonly target: string;
+    readonly state: 'down' | 'returning';
+    /** When the outage began. */
+    readonly since: string | null;
+    /** The last status or error. */
+    readonly reason: string | null;
+  }[];
+  /** The number of scheduled and paused tasks that use it. */
+  readonly tasks: number;
+  /** The number of due runs that wait for it. Null if the leader has not reported it. */
+  readonly queued: number | null;
+  /** When the oldest of these runs was due. */
+  readonly oldest_scheduled_at: string | null;
+  /** The largest queues, largest first. */
+  readonly queues: readonly QueueResponse[];
+  /** The number of requests in flight. Null if the leader has not reported its queues. */
+  readonly in_flight: number | null;
+  /** The concurrency of the target, or the total of its connected workers. */
+  readonly concurrency: number | null;
+  /** Since when a worker has been connected. Null if none is. */
+  readonly connected_since: string | null;
+  /** The number of attempts that ended in the window, on all nodes. */
+  readonly requests: number;
+  /** How many of them failed. */
+  readonly failures: number;
+  /**
+   * The median latency, at most 9 % too high. Timeouts count, but failed connections and tasks with completion `report`
+   * do not.
+   */
+  readonly p50_ms: number | null;
+  /** The 99th percentile of the latency. */
+  readonly p99_ms: number | null;
+  /** The highest latency. */
+  readonly max_ms: number | null;
+  /** The slowest paths by p99: up to 3, or 50 with `target`. */
+  readonly paths: readonly PathLatencyResponse[];
+}
+
+export interface TargetStatsResponse {
+  /** Up to 200 targets: first those with outages, then by `queued` and `tasks`. */
+  readonly items: readonly TargetUsageResponse[];
+  /** Up to 10 paths with a p99 of a second or more, slowest first. */
+  readonly slow_paths: readonly {
+    /** The origin or worker. */
+    readonly target: string;
+    /** The path without its query. `*` stands for an id. Null for all paths after the first 50 of a target. */
+    readonly path: string | null;
+    /** The number of attempts that ended in the window, on all nodes. */
+    readonly requests: number;
+    /** How many of them failed. */
+    readonly failures: number;
+    /**
+     * The median latency, at most 9 % too high. Timeouts count, but failed connections and tasks with completion
+     * `report` do not.
+     */
+    readonly p50_ms: number | null;
+    /** The 99th percentile of the latency. */
+    readonly p99_ms: number | null;
+    /** The highest latency. */
+    readonly max_ms: number | null;
+  }[];
+  /** Since when requests are counted. A node starts from zero after a restart. */
+  readonly since: string;
+  /** False if there is too much to list or count. The numbers are then lower bounds. */
+  readonly complete: boolean;
+}
+
+export interface LimitResponse {
+  /** The name of the limit. */
+  readonly name: string;
+  /** The maximum number of concurrent runs. */
+  readonly concurrency: number | null;
+  /** The maximum rate, such as `10/s`. */
+  readonly rate: string | null;
+  /** The number of runs that hold a slot, in all namespaces. */
+  readonly in_use: number;
+  /** The number of scheduled and paused tasks that use it. */
+  readonly tasks: number;
+  /** The number of due runs that wait for it. Null if the leader has not reported it. */
+  readonly queued: number | null;
+  /** When the oldest of these runs was due. */
+  readonly oldest_scheduled_at: string | null;
+  /** The largest queues, largest first. */
+  readonly queues: readonly QueueResponse[];
+  /** The runs that hold a slot, longest-running first: up to 3, or 50 with `name`. */
+  readonly holders: readonly {
+    readonly task: NamedTask;
+    /** The number of the run. */
+    readonly run: number;
+    /** When the run took the slot. */
+    readonly since: string;
+  }[];
+}
+
+export interface LimitListResponse {
+  readonly items: readonly LimitResponse[];
+  /** False if there is too much to list or count. The numbers are then lower bounds. */
+  readonly complete: boolean;
+}
+
+export interface CalendarListResponse {
+  readonly items: readonly {
+    /** The name of the calendar. */
+    readonly name: string;
+    /** The namespace whose tasks can use the calendar. Null if all tasks can use it. */
+    readonly namespace: string | null;
+    /** Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`. */
+    readonly days: readonly string[];
+    /** The last excluded day in the calendar. */
+    readonly last_day: string;
+    /** The number of scheduled and paused tasks that use it. */
+    readonly tasks?: number;
+  }[];
+  /** False if there are too many tasks to count. `tasks` is then a lower bound. */
+  readonly complete?: boolean;
 }
