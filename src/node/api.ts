@@ -41,6 +41,7 @@ import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
+import type { TraceQuery } from '../trace/trace-query.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 
 export type {
@@ -156,7 +157,12 @@ export interface SchedulerNode {
    * Returns a member's trace records after `cursor`, or null if the member does not respond. The call also keeps that
    * member's tracing enabled, unless `span` requests a past time range.
    */
-  readTrace(nodeId: string, cursor: TraceCursor | null, span?: TraceTimeRange): Promise<TracePage | null>;
+  readTrace(
+    nodeId: string,
+    cursor: TraceCursor | null,
+    span?: TraceTimeRange,
+    query?: TraceQuery,
+  ): Promise<TracePage | null>;
   /**
    * Returns the applied calendars, and the names of those whose tasks may still be scheduled by an older definition.
    */

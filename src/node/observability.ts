@@ -10,6 +10,7 @@ import {
 import { PathLatencyCollector } from '../observability/path-latency.ts';
 import { StatisticsCollector } from '../observability/statistics.ts';
 import { TaskWatchers } from '../observability/task-watchers.ts';
+import type { RecordSelector } from '../observability/trace-history.ts';
 import type { Tracer } from '../observability/tracer.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
@@ -18,7 +19,9 @@ import type { Replica } from '../replication/replica.ts';
 import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
+import { isHeartbeatStep } from '../trace/step-kinds.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
+import { selectRecords, type TaskUrlLookup, type TraceQuery } from '../trace/trace-query.ts';
 import type { NodeDeps } from './dependencies.ts';
 
 interface ObservabilityOptions extends Pick<NodeDeps, 'identity' | 'log' | 'projection'> {
@@ -50,7 +53,8 @@ export class Observability {
     });
     this.statistics = new StatisticsCollector(projection.entities, health);
     this.pathLatency = new PathLatencyCollector(projection.entities);
-    this.traces = new PeerTraces({ core, clock, tracer, send, incarnation: identity.incarnation });
+    const urlOf: TaskUrlLookup = (taskId) => projection.entities.task(taskId)?.definition.callback.url;
+    this.traces = new PeerTraces({ core, clock, tracer, send, urlOf, incarnation: identity.incarnation });
   }
 
   applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {
@@ -72,6 +76,7 @@ interface PeerTracesOptions {
   readonly clock: Clock;
   readonly tracer: Tracer;
   readonly incarnation: Incarnation;
+  readonly urlOf: TaskUrlLookup;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
@@ -90,14 +95,19 @@ class PeerTraces {
   }
 
   /** Reads a page of a member's trace. Returns null if the node is not a member or does not respond. */
-  async read(nodeId: string, cursor: TraceCursor | null, span?: TraceTimeRange): Promise<TracePage | null> {
+  async read(
+    nodeId: string,
+    cursor: TraceCursor | null,
+    span?: TraceTimeRange,
+    query?: TraceQuery,
+  ): Promise<TracePage | null> {
     const { core, clock, send } = this.#options;
-    if (core.self.startsWith(`${nodeId}/`)) return this.#readPage(cursor, TRACE_PAGE_BYTES_MAX, span);
+    if (core.self.startsWith(`${nodeId}/`)) return this.#readPage(cursor, TRACE_PAGE_BYTES_MAX, span, query);
     const member = allMemberIds(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
     if (member === undefined) return null;
     this.#requestCount += 1;
     const requestId = this.#requestCount;
-    return new Promise((resolve) => {
+    const response = await new Promise<TracePage | null>((resolve) => {
       const timer = clock.setTimer(TRACE_RPC_TIMEOUT_MS, () => settle(null));
       const settle = (page: TracePage | null): void => {
         timer.cancel();
@@ -112,9 +122,22 @@ class PeerTraces {
           askId: requestId,
           place: cursor,
           ...(span === undefined ? {} : { span }),
+          ...(query === undefined ? {} : { query }),
         }),
       );
     });
+    if (response === null || query === undefined || response.filteredThrough !== undefined) return response;
+    // An older peer has ignored the query, so its page is filtered here, after its size limit.
+    const { lines, unexamined } = selectRecords(response.lines, query, this.#options.urlOf);
+    const last = response.lines.at(-1);
+    const isOmitted = span === undefined && last?.what === 'step' && last !== lines.at(-1) && isHeartbeatStep(last);
+    return {
+      ...response,
+      lines,
+      skipped: response.skipped + unexamined.length,
+      ...(last === undefined ? {} : { filteredThrough: last.line }),
+      ...(isOmitted ? { lastHeartbeat: last } : {}),
+    };
   }
 
   handleMessage(from: MemberId, message: Extract<RpcMessage, { readonly kind: 'trace-asked' | 'trace-told' }>): void {
@@ -125,16 +148,19 @@ class PeerTraces {
         toSizedRpcMessage({
           kind: 'trace-told',
           askId: message.askId,
-          page: this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span),
+          page: this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span, message.query),
         }),
       );
   }
 
-  #readPage(cursor: TraceCursor | null, bytesMax: number, span: TraceTimeRange | undefined): TracePage {
-    const { tracer, incarnation } = this.#options;
-    if (span !== undefined) return { epoch: incarnation, ...tracer.readHistory(span, bytesMax) };
+  #readPage(cursor: TraceCursor | null, bytesMax: number, span?: TraceTimeRange, query?: TraceQuery): TracePage {
+    const { tracer, incarnation, urlOf } = this.#options;
+    const select: RecordSelector | undefined = query && ((records) => selectRecords(records, query, urlOf));
+    if (span !== undefined) return { epoch: incarnation, ...tracer.readHistory(span, bytesMax, select) };
     tracer.watch(TRACE_WATCH_MS_MAX);
     const line = cursor?.epoch === incarnation ? cursor.line : 0;
+    if (select !== undefined)
+      return { epoch: incarnation, ...tracer.readNewestSelected(line, TRACE_PAGE_RECORDS_MAX, bytesMax, select) };
     const { lines, skipped } = tracer.readNewest(line, TRACE_PAGE_RECORDS_MAX, bytesMax);
     return { epoch: incarnation, skipped, lines };
   }

@@ -6,10 +6,19 @@ export const TRACE_BYTES_MAX = 32 * 1_024 * 1_024;
 export const TRACE_TRIM_BATCH_SIZE = 4_096;
 /** Limits of the Raft history that is recorded while tracing is off. One record costs about 20 µs of CPU time. */
 export const TRACE_HISTORY_BYTES_MAX = 9 * 1_024 * 1_024;
-export const ELECTION_HISTORY_BYTES_MAX = 1_024 * 1_024;
+export const ELECTION_HISTORY_BYTES_MAX = 4 * 1_024 * 1_024;
+/** The limit for election messages that changed no role, such as the repeated pre-votes of a partitioned node. */
+export const STRAY_ELECTION_BYTES_MAX = 1_024 * 1_024;
+/** Messages within this time before or after a role change belong to its election. */
+export const ELECTION_WINDOW_MS = 5_000;
+/** A longer pause between two Raft steps means that the process stalled. The history tracks the newest stalls. */
+export const TRACE_STALL_MS = 1_000;
+export const TRACE_STALLS_MAX = 256;
 export const ELECTION_HISTORY_RETENTION_MS = 24 * 3_600_000;
 export const TRACE_HISTORY_RECORDS_PER_SECOND = 100;
 export const TRACE_HISTORY_DATA_CHARS_MAX = 1_024;
+/** The limit for the data of all entries in one election record, so that a whole election fits in one page. */
+export const ELECTION_RECORD_DATA_CHARS_MAX = 4 * 1_024;
 /**
  * The maximum size of one page of a trace. A page fits in a message of any NATS server, even after a second JSON
  * escaping.

@@ -7,10 +7,12 @@ import type { LogIndex } from '../raft/types.ts';
 import type { ApplyResult } from '../tasks/entry.ts';
 import type { RejectedDecision, StepRecord, TransitionRecord } from '../trace/format.ts';
 import { sanitizeTraceRecord } from '../trace/sanitize-line.ts';
+import { isHeartbeatStep } from '../trace/step-kinds.ts';
 import { estimateStepRecordBytes, isIdleStep, type ObservedStep, toStepRecord } from '../trace/step-line.ts';
 import type { TracePage, TraceTimeRange } from '../trace/trace-page.ts';
+import { ElectionDetector } from './election-detector.ts';
 import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_BATCH_SIZE } from './limits.ts';
-import { TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
+import { type RecordSelector, TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
 
 /**
  * Records the inputs and effects of each Raft step while tracing is enabled. Otherwise only a sample is recorded
@@ -19,6 +21,7 @@ import { TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
 export class Tracer {
   readonly node: string;
   readonly #history = new TraceHistory();
+  readonly #elections = new ElectionDetector();
   #moves: RaftRoleEvent[] = [];
   readonly #clock: Clock;
   #lines: (StepRecord | TransitionRecord)[] = [];
@@ -82,9 +85,11 @@ export class Tracer {
     const effects = step(core, inputs);
     core.tracedEvents = null;
     const moves = this.#moves;
-    const isElection = hasElectionStateChanged(before, core.role);
+    const monotonicMs = this.#clock.monotonicMs();
+    const retention = this.#elections.classify(before, core.role, inputs, effects, monotonicMs);
     const atMs = this.#clock.nowMs();
-    if (!this.isOn && !isElection && !this.#history.hasCapacity(atMs)) {
+    this.#history.onStep(atMs);
+    if (!this.isOn && retention === 'other' && !this.#history.hasCapacity(atMs)) {
       moves.length = 0;
       return effects;
     }
@@ -106,7 +111,7 @@ export class Tracer {
     // The first record is always written, because it shows the initial state.
     if (isIdleStep(observed) && (this.#hasInitialRecord || !this.isOn)) return effects;
     const line = toStepRecord(observed);
-    this.#history.add(line, isElection, this.#clock.monotonicMs());
+    this.#history.add(line, retention, monotonicMs);
     if (this.isOn) {
       this.#hasInitialRecord = true;
       this.#refused = [];
@@ -131,7 +136,7 @@ export class Tracer {
     this.#history.add(
       { what: 'move', line: 0, atMs, node, machine, of: node, event, from, to },
       // The other machines can repeat transitions, which must not evict elections.
-      machine === 'node',
+      machine === 'node' ? 'change' : 'other',
       this.#clock.monotonicMs(),
     );
     if (this.isOn) this.recordTransition(machine, node, event, from, to);
@@ -207,10 +212,55 @@ export class Tracer {
     return { lines, skipped: Math.max(0, this.#next - 1 - line - lines.length) };
   }
 
-  /** Returns the history records in a time range, up to `bytesMax`. */
-  readHistory({ fromMs, untilMs }: TraceTimeRange, bytesMax: number): Omit<TracePage, 'epoch'> {
-    const { lines, skipped } = this.#history.between(fromMs, untilMs, bytesMax);
-    return { lines: lines.map(sanitizeTraceRecord), skipped };
+  /** Like `readNewest`, but only the selected records count against the limits. */
+  readNewestSelected(line: number, limit: number, bytesMax: number, select: RecordSelector): Omit<TracePage, 'epoch'> {
+    const newest = this.#next - 1;
+    const oldest = Math.max(this.#first, this.#lines.length - Math.max(0, newest - line));
+    const selection = select(this.#lines.slice(this.#findUnappliedStart(oldest)));
+    const selected = selection.lines.filter((record) => record.line > line);
+    let from = selected.length;
+    for (let bytesLeft = bytesMax; from > 0 && selected.length - from < limit; from -= 1) {
+      bytesLeft -= this.#sizes[this.#lines.length - 1 - (newest - (selected[from - 1]?.line ?? 0))] ?? 0;
+      if (bytesLeft < 0 && from < selected.length) break;
+    }
+    const dropped = Math.max(0, newest - line - (this.#lines.length - oldest));
+    const last = this.#lines.at(-1);
+    const isOmitted = last?.what === 'step' && last.line > line && last !== selected.at(-1) && isHeartbeatStep(last);
+    return {
+      lines: selected.slice(from).map(sanitizeTraceRecord),
+      skipped: dropped + from + selection.unexamined.filter((record) => record.line > line).length,
+      filteredThrough: newest,
+      ...(isOmitted ? { lastHeartbeat: last } : {}),
+    };
+  }
+
+  /**
+   * Returns the position from which the buffer has the writes of all entries that were not yet applied at `position`. A
+   * query needs them, because an entry may be committed one page after it was written.
+   */
+  #findUnappliedStart(position: number): number {
+    let applied: LogIndex | null = null;
+    for (let at = position - 1; at >= this.#first; at -= 1) {
+      const record = this.#lines[at];
+      if (record?.what !== 'step') continue;
+      applied ??= record.applied;
+      if (record.last <= applied) return at + 1;
+    }
+    return this.#first;
+  }
+
+  /** Returns the selected history records in a time range, up to `bytesMax`. */
+  readHistory(
+    { fromMs, untilMs }: TraceTimeRange,
+    bytesMax: number,
+    select?: RecordSelector,
+  ): Omit<TracePage, 'epoch'> {
+    const page = this.#history.between(fromMs, untilMs, bytesMax, select);
+    return {
+      ...page,
+      lines: page.lines.map(sanitizeTraceRecord),
+      ...(select === undefined ? {} : { filteredThrough: 0 }),
+    };
   }
 
   #clear(): void {
@@ -222,10 +272,3 @@ export class Tracer {
     this.#bytes = 0;
   }
 }
-
-/** Whether the role, the term or the vote has changed. */
-const hasElectionStateChanged = (before: RaftCore['role'], after: RaftCore['role']): boolean =>
-  before !== after &&
-  (before.value !== after.value ||
-    before.context.term !== after.context.term ||
-    before.context.votedFor !== after.context.votedFor);

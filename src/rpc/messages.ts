@@ -19,6 +19,7 @@ import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation
 import type { AttemptOutcome } from '../tasks/outcome.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
+import type { TraceQuery } from '../trace/trace-query.ts';
 import { BATCH_BYTES_MAX } from '../transport/limits.ts';
 import type { PeerBatch } from '../transport/transport.ts';
 import { HTTP_URL_CHARS_MAX } from './limits.ts';
@@ -102,6 +103,7 @@ export type RpcMessage =
       readonly askId: number;
       readonly place: TraceCursor | null;
       readonly span?: TraceTimeRange;
+      readonly query?: TraceQuery;
     }
   | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
   | PollMessage
@@ -157,9 +159,9 @@ export function parseRpcMessage(rpcMessage: unknown): RpcMessage | null {
     rpcMessage as Readonly<Record<string, unknown>>;
   if (isPollMessage(rpcMessage)) return rpcMessage;
   if (kind === 'trace-asked') {
-    const { span = { fromMs: 0, untilMs: 0 } } = rpcMessage as { readonly span?: unknown };
+    const { span = { fromMs: 0, untilMs: 0 }, query = {} } = rpcMessage as Readonly<Record<string, unknown>>;
     const isValid = (place === null || isTraceCursor(place)) && hasIntegerFields(span, ['fromMs', 'untilMs']);
-    return Number.isSafeInteger(askId) && isValid ? (rpcMessage as RpcMessage) : null;
+    return Number.isSafeInteger(askId) && isValid && isTraceQuery(query) ? (rpcMessage as RpcMessage) : null;
   }
   if (kind === 'trace-told')
     return Number.isSafeInteger(askId) && isTracePage(page) ? (rpcMessage as RpcMessage) : null;
@@ -196,6 +198,22 @@ function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
 }
 
 const isTraceCursor = (value: unknown): boolean => hasIntegerFields(value, ['epoch', 'line']);
+
+function isTraceQuery(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  const {
+    task = '',
+    run = 1,
+    target = '',
+    machine = '',
+    heartbeats = true,
+  } = value as Readonly<Record<string, unknown>>;
+  return (
+    [task, target, machine].every((text) => typeof text === 'string') &&
+    Number.isSafeInteger(run) &&
+    typeof heartbeats === 'boolean'
+  );
+}
 
 /** Checks only the envelope. Consumers of the trace validate the records, and nothing here depends on their content. */
 const isTracePage = (value: unknown): boolean =>

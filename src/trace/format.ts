@@ -76,6 +76,10 @@ export interface StepRecord extends TracedRole {
   readonly last: LogIndex;
   readonly commit: LogIndex;
   readonly applied: LogIndex;
+  /** The term of the last entry. Set if the step received a vote or pre-vote request, because it affects the response. */
+  readonly lastTerm?: Term;
+  /** Set in a historical trace if the step belongs to an election. Such steps are never sampled, and retained longer. */
+  readonly election?: true;
   /**
    * The state of the role machine before the step. Replaying `moves`, the events that the machine received, from this
    * state yields the transitions.

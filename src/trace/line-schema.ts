@@ -49,6 +49,8 @@ export const TRACE_RECORD_SCHEMAS: Readonly<Record<string, Readonly<Record<strin
     last: isCount,
     commit: isCount,
     applied: isCount,
+    lastTerm: optional(isCount),
+    election: optional((value) => value === true),
     before: optional(objectWith({ ...role, self: isText })),
     moves: optional(listOf(objectWith({ type: isText }))),
     got: optional(listOf(message)),

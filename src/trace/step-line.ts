@@ -48,6 +48,7 @@ export function toStepRecord(step: ObservedStep): StepRecord {
     last: core.log.lastIndex,
     commit: core.commitIndex,
     applied: step.applied,
+    ...(got.some(({ kind }) => kind === 'vote' || kind === 'pre-vote') ? { lastTerm: core.log.lastTerm } : {}),
     ...(moves.length === 0 ? {} : { before: { self: core.self, ...toTracedRole(step.before) }, moves }),
     ...(got.length === 0 ? {} : { got }),
     ...(sent.length === 0 ? {} : { sent }),

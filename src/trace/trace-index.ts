@@ -10,6 +10,8 @@ import type { GapRecord, StepRecord, TracedEntry, TracedRole, TraceHeader, Trace
 export interface RoleSpan extends Pick<TracedRole, 'role' | 'term'> {
   readonly from: number;
   readonly fromMs: number;
+  /** The time of the last step that shows this role and term. */
+  lastMs: number;
 }
 
 export interface CommittedEntry extends TracedEntry {
@@ -116,8 +118,8 @@ export class TraceIndex {
     node.steps.push(lineIndex);
     const span = node.spans.at(-1);
     if (span?.role !== line.role || span.term !== line.term) {
-      node.spans.push({ from: lineIndex, fromMs: line.atMs, role: line.role, term: line.term });
-    }
+      node.spans.push({ from: lineIndex, fromMs: line.atMs, lastMs: line.atMs, role: line.role, term: line.term });
+    } else span.lastMs = line.atMs;
     for (const { index, term, kind, data } of line.wrote ?? []) {
       if (index <= this.#commit) continue;
       const written = this.#writtenAt(index);

@@ -7,6 +7,15 @@ export interface TracePage {
   /** The number of records that were dropped or did not fit in the page. */
   readonly skipped: number;
   readonly lines: readonly (StepRecord | TransitionRecord)[];
+  /**
+   * Set if a query was applied: the number of the last live record that was examined, or 0 for a past time range. Older
+   * nodes ignore the query and do not set it.
+   */
+  readonly filteredThrough?: number;
+  /** The newest live step, if the query omitted it as a heartbeat. It has the current state of an idle node. */
+  readonly lastHeartbeat?: StepRecord;
+  /** The part of a past time range for which the page has every election message that the node sent or received. */
+  readonly electionsComplete?: TraceTimeRange;
 }
 
 /** A past time range. It is served from the always-on history and does not enable tracing. */

@@ -9,11 +9,11 @@ const transition = (atMs: number, to: string): TransitionRecord => ({
 
 test('the trace history corrects the timestamps of startup records once cluster time is known, but not after later clock steps', () => {
   const history = new TraceHistory();
-  history.add(transition(1_000, 'booting'), true, 50);
-  history.add(transition(1_200, 'recovering'), true, 250);
+  history.add(transition(1_000, 'booting'), 'change', 50);
+  history.add(transition(1_200, 'recovering'), 'change', 250);
   // A peer reports a time one minute after the end of the log.
-  history.add(transition(61_300, 'serving'), true, 350);
-  history.add(transition(99_000, 'draining'), true, 400);
+  history.add(transition(61_300, 'serving'), 'change', 350);
+  history.add(transition(99_000, 'draining'), 'change', 400);
   const times = history.between(0, Number.MAX_SAFE_INTEGER, 10_000).lines.map(({ atMs }) => atMs);
   assert.deepEqual(times, [61_000, 61_200, 61_300, 99_000]);
 });

@@ -66,6 +66,7 @@ describe('the narration of an election', () => {
       /^n3 has a majority of the votes with the vote of n2\. It is now the leader\./,
       /^n2 follows n3\.$/,
       /^n1 starts with only the state on its disk\./,
+      /^At the end, n3 is the leader\.$/,
     ];
     assert.equal(sentences.length, patterns.length, sentences.join('\n'));
     for (const [at, pattern] of patterns.entries()) assert.match(sentences[at] ?? '', pattern);
@@ -75,19 +76,34 @@ describe('the narration of an election', () => {
     const first = moments.map(
       ({ nodes }) => `${nodes[0]?.node} ${nodes[0] === undefined ? '' : describeNodeRole(nodes[0])}`,
     );
-    assert.deepEqual(first, ['n1 is the leader', ...Array(6).fill('n1 is down'), 'n1 has no leader']);
+    assert.deepEqual(first.slice(0, -1), ['n1 is the leader', ...Array(6).fill('n1 is down'), 'n1 has no leader']);
   });
 
-  test('messages to a stopped node are shown as lost, and other messages as delivered', () => {
-    const seen = arrows.map(({ from, to, isLost }) => `${from} ${to} ${isLost ? 'lost' : 'arrived'}`);
-    assert.deepEqual(seen, [
-      'n3 n1 lost',
-      'n3 n2 arrived',
-      'n2 n3 arrived',
-      'n3 n1 lost',
-      'n3 n2 arrived',
-      'n2 n3 arrived',
-    ]);
+  const outcomesOf = (drawn: typeof arrows): readonly string[] =>
+    drawn.map(
+      ({ from, to, isLost, hasNoData }) => `${from} ${to} ${isLost ? 'lost' : hasNoData ? 'no data' : 'arrived'}`,
+    );
+
+  test('messages to a node whose trace is gone have no data, and other messages are delivered', () => {
+    const round = ['n3 n1 no data', 'n3 n2 arrived', 'n2 n3 arrived'];
+    assert.deepEqual(outcomesOf(arrows), [...round, ...round]);
+  });
+
+  test('a message is lost only if the receiver’s trace is complete around the time at which it was sent', () => {
+    const lines = KILLED.filter(({ node }) => node === 'n3');
+    const preVoteWith = (fromMs: number, untilMs: number): string | undefined =>
+      outcomesOf(narrateReplay(['n1', 'n2', 'n3'], lines, new Map([['n2', { fromMs, untilMs }]])).arrows)[1];
+    assert.equal(preVoteWith(-5_000, 5_000), 'n3 n2 lost');
+    assert.equal(preVoteWith(100, 5_000), 'n3 n2 no data');
+    assert.equal(preVoteWith(-5_000, 500), 'n3 n2 no data');
+  });
+
+  test('a truncated trace of an older node shows neither lost messages nor a follower without a leader', () => {
+    const lines = KILLED.filter(({ node, atMs }) => node === 'n3' || atMs === 140);
+    const replay = narrateReplay(['n1', 'n2', 'n3'], lines);
+    assert.deepEqual(outcomesOf(replay.arrows).slice(0, 2), ['n3 n1 no data', 'n3 n2 no data']);
+    assert.ok(replay.arrows.every(({ isLost }) => !isLost));
+    assert.equal(replay.moments.at(-1)?.nodes[1]?.isUnknown, true);
   });
 
   test('clock skew between nodes does not change the narration', () => {

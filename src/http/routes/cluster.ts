@@ -92,7 +92,9 @@ const needsBody = (input: TObject): boolean => (input.required ?? []).length > 0
 function toQuerySchema(input: TObject): TSchema {
   const texts = Object.entries(input.properties).map(([name, schema]) => {
     const { description } = schema as { readonly description?: string };
-    const text = Type.String({ pattern: '^[0-9]{1,15}$', ...(description === undefined ? {} : { description }) });
+    // A validation error continues "must be" with the description of a pattern.
+    const meaning = description === undefined ? '' : `. ${description}`;
+    const text = Type.String({ pattern: '^[0-9]{1,15}$', description: `a whole number${meaning}` });
     return [name, Type.Optional(text)] as const;
   });
   return Type.Object(Object.fromEntries(texts), { additionalProperties: false });

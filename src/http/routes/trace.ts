@@ -1,13 +1,15 @@
 import { Type } from 'typebox';
+import { machines } from '../../../machines/all.ts';
 import { createTraceHeader } from '../../admin/read-operations.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
-import type { TraceCursor, TraceTimeRange } from '../../trace/trace-page.ts';
+import type { TraceCursor, TracePage, TraceTimeRange } from '../../trace/trace-page.ts';
+import type { TraceQuery } from '../../trace/trace-query.ts';
 import { isCrossSiteRequest } from '../auth/authenticate.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
-import { instantSchema } from '../requests/task-schema.ts';
+import { enumSchema, instantSchema } from '../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
-import type { ApiRoute } from '../route.ts';
+import type { ApiRequest, ApiRoute } from '../route.ts';
 
 /**
  * The consensus trace of all members. A client polls at its own pace with the cursor from its last response, so a slow
@@ -15,6 +17,7 @@ import type { ApiRoute } from '../route.ts';
  * (`TRACE_WATCH_MS_MAX`).
  */
 const NODES_MAX = 64;
+const TARGET_CHARS_MAX = 2_048;
 
 export const clusterTraceRoute: ApiRoute = {
   id: 'readTrace',
@@ -33,6 +36,29 @@ export const clusterTraceRoute: ApiRoute = {
       ),
       from: Type.Optional(instantSchema('The start of a time range in the past.')),
       to: Type.Optional(instantSchema('The end of the time range; by default, now.')),
+      task: Type.Optional(
+        Type.String({
+          pattern: '^[1-9][0-9]{0,18}$',
+          description: 'the id of a task: only the records of that task are returned',
+        }),
+      ),
+      run: Type.Optional(
+        Type.String({
+          pattern: '^[1-9][0-9]{0,14}$',
+          description: 'the number of a run of `task`: only the records of that run are returned',
+        }),
+      ),
+      target: Type.Optional(
+        Type.String({
+          minLength: 1,
+          maxLength: TARGET_CHARS_MAX,
+          description: 'Return only the records of this target and its tasks, such as `https://api.example`.',
+        }),
+      ),
+      machine: Type.Optional(enumSchema(Object.keys(machines), 'Return only the records of this state machine.')),
+      heartbeats: Type.Optional(
+        enumSchema(['true', 'false'], '`false` omits the steps that only exchange heartbeats. The default is `true`.'),
+      ),
     },
     { additionalProperties: false },
   ),
@@ -51,6 +77,25 @@ export const clusterTraceRoute: ApiRoute = {
             description: 'The number of its records that were skipped because they did not fit into one response.',
           }),
           restarted: Type.Boolean({ description: 'Whether the member has restarted since the last request.' }),
+          last_heartbeat: Type.Optional(
+            Type.Unsafe<unknown>({
+              type: 'object',
+              description:
+                'Its newest record, if a filter omitted it as a heartbeat. It has the state of an idle member.',
+            }),
+          ),
+          elections_complete: Type.Optional(
+            Type.Object(
+              {
+                from: Type.String({ format: 'date-time', description: 'The start of that part.' }),
+                to: Type.String({ format: 'date-time', description: 'The end of that part.' }),
+              },
+              {
+                description:
+                  'The part of the time range for which `items` has every election message that the member sent or received.',
+              },
+            ),
+          ),
         }),
       ),
       items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The new records of all members.' }),
@@ -63,33 +108,63 @@ export const clusterTraceRoute: ApiRoute = {
       return apiError('origin_refused', 'this request was made by a page on another site');
     const span = parseSpan(query);
     if (span !== undefined && !span.ok) return span.error;
+    if (query.run !== undefined && query.task === undefined)
+      return fieldError('validation_failed', '/run', 'requires the parameter task');
+    const filters = parseFilters(query);
     const positions = parseCursor(query.after);
     if (positions === null) return apiError('cursor_refused', 'the cursor does not belong to this operation');
     const status = node.status();
     const nodeIds = [...new Set([status.nodeId, ...status.members.map(({ nodeId }) => nodeId)])].slice(0, NODES_MAX);
     const pages = await Promise.all(
-      nodeIds.map((nodeId) => node.readTrace(nodeId, positions.get(nodeId) ?? null, span?.value)),
+      nodeIds.map((nodeId) => node.readTrace(nodeId, positions.get(nodeId) ?? null, span?.value, filters)),
     );
     const nodes = nodeIds.map((nodeId, at) => {
       const page = pages[at] ?? null;
       // Historical records are numbered separately, so they do not advance the cursor.
       if (span !== undefined)
-        return { node_id: nodeId, answered: page !== null, skipped: page?.skipped ?? 0, restarted: false };
+        return {
+          node_id: nodeId,
+          answered: page !== null,
+          skipped: page?.skipped ?? 0,
+          restarted: false,
+          ...toOptionalFields(page),
+        };
       const before = positions.get(nodeId);
       const restarted = page !== null && before !== undefined && before.epoch !== page.epoch;
       if (page !== null) {
-        const line = page.lines.at(-1)?.line ?? (restarted ? 0 : (before?.line ?? 0) + page.skipped);
+        const line =
+          page.filteredThrough ?? page.lines.at(-1)?.line ?? (restarted ? 0 : (before?.line ?? 0) + page.skipped);
         positions.set(nodeId, { epoch: page.epoch, line });
       }
       // In the first response, omitted older records are not reported as skipped.
       const skipped = before === undefined ? 0 : (page?.skipped ?? 0);
-      return { node_id: nodeId, answered: page !== null, skipped, restarted };
+      return { node_id: nodeId, answered: page !== null, skipped, restarted, ...toOptionalFields(page) };
     });
     const items = mergeByTime(pages.map((page) => page?.lines ?? []));
     const header = createTraceHeader(node, nodeIds);
     return { status: 200, body: JSON.stringify({ header, cursor: formatCursor(positions), nodes, items }) };
   },
 };
+
+function toOptionalFields(page: TracePage | null): Readonly<Record<string, unknown>> {
+  const range = page?.electionsComplete;
+  return {
+    last_heartbeat: page?.lastHeartbeat,
+    elections_complete: range && { from: new Date(range.fromMs).toJSON(), to: new Date(range.untilMs).toJSON() },
+  };
+}
+
+/** Returns undefined if the request has no filter. */
+function parseFilters({ task, run, target, machine, heartbeats }: ApiRequest['query']): TraceQuery | undefined {
+  const filters: TraceQuery = {
+    ...(task === undefined ? {} : { task }),
+    ...(run === undefined ? {} : { run: Number(run) }),
+    ...(target === undefined ? {} : { target }),
+    ...(machine === undefined ? {} : { machine }),
+    ...(heartbeats === 'false' ? { heartbeats: false } : {}),
+  };
+  return Object.keys(filters).length === 0 ? undefined : filters;
+}
 
 function parseSpan({
   from,

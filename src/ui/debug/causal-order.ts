@@ -1,16 +1,5 @@
 import type { TracedMessage, TraceRecord } from '../../trace/format.ts';
 
-/**
- * Only election messages are ordered causally. Other messages are too numerous, and the narration never mentions them.
- */
-const ELECTION_MESSAGE_KINDS: ReadonlySet<string> = new Set([
-  'pre-vote',
-  'pre-vote-answer',
-  'vote',
-  'vote-answer',
-  'timeout-now',
-]);
-
 interface MessageCounts {
   total: number;
   sent: number;
@@ -18,7 +7,7 @@ interface MessageCounts {
 }
 
 /**
- * Returns the line indexes in time order, adjusted so that no election message is received before it was sent. Node
+ * Returns the line indexes in time order, adjusted so that no message is received before it was sent. Node
  * clocks differ by a few milliseconds (more under load), and an election takes only a few.
  */
 export function sortCausally(lines: readonly TraceRecord[]): readonly number[] {
@@ -67,6 +56,4 @@ const receivedMessageKeys = (line: TraceRecord): readonly string[] =>
   line.what === 'step' ? keysOf(line.got, (peer) => `${peer} ${line.node}`) : [];
 
 const keysOf = (messages: readonly TracedMessage[] = [], route: (peer: string) => string): readonly string[] =>
-  messages
-    .filter(({ kind }) => ELECTION_MESSAGE_KINDS.has(kind))
-    .map(({ kind, peer, term, says }) => `${route(peer)} ${kind} ${term} ${JSON.stringify(says)}`);
+  messages.map(({ kind, peer, term, says }) => `${route(peer)} ${kind} ${term} ${JSON.stringify(says)}`);

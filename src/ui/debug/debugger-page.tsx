@@ -62,7 +62,12 @@ export function DebuggerPage({ page }: { readonly page: PageContext }) {
   useEffect(() => {
     if (!isLive) return;
     const events = { received: debug.appendLive.bind(debug), onError: debug.setConnectionError.bind(debug) };
-    return watchTraces(page.client, events, () => document.hidden).stop;
+    return watchTraces(
+      page.client,
+      events,
+      () => document.hidden,
+      () => ({ heartbeats: debug.showsHeartbeats }),
+    ).stop;
   }, [isLive, debug, page]);
   useEffect(() => {
     if (!debug.isPlaying) return;

@@ -4,6 +4,7 @@ import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
 import { findNodeDowntimes, isDownAt } from '../../trace/node-downtime.ts';
 import { readTrace, writeTrace } from '../../trace/read-trace.ts';
+import { isHeartbeatStep } from '../../trace/step-kinds.ts';
 import { TraceIndex } from '../../trace/trace-index.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import { isolateBidi } from '../components/names.ts';
@@ -57,6 +58,10 @@ export class Debugger {
   isPlaying = false;
   speed: number = PLAYBACK_SPEEDS[1];
   filter: TraceFilter = EMPTY_TRACE_FILTER;
+  /** Whether heartbeats are requested from the nodes and listed. */
+  showsHeartbeats = false;
+  /** Whether the nodes sent only the lines of one run, so that role changes are missing. */
+  isRunOnly = false;
   /** The node that the user selected. If null, the leader at the current position is shown. */
   selectedNode: string | null = null;
   task: string | null = null;
@@ -146,6 +151,7 @@ export class Debugger {
     if (run !== null) {
       const { taskId: task, claimedMs } = run;
       this.task = task;
+      this.isRunOnly = true;
       this.filter = { ...EMPTY_TRACE_FILTER, task };
       this.lineIndex = this.matches[0] ?? trace.first;
       const claim = trace.committed.find(
@@ -155,6 +161,15 @@ export class Debugger {
       if (step !== undefined) this.#selectStep(step);
     }
     this.#onChange();
+  }
+
+  /** Replaces the lines of the open historical trace, and keeps the filter and the selected time. */
+  replaceHistorical(header: TraceHeader, lines: readonly TraceRecord[]): void {
+    const { filter, selectedNode } = this;
+    const atMs = this.trace?.line(this.lineIndex)?.atMs ?? 0;
+    this.openHistorical(header, lines, this.name, null);
+    this.set({ filter, selectedNode });
+    this.goTo(this.trace?.lineIndexAt(atMs) ?? 0);
   }
 
   /** Opens trace files and merges them by time. All files must come from nodes of the same cluster. */
@@ -215,6 +230,7 @@ export class Debugger {
     this.problem = null;
     this.connectionError = null;
     this.sampledOutLines = 0;
+    this.isRunOnly = false;
     this.#savedEnd = 0;
     this.lineIndex = trace.first;
     this.#step = null;
@@ -247,10 +263,10 @@ export class Debugger {
   }
 
   get matches(): readonly number[] {
-    return this.trace === null ? [] : this.#matches.indexesOf(this.trace, this.filter);
+    return this.trace === null ? [] : this.#matches.indexesOf(this.trace, this.filter, this.showsHeartbeats);
   }
 
-  set(change: Partial<Pick<Debugger, 'filter' | 'selectedNode' | 'task' | 'speed'>>): void {
+  set(change: Partial<Pick<Debugger, 'filter' | 'selectedNode' | 'task' | 'speed' | 'showsHeartbeats'>>): void {
     Object.assign(this, change);
     if (change.selectedNode !== undefined) this.#lineNode = null;
     this.#onChange();
@@ -390,11 +406,13 @@ function leaderAt(trace: TraceIndex, lineIndex: number): string | null {
 class FilteredLines {
   #filter: TraceFilter = EMPTY_TRACE_FILTER;
   #trace: TraceIndex | null = null;
+  #showsHeartbeats = false;
   #next = 0;
   #lineIndexes: number[] = [];
 
-  indexesOf(trace: TraceIndex, filter: TraceFilter): readonly number[] {
-    if (trace !== this.#trace || filter !== this.#filter) {
+  indexesOf(trace: TraceIndex, filter: TraceFilter, showsHeartbeats: boolean): readonly number[] {
+    if (trace !== this.#trace || filter !== this.#filter || showsHeartbeats !== this.#showsHeartbeats) {
+      this.#showsHeartbeats = showsHeartbeats;
       this.#trace = trace;
       this.#filter = filter;
       this.#next = trace.first;
@@ -402,7 +420,8 @@ class FilteredLines {
     }
     for (let lineIndex = Math.max(this.#next, trace.first); lineIndex < trace.end; lineIndex += 1) {
       const line = trace.line(lineIndex);
-      if (line !== undefined && matchesTraceFilter(line, filter)) this.#lineIndexes.push(lineIndex);
+      if (line === undefined || (!showsHeartbeats && isHeartbeatStep(line))) continue;
+      if (matchesTraceFilter(line, filter)) this.#lineIndexes.push(lineIndex);
     }
     this.#next = trace.end;
     const kept = this.#lineIndexes.findIndex((lineIndex) => lineIndex >= trace.first);

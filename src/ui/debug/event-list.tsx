@@ -93,7 +93,10 @@ function Filters({ debug, trace }: { readonly debug: Debugger; readonly trace: T
           <select
             {...control}
             value={filter.kind ?? ''}
-            onChange={(event) => change({ kind: event.currentTarget.value || null })}
+            onChange={({ currentTarget: { value } }) => {
+              change({ kind: value || null });
+              if (value.startsWith('heartbeat')) debug.set({ showsHeartbeats: true });
+            }}
           >
             <option value="">all</option>
             {KINDS.map(([value, title]) => (
@@ -126,6 +129,16 @@ function Filters({ debug, trace }: { readonly debug: Debugger; readonly trace: T
           />
         )}
       </FormField>
+      {debug.isRunOnly ? null : (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={debug.showsHeartbeats}
+            onChange={(event) => debug.set({ showsHeartbeats: event.currentTarget.checked })}
+          />
+          Show heartbeats
+        </label>
+      )}
       {filter === EMPTY_TRACE_FILTER ? null : (
         <Button kind="plain" onClick={() => debug.set({ filter: EMPTY_TRACE_FILTER })}>
           Show all

@@ -1,6 +1,8 @@
 import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution } from '../api/responses.ts';
+import { toTraceParams } from './live-trace.ts';
+import type { ElectionCoverage } from './replay-arrows.ts';
 import type { ReplayLink } from './replay-link.ts';
 
 /** The trace lines that the nodes have retained for a past time range. */
@@ -13,6 +15,7 @@ export interface HistoricalTrace {
   readonly unreachableNodes: readonly string[];
   /** The number of lines that did not fit into the response. */
   readonly skipped: number;
+  readonly coverage: ElectionCoverage;
   /** The run to show, or null if the link selects a time range. */
   readonly run: ReplayedRun | null;
 }
@@ -24,7 +27,12 @@ export interface ReplayedRun {
 
 interface TraceResponse {
   readonly header: TraceHeader;
-  readonly nodes: readonly { readonly node_id: string; readonly answered: boolean; readonly skipped: number }[];
+  readonly nodes: readonly {
+    readonly node_id: string;
+    readonly answered: boolean;
+    readonly skipped: number;
+    readonly elections_complete?: { readonly from: string; readonly to: string };
+  }[];
   readonly items: readonly TraceRecord[];
 }
 
@@ -40,8 +48,9 @@ export interface TraceLoadError {
 const RUN_MARGIN_MS = 2_000;
 
 export async function fetchHistoricalTrace(
-  client: ApiClient,
+  client: Pick<ApiClient, 'get'>,
   link: ReplayLink,
+  heartbeats: boolean,
 ): Promise<HistoricalTrace | TraceLoadError> {
   if (link.about === 'nothing')
     return { title: 'This link has no valid time range', detail: 'Part of the URL may be missing. Copy it again.' };
@@ -49,18 +58,26 @@ export async function fetchHistoricalTrace(
   if ('title' in span) return span;
   const { fromMs, toMs, run } = span;
   const [from, to] = [new Date(fromMs).toISOString(), new Date(toMs).toISOString()];
-  const result = await client.get<TraceResponse>('v1/debug/trace', { from, to });
+  const query = link.about === 'run' ? { task: link.taskId, run: link.run } : { heartbeats };
+  const result = await client.get<TraceResponse>('v1/debug/trace', { from, to, ...toTraceParams(query) });
   if (!result.ok) return result.problem;
   const { header, nodes, items } = result.value;
   const unreachableNodes = nodes.filter(({ answered }) => !answered).map(({ node_id }) => node_id);
   const skipped = nodes.reduce((sum, node) => sum + node.skipped, 0);
-  return { fromMs, toMs, header, lines: items, unreachableNodes, skipped, run };
+  const coverage = new Map(
+    nodes.flatMap(({ node_id, elections_complete: range }) =>
+      range === undefined
+        ? []
+        : [[node_id, { fromMs: Date.parse(range.from), untilMs: Date.parse(range.to) }] as const],
+    ),
+  );
+  return { fromMs, toMs, header, lines: items, unreachableNodes, skipped, coverage, run };
 }
 
 type TimeRange = Pick<HistoricalTrace, 'fromMs' | 'toMs'>;
 
 async function fetchRunTimeRange(
-  client: ApiClient,
+  client: Pick<ApiClient, 'get'>,
   { taskId, run }: Extract<ReplayLink, { readonly about: 'run' }>,
 ): Promise<(TimeRange & { readonly run: ReplayedRun }) | TraceLoadError> {
   const result = await client.get<Execution>(`v1/tasks/${taskId}/executions/${run}`);

@@ -57,11 +57,21 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
   const downtimes = findNodeDowntimes(trace, node);
   const downtime = downtimes.find((period) => isDownAt(period, debug.lineIndex)) ?? null;
   const toPercent = (atMs: number): number => (100 * (atMs - fromMs)) / (toMs - fromMs);
-  const spans = trace.spansOf(node).map((span, at, all) => {
-    const left = Math.max(0, toPercent(span.fromMs));
-    const right = Math.min(100, toPercent(all[at + 1]?.fromMs ?? toMs));
-    return { ...span, left, width: right - left };
+  const roles = trace.spansOf(node).map((span, at, all) => {
+    const nextMs = all[at + 1]?.fromMs ?? toMs;
+    // The last role of a node that went down is stale, even after the node is back.
+    const downMs = downtimes.find(({ from }) => from > span.from)?.fromMs;
+    const isStale = debug.isRunOnly || (downMs !== undefined && span.lastMs <= downMs && downMs < nextMs);
+    return { ...span, toMs: isStale ? span.lastMs : nextMs };
   });
+  const toBox = (period: { readonly fromMs: number; readonly toMs: number }) => {
+    const left = Math.max(0, toPercent(period.fromMs));
+    return { left, width: Math.min(100, toPercent(period.toMs)) - left };
+  };
+  const spans = roles.map((role) => ({ ...role, ...toBox(role) }));
+  const gaps = [fromMs, ...roles.map((role) => role.toMs)]
+    .map((gapFromMs, at) => toBox({ fromMs: gapFromMs, toMs: roles[at]?.fromMs ?? toMs }))
+    .filter(({ width }) => width > 0);
   const notes = trace.notes
     .filter((lineIndex) => {
       const line = trace.line(lineIndex);
@@ -80,7 +90,7 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
       </button>
       <div class="lane-state">
         <RoleBadge role={step?.role ?? null} downtime={downtime} />
-        {step === null ? <span class="quiet small">no data yet</span> : <RaftIndexes step={step} />}
+        {step === null ? <span class="quiet small">no data</span> : <RaftIndexes step={step} />}
       </div>
       <div
         class="lane-track"
@@ -99,6 +109,11 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
           debug.goTo(trace.lineIndexAt(to));
         }}
       >
+        {gaps.map(({ left, width }, at) => (
+          <span key={at} class="span span-no-data" style={{ left: `${left}%`, width: `${width}%` }} title="no data">
+            {width > 7 ? 'no data' : ''}
+          </span>
+        ))}
         {spans
           .filter(({ width, left }) => width > 0 && left < 100)
           .map(({ from, role, term, left, width }) => (
@@ -150,7 +165,7 @@ function Lane({ debug, trace, node, fromMs, toMs, nowMs }: LaneProps) {
 /** Describes the node's current state for screen readers. */
 function describeLaneState(step: StepRecord | null, downtime: NodeDowntime | null, time: string): string {
   if (downtime !== null) return `${time}, ${describeNoteKind(downtime.kind)}`;
-  return step === null ? time : `${time}, ${step.role}, term ${step.term}`;
+  return step === null ? `${time}, no data` : `${time}, ${step.role}, term ${step.term}`;
 }
 
 function timeAtPointer(

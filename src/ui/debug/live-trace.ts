@@ -1,5 +1,7 @@
-import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
-import type { ApiClient } from '../api/client.ts';
+import type { StepRecord, TraceHeader, TraceRecord } from '../../trace/format.ts';
+import { mergeByTime } from '../../trace/merge-by-time.ts';
+import type { TraceQuery } from '../../trace/trace-query.ts';
+import type { ApiClient, QueryParams } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 
 /**
@@ -30,6 +32,7 @@ interface TraceResponse {
     readonly answered: boolean;
     readonly skipped: number;
     readonly restarted: boolean;
+    readonly last_heartbeat?: StepRecord;
   }[];
   readonly items: readonly TraceRecord[];
 }
@@ -42,7 +45,18 @@ export interface TraceSubscription {
   stop(): void;
 }
 
-export function watchTraces(client: ApiClient, events: TraceListener, isHidden: () => boolean): TraceSubscription {
+export const toTraceParams = ({ heartbeats = false, ...filters }: TraceQuery): QueryParams => ({
+  ...filters,
+  heartbeats: String(heartbeats),
+});
+
+/** `getQuery` returns the filters for the next poll. Heartbeats are omitted unless it requests them. */
+export function watchTraces(
+  client: ApiClient,
+  events: TraceListener,
+  isHidden: () => boolean,
+  getQuery: () => TraceQuery = () => ({}),
+): TraceSubscription {
   let cursor: string | null = null;
   let stopped = false;
   let timer: ReturnType<typeof setTimeout> | null = null;
@@ -114,7 +128,7 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
   async function poll(): Promise<void> {
     timer = null;
     if (isHidden()) return schedulePoll(RETRY_DELAY_MS);
-    const response = await client.get<TraceResponse>('v1/debug/trace', { after: cursor });
+    const response = await client.get<TraceResponse>('v1/debug/trace', { after: cursor, ...toTraceParams(getQuery()) });
     if (stopped) return;
     if (!response.ok) {
       hadError = true;
@@ -124,12 +138,20 @@ export function watchTraces(client: ApiClient, events: TraceListener, isHidden: 
     }
     if (hadError) events.onError(null);
     hadError = false;
-    const { header, items } = response.value;
+    const { header, nodes } = response.value;
+    // An idle node sends only heartbeats. The newest one keeps its state and its timeline current.
+    const items = nodes.reduce((lines, { node_id: node, last_heartbeat: step }) => {
+      if (step === undefined) return lines;
+      return mergeByTime([
+        lines.filter((line) => line.node !== node),
+        [...lines.filter((line) => line.node === node), step],
+      ]);
+    }, response.value.items);
     cursor = response.value.cursor;
     const atMs = items.at(-1)?.atMs ?? Date.now();
-    events.received({ header, lines: annotateGaps(response.value, atMs) });
+    events.received({ header, lines: annotateGaps({ ...response.value, items }, atMs) });
     // The connected node is listed first in its own response.
-    members = response.value.nodes.map(({ node_id }) => node_id);
+    members = nodes.map(({ node_id }) => node_id);
     connectedNode = members[0] ?? null;
     lastHeader = header;
     lastMs = atMs;

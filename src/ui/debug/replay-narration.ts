@@ -1,9 +1,10 @@
 import type { RaftRole } from '../../raft/role.ts';
 import type { StepRecord, TracedRole, TraceRecord, TransitionRecord } from '../../trace/format.ts';
-import { type MessageArrow, MessageArrowMatcher } from '../sandbox/message-arrows.ts';
+import type { MessageArrow } from '../sandbox/message-arrows.ts';
 import { extractMemberNodeId, Narrator } from '../sandbox/narrator.ts';
 import type { SandboxNodeStatus } from '../sandbox/sandbox.ts';
 import { sortCausally } from './causal-order.ts';
+import { type ElectionCoverage, ReplayArrowMatcher } from './replay-arrows.ts';
 
 /** The narrated leadership changes of a real cluster. The lines of a node that has exited since then are missing. */
 export interface ReplayNarration {
@@ -21,34 +22,61 @@ export interface ReplayMoment {
   readonly line: number;
 }
 
-/** A message that has not arrived after this time counts as lost. Real networks are slower than the sandbox. */
-const IN_FLIGHT_MS_MAX = 1_000;
-
-export function narrateReplay(nodes: readonly string[], lines: readonly TraceRecord[]): ReplayNarration {
+/** `fromMs` is the start of the replayed time range. */
+export function narrateReplay(
+  nodes: readonly string[],
+  allLines: readonly TraceRecord[],
+  coverage: ElectionCoverage = new Map(),
+  fromMs = allLines[0]?.atMs ?? 0,
+): ReplayNarration {
+  const lineIndexes = selectNarratedLines(allLines);
+  const lines = lineIndexes.map((at) => allLines[at] as TraceRecord);
   const narrator = new Narrator('leaders');
-  const arrows = new MessageArrowMatcher(IN_FLIGHT_MS_MAX);
+  const arrows = new ReplayArrowMatcher(coverage);
   const tracker = new NodeStatusTracker(nodes, lines);
-  const moments: ReplayMoment[] = [];
-  /** Messages whose delivery is unknown, because the receiver's own trace is missing. */
-  const unconfirmed = new Set<MessageArrow>();
-  const addMoment = (line: number, node: string | null, sentence: string): void => {
-    const atMs = Math.max(lines[line]?.atMs ?? 0, moments.at(-1)?.atMs ?? 0);
-    moments.push({ atMs, node, sentence, nodes: tracker.all, line });
+  if (lines.length === 0) return { moments: [], arrows: [] };
+  let last: ReplayMoment = {
+    atMs: fromMs,
+    node: null,
+    sentence: describeInitialLeader(tracker.all),
+    nodes: tracker.all,
+    line: 0,
   };
-  if (lines.length > 0) addMoment(0, null, describeInitialLeader(tracker.all));
+  const moments = [last];
   for (const at of sortCausally(lines)) {
-    const line = lines[at];
-    if (line === undefined) continue;
-    arrows.trackDeliveries(line, moments.length);
+    const line = lines[at] as TraceRecord;
     tracker.apply(line);
     const sentence = line.what === 'move' ? describeLifecycleEvent(line) : narrator.narrate(line);
+    arrows.add(line, moments.length, sentence !== null);
     if (sentence === null) continue;
-    addMoment(at, line.node ?? null, sentence);
-    const before = arrows.all.length;
-    arrows.addArrows(line, moments.length - 1, (to) => !tracker.isDown(to));
-    for (const arrow of arrows.all.slice(before)) if (tracker.isKnownOnlyFromPeers(arrow.to)) unconfirmed.add(arrow);
+    const atMs = Math.max(line.atMs, last.atMs);
+    last = { atMs, node: line.node ?? null, sentence, nodes: tracker.all, line: lineIndexes[at] ?? 0 };
+    moments.push(last);
   }
-  return { moments, arrows: arrows.all.map((arrow) => (unconfirmed.has(arrow) ? { ...arrow, isLost: false } : arrow)) };
+  const { leader } = tracker;
+  if (moments.length > 1 && leader !== null) {
+    // A node with an incomplete trace may have learned of the leader in a line that is missing.
+    const statuses = tracker.all.map((status) =>
+      status.role !== null && status.leader !== leader && !coverage.has(status.node)
+        ? { ...status, isUnknown: true }
+        : status,
+    );
+    moments.push({ ...last, node: null, sentence: `At the end, ${leader} is the leader.`, nodes: statuses });
+  }
+  return { moments, arrows: arrows.finish() };
+}
+
+/**
+ * Returns the indexes of the lines to narrate. If a node has marked its election steps, its other steps are ignored, so
+ * that the narration does not change when they expire.
+ */
+function selectNarratedLines(lines: readonly TraceRecord[]): readonly number[] {
+  const isMarked = (line: TraceRecord): boolean => line.what === 'step' && line.election === true;
+  const markingNodes = new Set(lines.filter(isMarked).map(({ node }) => node));
+  return lines.flatMap((line, at) => {
+    const isNarrated = line.what === 'move' ? line.machine === 'node' : isMarked(line) || !markingNodes.has(line.node);
+    return isNarrated ? [at] : [];
+  });
 }
 
 function describeInitialLeader(nodes: readonly SandboxNodeStatus[]): string {
@@ -85,6 +113,7 @@ class NodeStatusTracker {
   readonly #missingInTerm = new Map<string, number>();
   /** The highest term whose leader is known to any node. */
   #term = -1;
+  #termLeader: string | null = null;
 
   constructor(nodes: readonly string[], lines: readonly TraceRecord[]) {
     for (const node of [...nodes].sort()) this.#statuses.set(node, UNKNOWN_NODE_STATUS);
@@ -105,13 +134,10 @@ class NodeStatusTracker {
     }));
   }
 
-  isDown(node: string): boolean {
-    return this.#statuses.get(node)?.role === null;
-  }
-
-  /** Whether the node is not known to be down, but appears only in its peers' traces. */
-  isKnownOnlyFromPeers(node: string): boolean {
-    return this.#statuses.get(node)?.isSelfReported === false && !this.isDown(node);
+  /** The leader of the highest term, unless it has stepped down or is missing. */
+  get leader(): string | null {
+    const node = this.#termLeader;
+    return node !== null && this.#statuses.get(node)?.role === 'leader' ? node : null;
   }
 
   apply(line: TraceRecord): void {
@@ -137,6 +163,7 @@ class NodeStatusTracker {
       for (const [other, { role: was }] of this.#statuses)
         if (was === 'leader') this.#recordPeerReport(other, UNKNOWN_NODE_STATUS);
     this.#term = term;
+    this.#termLeader = leaderId;
     this.#recordPeerReport(leaderId, { role: 'leader', leader: leaderId, isSelfReported: false });
   }
 

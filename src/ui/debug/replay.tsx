@@ -33,7 +33,7 @@ export function useHistoricalTrace(
       const request = latestRequest;
       setPast(link === null ? null : 'reading');
       if (link === null) return;
-      const found = await fetchHistoricalTrace(page.client, link);
+      const found = await fetchHistoricalTrace(page.client, link, debug.showsHeartbeats);
       if (request !== latestRequest) return;
       if ('lines' in found && found.lines.length > 0)
         debug.openHistorical(found.header, found.lines, formatTimeRange(found), found.run);
@@ -54,6 +54,21 @@ export function useHistoricalTrace(
       unsubscribe();
     };
   }, [page, debug, confirmLeave]);
+  // The nodes omit heartbeats, so the toggle reloads the open time range.
+  useEffect(() => {
+    const { trace, source, showsHeartbeats } = debug;
+    const link = parseReplayLink(location.hash);
+    if (source !== 'past' || link?.about !== 'time') return;
+    let isCurrent = true;
+    void fetchHistoricalTrace(page.client, link, showsHeartbeats).then((found) => {
+      if (!isCurrent || debug.trace !== trace) return;
+      if ('lines' in found) debug.replaceHistorical(found.header, found.lines);
+      setPast(found);
+    });
+    return () => {
+      isCurrent = false;
+    };
+  }, [page, debug, debug.showsHeartbeats]);
   return past;
 }
 
@@ -99,6 +114,7 @@ export function ReplayView({ debug, past, children }: ReplayProps) {
           title={`No trace is retained for ${past.run === null ? formatTimeRange(past) : 'this run'}`}
         >
           Nodes retain election traces for a day and other traces for a few minutes, until they restart.
+          {past.run === null ? '' : ' A busy node retains only a sample, without the data of large entries.'}
         </Alert>
       )}
       {lines.length === 0 ? null : (
@@ -111,22 +127,25 @@ export function ReplayView({ debug, past, children }: ReplayProps) {
 }
 
 function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past: HistoricalTrace }) {
-  const { header, lines, run } = past;
-  const { moments, arrows } = useMemo(() => narrateReplay(header.nodes, lines), [header, lines]);
+  const { header, lines, run, coverage, fromMs } = past;
+  const { moments, arrows } = useMemo(
+    () => narrateReplay(header.nodes, lines, coverage, fromMs),
+    [header, lines, coverage, fromMs],
+  );
   const [shown, setShown] = useState(1);
   const [isPlaying, setPlaying] = useState(false);
   const hasNarration = moments.length > 1;
   const [isOpen, setOpen] = useState(run !== null || !hasNarration);
   const { trace } = debug;
-  const last = moments[shown - 1];
+  const last = moments[shown - 1] ?? moments.at(-1);
   const show = (count: number): void => {
     setShown(count);
     debug.goToLine(moments[count - 1]?.line ?? 0);
   };
-  if (trace === null || last === undefined) return null;
+  if (trace === null) return null;
   return (
     <>
-      {run !== null && !hasNarration ? null : (
+      {last === undefined || (run !== null && !hasNarration) ? null : (
         <div class="card world world-past" style={{ '--lanes': last.nodes.length }}>
           <div class="nodes">
             {last.nodes.map((seen) => (
@@ -143,8 +162,8 @@ function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past
           <PlaybackControls
             sentence={last.sentence}
             isAtStart={shown === 1}
-            isAtEnd={shown === moments.length}
-            isFinished={shown === moments.length}
+            isAtEnd={shown >= moments.length}
+            isFinished={shown >= moments.length}
             isPlaying={isPlaying}
             setPlaying={setPlaying}
             next={() => show(shown + 1)}
@@ -153,6 +172,12 @@ function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past
           />
         </div>
       )}
+      {arrows.some(({ hasNoData, isLost, sentAt }) => (hasNoData === true || isLost) && sentAt < shown) ? (
+        <p class="quiet small">
+          A dotted arrow with “no data” may have arrived: the receiver’s trace is missing there. A cross marks a lost
+          message: the receiver’s trace is complete and does not contain it.
+        </p>
+      ) : null}
       <details class="inside" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
         <summary>Details: state machines and all retained messages</summary>
         {isOpen ? <div class="debugger">{children}</div> : null}

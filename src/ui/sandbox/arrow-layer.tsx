@@ -68,17 +68,26 @@ interface LineProps {
 }
 
 function Line({ arrow, layout, nodes }: LineProps) {
-  const { from, to, category, sentAt, arrivedAt, isLost } = arrow;
+  const { from, to, category, sentAt, arrivedAt, isLost, hasNoData = false } = arrow;
   const fromX = layout.lanes[nodes.indexOf(from)];
   const toX = layout.lanes[nodes.indexOf(to)];
   const fromY = layout.texts[sentAt]?.[1];
   if (fromX === undefined || toX === undefined || fromY === undefined) return null;
-  const kind = isLost ? 'lost' : category;
+  const kind = isLost ? 'lost' : hasNoData ? 'no-data' : category;
   const hasArrived = arrivedAt !== null;
   const x = hasArrived ? toX : fromX + (toX - fromX) * UNDELIVERED_FRACTION;
   const y = hasArrived ? (layout.texts[arrivedAt]?.[0] ?? layout.height) : fromY + UNDELIVERED_DROP_PX;
   const head = hasArrived || isLost ? `url(#arrow-${kind})` : undefined;
-  return <path class={`arrow arrow-${kind}`} d={`M${fromX} ${fromY}L${x} ${y}`} marker-end={head} />;
+  return (
+    <>
+      <path class={`arrow arrow-${kind}`} d={`M${fromX} ${fromY}L${x} ${y}`} marker-end={head} />
+      {hasNoData ? (
+        <text class="arrow-label" x={x} y={y} dx={toX < fromX ? -4 : 4} text-anchor={toX < fromX ? 'end' : 'start'}>
+          no data
+        </text>
+      ) : null}
+    </>
+  );
 }
 
 function measureLayout(list: HTMLElement): DiagramLayout {

@@ -1,4 +1,4 @@
-import type { TracedMessage, TraceRecord } from '../../trace/format.ts';
+import type { StepRecord, TracedMessage, TraceRecord } from '../../trace/format.ts';
 
 /** A message in the sequence diagram, attached to a narrated moment. */
 export interface MessageArrow {
@@ -15,6 +15,8 @@ export interface MessageArrow {
    */
   arrivedAt: number | null;
   isLost: boolean;
+  /** Whether the trace shows neither an arrival nor a loss, because the receiver's records are missing. */
+  hasNoData?: boolean;
 }
 
 /** The maximum message latency in the sandbox. An identical message that arrives later is a different message. */
@@ -27,18 +29,13 @@ const SANDBOX_LATENCY_MS_MAX = 5;
 export class MessageArrowMatcher {
   readonly all: MessageArrow[] = [];
   readonly #inFlight = new Map<MessageArrow, TracedMessage>();
-  readonly #inFlightMsMax: number;
-
-  constructor(inFlightMsMax = SANDBOX_LATENCY_MS_MAX) {
-    this.#inFlightMsMax = inFlightMsMax;
-  }
 
   /**
    * Marks the in-flight messages that arrived in this line or have timed out. `moment` is the index of the next moment.
    */
   trackDeliveries(line: TraceRecord, moment: number): void {
     for (const arrow of this.#inFlight.keys()) {
-      if (line.atMs - arrow.sentMs <= this.#inFlightMsMax) continue;
+      if (line.atMs - arrow.sentMs <= SANDBOX_LATENCY_MS_MAX) continue;
       arrow.isLost = true;
       this.#inFlight.delete(arrow);
     }
@@ -61,23 +58,20 @@ export class MessageArrowMatcher {
   addArrows(line: TraceRecord, moment: number, canReach: (node: string) => boolean): void {
     if (line.what !== 'step') return;
     for (const message of line.sent ?? []) {
-      const category = CATEGORY_BY_KIND[message.kind];
-      if (category === undefined || message.says.entries === 0) continue;
-      const { node: from, atMs: sentMs } = line;
-      const { peer: to } = message;
-      const arrow: MessageArrow = {
-        from,
-        to,
-        category,
-        sentAt: moment,
-        sentMs,
-        arrivedAt: null,
-        isLost: !canReach(to),
-      };
+      const arrow = createArrow(line, message, moment);
+      if (arrow === null) continue;
+      arrow.isLost = !canReach(arrow.to);
       this.all.push(arrow);
       this.#inFlight.set(arrow, message);
     }
   }
+}
+
+/** Returns the arrow of a sent message, or null if such messages are not drawn. */
+export function createArrow({ node, atMs }: StepRecord, message: TracedMessage, moment: number): MessageArrow | null {
+  const category = CATEGORY_BY_KIND[message.kind];
+  if (category === undefined || message.says.entries === 0) return null;
+  return { from: node, to: message.peer, category, sentAt: moment, sentMs: atMs, arrivedAt: null, isLost: false };
 }
 
 const CATEGORY_BY_KIND: Readonly<Record<string, MessageArrow['category']>> = {
@@ -89,5 +83,5 @@ const CATEGORY_BY_KIND: Readonly<Record<string, MessageArrow['category']>> = {
   appended: 'task',
 };
 
-const isSameMessage = (one: TracedMessage, other: TracedMessage): boolean =>
+export const isSameMessage = (one: TracedMessage, other: TracedMessage): boolean =>
   one.kind === other.kind && one.term === other.term && JSON.stringify(one.says) === JSON.stringify(other.says);

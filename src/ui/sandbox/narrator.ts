@@ -249,11 +249,11 @@ const NOTE_EXPLANATIONS: Readonly<Record<string, string>> = {
 
 function explainVoteRejection(
   { log, voteRequests }: NodeState,
-  { last, leader, vote }: StepRecord,
+  { last, lastTerm: ownLastTerm, leader, vote }: StepRecord,
   peer: string,
 ): string {
   const request = voteRequests.get(peer)?.says;
-  const lastEntryTerm = log.get(last)?.term;
+  const lastEntryTerm = ownLastTerm ?? log.get(last)?.term;
   const term = lastEntryTerm ?? 0;
   const [lastTerm, lastIndex] = [Number(request?.lastTerm ?? term), Number(request?.lastIndex ?? last)];
   if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `the log of ${peer} is behind its own`;

@@ -65,7 +65,9 @@ test('admin routes reject unknown, mistyped and missing fields', async () => {
   ] as const) {
     assertProblem(await inject('POST', pathOf(operationName), { json }), 'validation_failed');
   }
-  assertProblem(await inject('GET', `${pathOf('read-trace')}?after=x`), 'validation_failed');
+  const refused = await inject('GET', `${pathOf('read-trace')}?after=x`);
+  assertProblem(refused, 'validation_failed');
+  assert.match(refused.text, /must be a whole number\. Return only the records after/);
 });
 
 test('the audit log lists operations and callers newest first, and tracing can be switched on', async () => {
