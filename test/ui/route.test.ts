@@ -8,6 +8,7 @@ import {
   paginatedUrl,
   parseRoute,
   runUrl,
+  targetUrl,
   taskListUrl,
   URL_CURSORS_MAX,
 } from '../../src/ui/route.ts';
@@ -42,6 +43,11 @@ describe('dashboard routes', () => {
   ]) {
     test(`"${hash}" routes to the not-found page`, () => assert.deepEqual(parseRoute(hash), { page: 'nowhere' }));
   }
+  test('the name of a resource round-trips through the URL, and a malformed one is not found', () => {
+    const name = 'https://api.example:8443/a%20b?';
+    assert.deepEqual(parseRoute(targetUrl(name)), { page: 'target', name });
+    assert.deepEqual(parseRoute('#/limits/%'), { page: 'nowhere' });
+  });
   test('failed runs and missed runs have separate routes', () => {
     assert.deepEqual(parseRoute('#/failed'), { page: 'failed', filter: EMPTY_FAILURE_FILTER, cursors: [] });
     assert.deepEqual(parseRoute('#/missed'), { page: 'missed', cursors: [] });
@@ -64,7 +70,14 @@ describe('dashboard routes', () => {
     });
   });
   test('list filters round-trip through the URL', () => {
-    const filter = { name: 'a b&c=#', state: 'paused', tag: '%', order: 'next' };
+    const filter = {
+      name: 'a b&c=#',
+      state: 'paused',
+      health: 'blocked',
+      tag: '%',
+      target: 'https://a',
+      order: 'next',
+    };
     assert.deepEqual(parseRoute(taskListUrl(filter)), { page: 'tasks', filter, cursors: [] });
     assert.equal(taskListUrl(NO_FILTER), '#/tasks');
     const failures = { ...EMPTY_FAILURE_FILTER, since: 'hour', target: 'https://a.b:1' };

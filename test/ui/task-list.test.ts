@@ -44,7 +44,7 @@ test('a bulk action on all matching tasks sends the list’s filter', () => {
 });
 
 test('saved views round-trip through storage, and invalid items are ignored', () => {
-  const views = addSavedView([], { name: 'nightly', tag: 'db', state: 'paused', order: 'next' });
+  const views = addSavedView([], { ...EMPTY_TASK_FILTER, name: 'nightly', tag: 'db', state: 'paused', order: 'next' });
   assert.deepEqual(parseSavedViews(JSON.stringify(views)), views);
   assert.equal(views[0]?.name, '“nightly”, db, paused, by next run');
   assert.deepEqual(parseSavedViews('[{"name":"x","address":"https://example.com"},{"name":1}]'), []);

@@ -1,13 +1,12 @@
-import { matchesTagFilter } from '../../tasks/notification.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notification.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';
 
-/** Returns the API query of a list filter. */
+/** Returns the API query of a list filter. Notification tasks are listed only if the filter names their tag. */
 export function toListQuery({ name, state, health, tag, target, order }: TaskListFilter): QueryParams {
-  const shared = { name, tag, target };
+  const shared = { name, tag, target, health, notifications: tag === NOTIFICATION_TAG ? null : 'false' };
   if (state === 'failing') return { ...shared, failing: 'true' };
-  if (health !== '') return { ...shared, state, health };
   return { ...shared, state, order: order === 'next' || order === 'oldest' ? order : 'newest' };
 }
 

@@ -41,11 +41,18 @@ export const getRetryAdvice = ({ error }: Pick<Attempt, 'error'>): string | null
 export interface RunBlockers {
   readonly isPaused: boolean;
   readonly isTargetDown: boolean;
+  /** The run is due, and its request is not in flight. */
+  readonly isQueued?: boolean;
 }
 
 /** Summarizes the latest run, such as `failed 3 min ago: 500`. */
-export function describeLatestRun(run: LastRun, when: string, { isPaused, isTargetDown }: RunBlockers): string {
+export function describeLatestRun(
+  run: LastRun,
+  when: string,
+  { isPaused, isTargetDown, isQueued }: RunBlockers,
+): string {
   const reason = describeReason(run);
+  if (isQueued === true && run.ended_at === null && run.state !== 'running') return 'queued';
   switch (run.state) {
     case 'attempting':
     case 'running':

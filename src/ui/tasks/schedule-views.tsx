@@ -3,8 +3,14 @@ import { formatDateTime, formatDateTimeWithZone } from '../components/relative-t
 import { Timestamp } from '../components/timestamp.tsx';
 import { dependsOnZone, parseOneOffScheduleMs } from './schedule-text.ts';
 
-/** Shows a cron expression with its time zone, or the time of a one-off schedule. */
-export function ScheduleText({ task }: { readonly task: Pick<Task, 'schedule' | 'timezone'> }) {
+interface ScheduleTextProps {
+  readonly task: Pick<Task, 'schedule' | 'timezone'>;
+  /** The node's description of the schedule, which includes the time zone. */
+  readonly words?: string | undefined;
+}
+
+/** Shows an expression with its description or time zone, or the time of a one-off schedule. */
+export function ScheduleText({ task, words }: ScheduleTextProps) {
   const onceMs = task.timezone === null ? parseOneOffScheduleMs(task.schedule) : null;
   if (onceMs !== null) {
     return (
@@ -23,7 +29,9 @@ export function ScheduleText({ task }: { readonly task: Pick<Task, 'schedule' | 
           </>
         ))}
       </code>
-      {task.timezone === null ? null : <span class="quiet small"> {task.timezone}</span>}
+      {(words ?? task.timezone) === null ? null : (
+        <span class="quiet small schedule-words"> {words ?? task.timezone}</span>
+      )}
     </span>
   );
 }

@@ -1,18 +1,20 @@
 import { useState } from 'preact/hooks';
-import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
+import { HEALTH_STATES } from '../../tasks/health-states.ts';
+import type { HealthReport, PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
-import { type DownTargetList, isTargetDown, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { useDebouncedFilter } from '../components/debounced-filter.ts';
 import { FormField } from '../components/field.tsx';
+import { HealthBadge } from '../components/health-badge.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { useNamespacedPath } from '../components/namespace.tsx';
+import { PageHeader } from '../components/page-header.tsx';
 import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { NewTaskLink, useHasRole } from '../components/permission.tsx';
 import { EmptyState, NoTasksPlaceholder, Skeleton } from '../components/placeholders.tsx';
-import { getNextRunFormatter } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
@@ -23,6 +25,7 @@ import { type PageCursors, type TaskListFilter, taskListUrl } from '../route.ts'
 import { openSearch } from '../search/open-search.ts';
 import { type TaskSelection, useSelection } from './bulk.ts';
 import { RowMenu, SelectionBar, useBulkActions } from './bulk-actions.tsx';
+import { HealthCause } from './health-cause.tsx';
 import {
   addSavedView,
   matchesNewTask,
@@ -36,8 +39,8 @@ import { ScheduleText } from './schedule-views.tsx';
 
 const PAGE_SIZE = 50;
 const RECENT_RUNS = 10;
-/** The list is also polled, because the live event stream may disconnect. */
-const FALLBACK_POLL_INTERVAL_MS = 15_000;
+/** The list is also polled, because the live event stream may disconnect, and no event announces a blocked task. */
+const FALLBACK_POLL_INTERVAL_MS = 10_000;
 
 interface TaskListProps {
   readonly page: PageContext;
@@ -49,14 +52,21 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const address = taskListUrl(filter);
   const position = getPagePosition(address, cursors);
   const query = { ...toListQuery(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
-  const fetched = useFetch<PaginatedResponse<TaskWithRuns>>(page.client, 'v1/tasks', query, FALLBACK_POLL_INTERVAL_MS);
+  const fetched = useFetch<PaginatedResponse<TaskWithRuns>>(
+    page.client,
+    useNamespacedPath('v1/tasks'),
+    query,
+    FALLBACK_POLL_INTERVAL_MS,
+  );
   const { value, problem, current } = fetched;
+  const health = useFetch<HealthReport>(page.client, useNamespacedPath('v1/health'), {}, FALLBACK_POLL_INTERVAL_MS);
   const isSchedulingPaused = useSchedulingPaused(page);
   // While a new list is loading, the rows of the previous list cannot be selected.
   const selection = useSelection(current ? (value?.items.map(({ id }) => id) ?? []) : [], address);
   const bulk = useBulkActions(page.client, () => {
     selection.clear();
     fetched.reload();
+    health.reload();
   });
   useReloadOnEvent(
     page.events,
@@ -66,8 +76,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
     fetched.reload,
   );
   const mayEdit = useHasRole('editor');
-  const downTargets = useDownTargets(page);
-  const columns = columnsOf(isSchedulingPaused, downTargets, mayEdit ? selection : null, (task) => (
+  const columns = columnsOf(filter, mayEdit ? selection : null, (task) => (
     <RowMenu
       task={task}
       act={(verb) => bulk.act({ verb, chosen: { ids: [task.id] }, description: isolateBidi(formatTaskLabel(task)) })}
@@ -76,14 +85,10 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const hasMore = value?.next_cursor != null || position.cursor !== null;
   return (
     <>
-      <div class="title-row">
-        <div class="task-title">
-          <h1>Tasks</h1>
-          <LiveBadge events={page.events} />
-        </div>
+      <PageHeader title="Tasks" status={<LiveBadge events={page.events} />}>
         <NewTaskLink>New task</NewTaskLink>
-      </div>
-      <SavedViews filter={filter} />
+      </PageHeader>
+      <SavedViews filter={filter} health={health.problem === null ? health.value : null} />
       <FilterBar filter={filter} />
       {problem === null ? null : <ProblemAlert problem={problem} />}
       {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
@@ -113,8 +118,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
 }
 
 const columnsOf = (
-  isSchedulingPaused: boolean,
-  downTargets: DownTargetList,
+  filter: TaskListFilter,
   /** The row selection, or null if the user may not edit tasks. */
   selection: TaskSelection | null,
   menuOf: (task: TaskWithRuns) => preact.JSX.Element,
@@ -161,7 +165,25 @@ const columnsOf = (
       </div>
     ),
   },
-  { title: 'Schedule', cell: (task) => <ScheduleText task={task} /> },
+  {
+    title: 'Health',
+    cell: (task) => (
+      <span class="health-cell">
+        {task.health === 'healthy' && task.finished_at !== null ? (
+          <StateBadge state={task.state} />
+        ) : (
+          <HealthBadge health={task.health} />
+        )}
+        {task.health_cause === null ? null : (
+          <span class="small quiet">
+            <HealthCause cause={task.health_cause} />
+            {task.state === 'paused' ? ' while paused' : ''}
+          </span>
+        )}
+      </span>
+    ),
+  },
+  { title: 'Schedule', cell: (task) => <ScheduleText task={task} words={task.schedule_text} /> },
   {
     title: 'Last runs',
     cell: (task) => (
@@ -170,22 +192,29 @@ const columnsOf = (
         <NewestRun
           runs={task.recent_runs}
           isPaused={task.state === 'paused'}
-          isTargetDown={isTargetDown(task, downTargets)}
+          isTargetDown={task.health_cause?.kind === 'target_down'}
+          isQueued={task.health === 'blocked' && task.queued == null}
         />
       </span>
     ),
   },
   {
     title: 'Next',
-    cell: (task) => (
-      <Timestamp at={task.next_at} format={getNextRunFormatter(isSchedulingPaused, isTargetDown(task, downTargets))} />
-    ),
-  },
-  {
-    title: 'State',
+    serverSort: {
+      direction: filter.order === 'next' ? 'ascending' : null,
+      onSort: () => {
+        location.hash = taskListUrl({ ...filter, order: filter.order === 'next' ? '' : 'next' });
+      },
+    },
     cell: (task) => (
       <span class="state-cell">
-        <StateBadge state={task.state} />
+        {task.queued == null ? (
+          <Timestamp at={task.next_at} />
+        ) : (
+          <span>
+            queued <Timestamp at={task.queued.since} />
+          </span>
+        )}
         {selection === null ? null : menuOf(task)}
       </span>
     ),
@@ -197,16 +226,6 @@ function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; r
     return (
       <EmptyState title="No matches on this page">
         <p>None of the tasks scanned so far match. The next page may have matches.</p>
-      </EmptyState>
-    );
-  }
-  if (filter.state === 'failing') {
-    return (
-      <EmptyState title="No task is failing">
-        <p>No matching task has a failed latest run.</p>
-        <a class="button" href="#/failed">
-          Earlier failures
-        </a>
       </EmptyState>
     );
   }
@@ -229,7 +248,7 @@ function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; r
 const VIEWS_STORAGE_KEY = 'xcron-views';
 
 /** Links to the built-in filters and to the filters that the user has saved in this browser. */
-function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
+function SavedViews({ filter, health }: { readonly filter: TaskListFilter; readonly health: HealthReport | null }) {
   const [views, setViews] = useState<readonly SavedView[]>(loadSavedViews);
   const address = taskListUrl(filter);
   const saveViews = (next: readonly SavedView[]): void => {
@@ -240,11 +259,12 @@ function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
     }
     setViews(next);
   };
+  const builtIn = listBuiltInViews(health);
   const currentView = views.find((view) => view.address === address);
-  const isKnown = currentView !== undefined || BUILT_IN_VIEWS.some((view) => view.address === address);
+  const isKnown = currentView !== undefined || builtIn.some((view) => view.address === address);
   return (
     <nav class="views" aria-label="Views">
-      {[...BUILT_IN_VIEWS, ...views].map((view) => (
+      {[...builtIn, ...views].map((view) => (
         <a
           key={view.address}
           class="button button-chip"
@@ -268,11 +288,20 @@ function SavedViews({ filter }: { readonly filter: TaskListFilter }) {
   );
 }
 
-const BUILT_IN_VIEWS: readonly SavedView[] = [
-  { name: 'All', address: taskListUrl({}) },
-  { name: 'Failing', address: taskListUrl({ state: 'failing' }) },
-  { name: 'Next run', address: taskListUrl({ order: 'next' }) },
-];
+/** One view for each health state, with its number of tasks if that is known. */
+function listBuiltInViews(health: HealthReport | null): readonly SavedView[] {
+  const count = (key: keyof HealthReport['tasks']): string =>
+    health === null
+      ? ''
+      : ` ${health.truncated && key !== 'total' ? '~' : ''}${health.tasks[key].toLocaleString('en')}`;
+  return [
+    { name: `All${count('total')}`, address: taskListUrl({}) },
+    ...HEALTH_STATES.map((state) => ({
+      name: `${state.charAt(0).toUpperCase()}${state.slice(1)}${count(state)}`,
+      address: taskListUrl({ health: state }),
+    })),
+  ];
+}
 
 function loadSavedViews(): readonly SavedView[] {
   try {
@@ -282,13 +311,14 @@ function loadSavedViews(): readonly SavedView[] {
   }
 }
 
+/** `failing` is offered only while the URL has it, because the health state has replaced it. */
 const STATES = ['failing', 'scheduled', 'paused', 'completed', 'cancelled'] as const;
 
 /** The filter controls of the task list. The filter is stored in the URL, and typed text is debounced. */
 function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
   const [typed, setTyped] = useDebouncedFilter(filter, taskListUrl);
   return (
-    <search class="filters">
+    <search class="filters task-filters">
       <FormField label="Name">
         {(control) => (
           <input
@@ -311,6 +341,17 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
           />
         )}
       </FormField>
+      <FormField label="Target">
+        {(control) => (
+          <input
+            {...control}
+            type="search"
+            placeholder="https://api.example"
+            value={typed.target}
+            onInput={(event) => setTyped({ ...typed, target: event.currentTarget.value })}
+          />
+        )}
+      </FormField>
       <FormField label="State">
         {(control) => (
           <select
@@ -319,7 +360,7 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
             onChange={(event) => setTyped({ ...typed, state: event.currentTarget.value })}
           >
             <option value="">all</option>
-            {STATES.map((state) => (
+            {STATES.filter((state) => state !== 'failing' || filter.state === state).map((state) => (
               <option key={state} value={state}>
                 {state}
               </option>
@@ -336,6 +377,7 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
             onChange={(event) => setTyped({ ...typed, order: event.currentTarget.value })}
           >
             <option value="">newest first</option>
+            <option value="oldest">oldest first</option>
             <option value="next">next run</option>
           </select>
         )}
