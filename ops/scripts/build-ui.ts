@@ -66,6 +66,8 @@ async function buildPages(outDir: string, pages: readonly string[]): Promise<voi
       rolldownOptions: {
         checks: { bundlerTimings: false },
         input: pages.map((page) => join(SOURCES, page)),
+        // A standalone page must be a single script, including the code that it otherwise loads on demand.
+        output: pages.length === 1 ? { codeSplitting: false } : {},
       },
     },
   });

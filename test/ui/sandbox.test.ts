@@ -194,7 +194,7 @@ describe('scenario links', () => {
     assert.deepEqual(parseScenarioLink(link, VERSION), { scenario: { seed: 42, actions }, problem: null });
   });
 
-  test('a link from release 0.1.0 replays the same events at the same times', () => {
+  test('a link from an earlier release replays the same events at the same times', () => {
     const { moments, deliveries } = playToEnd('#v=0.1.0&seed=1&do=D9SWt0.AUJKx0.BV3Kt1.AUJKs0');
     assert.match(moments[0]?.sentence ?? '', /have just started/);
     const last = moments.at(-2);

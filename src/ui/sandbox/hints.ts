@@ -21,7 +21,7 @@ export function nextSandboxHint({
   if (leader !== undefined && isUntried('stop')) return `Stop ${leader}, and see which node becomes the leader.`;
   if (leader !== undefined && isUntried('schedule')) return 'Create a task, and follow it to the target.';
   if (stopped !== undefined) return `Start ${stopped} again, and see how it catches up.`;
-  if (partitioned !== undefined) return `Restore the network of ${partitioned}.`;
+  if (partitioned !== undefined) return `Reconnect ${partitioned}.`;
   if (leader !== undefined && isUntried('cut'))
     return `Create a task, and cut the network of ${leader} at any step before the result is committed.`;
   if (slow !== undefined) return `Restore the disk of ${slow}.`;

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
 import type { MessageArrow } from './message-arrows.ts';
-import { getNodeStyle } from './node-labels.ts';
+import { getNodeStyle, type NodeStyle } from './node-labels.ts';
 import type { NarratedStep } from './sandbox.ts';
 import { TARGET_LANE } from './simulated-target.ts';
 
@@ -21,12 +21,13 @@ interface SequenceDiagramProps {
 export function SequenceDiagram({ moments, arrows, hint = null, clock, hasTarget = false }: SequenceDiagramProps) {
   const list = useRef<HTMLOListElement | null>(null);
   const newest = moments.length;
-  const lanes = [...(moments[0]?.nodes ?? []).map(({ node }) => node), ...(hasTarget ? [TARGET_LANE] : [])];
+  const lanes = listLanes(moments[0]?.nodes ?? [], hasTarget).map(({ name }) => name);
   useLayoutEffect(() => {
     if (newest > 1) list.current?.querySelector('.moment:last-of-type')?.scrollIntoView({ block: 'nearest' });
   }, [newest]);
   return (
-    <div class="story" style={{ '--lanes': lanes.length }}>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the diagram scrolls, which must work with a keyboard
+    <div class="story" style={{ '--lanes': lanes.length }} tabIndex={0}>
       <ol class="moments" ref={list} aria-label="What happens" aria-live="polite">
         {moments.map((moment, at) => (
           <MomentRow
@@ -38,8 +39,37 @@ export function SequenceDiagram({ moments, arrows, hint = null, clock, hasTarget
           />
         ))}
       </ol>
+      <div class="lanes-tail">
+        <LaneLines lanes={listLanes(moments.at(-1)?.nodes ?? [], hasTarget)} />
+      </div>
       <ArrowLayer list={list} arrows={arrows} nodes={lanes} />
     </div>
+  );
+}
+
+interface Lane {
+  readonly name: string;
+  readonly style: NodeStyle | 'target';
+  readonly isCutOff: boolean;
+}
+
+const listLanes = (nodes: NarratedMoment['nodes'], hasTarget: boolean): readonly Lane[] => [
+  ...nodes.map((one) => ({ name: one.node, style: getNodeStyle(one), isCutOff: one.isCutOff })),
+  ...(hasTarget ? [{ name: TARGET_LANE, style: 'target', isCutOff: false } as const] : []),
+];
+
+function LaneLines({ lanes }: { readonly lanes: readonly Lane[] }) {
+  return (
+    <>
+      {lanes.map(({ name, style, isCutOff }, nth) => (
+        <span
+          key={name}
+          class={`lane-line look-${style}${isCutOff ? ' lane-cut' : ''}`}
+          style={{ '--nth': nth }}
+          aria-hidden="true"
+        />
+      ))}
+    </>
   );
 }
 
@@ -52,22 +82,12 @@ interface MomentRowProps {
 
 function MomentRow({ moment, time, hint, hasTarget }: MomentRowProps) {
   const { node, sentence, nodes } = moment;
-  const lanes = [
-    ...nodes.map((one) => ({ name: one.node, style: getNodeStyle(one), isCutOff: one.isCutOff })),
-    ...(hasTarget ? [{ name: TARGET_LANE, style: 'target', isCutOff: false }] : []),
-  ];
+  const lanes = listLanes(nodes, hasTarget);
   const laneIndex = lanes.findIndex(({ name }) => name === node);
   const ownLane = lanes[laneIndex];
   return (
     <li class={`moment${ownLane === undefined ? ' at-all' : ''}`} style={{ '--own': laneIndex }}>
-      {lanes.map(({ name, style, isCutOff }, nth) => (
-        <span
-          key={name}
-          class={`lane-line look-${style}${isCutOff ? ' lane-cut' : ''}`}
-          style={{ '--nth': nth }}
-          aria-hidden="true"
-        />
-      ))}
+      <LaneLines lanes={lanes} />
       <span class="moment-time small quiet number">{time}</span>
       <div class={`moment-says${ownLane === undefined ? '' : ` look-${ownLane.style}`}`}>
         <p>

@@ -237,9 +237,8 @@ const MAJORITY_EXPLANATION = 'That is a majority, so no other node can win this 
 const ONE_WINNER_EXPLANATION = 'No other node can win this election.';
 const LEADER_COMPLETENESS =
   'A node votes only for a candidate whose log is at least as up to date as its own, so every later leader has all committed entries.';
-const TIE_EXPLANATION =
-  'If both continued, they could split the vote. The more up-to-date log breaks the tie, and then the higher node ID.';
-const CLAIM_EXPLANATION = 'A claim names the one node that may send the callback, and only once it is committed.';
+const TIE_EXPLANATION = 'To avoid a split vote, the more up-to-date log breaks the tie, and then the higher node ID.';
+const CLAIM_EXPLANATION = 'The claim names the only node that may send the callback.';
 
 const NOTE_EXPLANATIONS: Readonly<Record<string, string>> = {
   'task is created': 'A client gets this response only after the task is committed.',

@@ -1,3 +1,4 @@
+import { CalendarPlus, Gauge, type LucideIcon, Plug, Power, Snail, Unplug } from 'lucide-preact';
 import { Button } from '../components/button.tsx';
 import { formatEntry } from './entry-describer.ts';
 import { describeNodeRole, getNodeStyle } from './node-labels.ts';
@@ -11,15 +12,30 @@ interface NodeCardProps {
 
 const VISIBLE_ENTRIES_MAX = 4;
 
+const ACTION_ICONS: Readonly<Record<SandboxActionKind, LucideIcon>> = {
+  stop: Power,
+  start: Power,
+  cut: Unplug,
+  mend: Plug,
+  slow: Snail,
+  quicken: Gauge,
+  task: CalendarPlus,
+  schedule: CalendarPlus,
+};
+
 /** Shows one sandbox node: its role, the log on its disk, and the buttons that act on it. */
 export function NodeCard({ status, onAction }: NodeCardProps) {
   const { node, role, isCutOff, isSlow, log } = status;
   const isOff = role === null;
-  const button = (action: SandboxActionKind, text: string, label: string, disabled = false) => (
-    <Button disabled={disabled} label={label} onClick={() => onAction(action)}>
-      {text}
-    </Button>
-  );
+  const button = (action: SandboxActionKind, text: string, label: string, disabled = false) => {
+    const Icon = ACTION_ICONS[action];
+    return (
+      <Button disabled={disabled} label={label} onClick={() => onAction(action)}>
+        <Icon size={13} aria-hidden="true" />
+        {text}
+      </Button>
+    );
+  };
   return (
     <section class={`node look-${getNodeStyle(status)}`} aria-labelledby={`node-${node}`} data-node={node}>
       <NodeHeader status={status} />
@@ -38,7 +54,7 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
           ? button('start', 'Start this node', `Start this node, ${node}`)
           : button('stop', 'Stop this node', `Stop this node, ${node}`)}
         {isCutOff
-          ? button('mend', 'Restore its network', `Restore its network, ${node}`)
+          ? button('mend', 'Reconnect', `Reconnect, ${node}`)
           : button('cut', 'Cut its network', `Cut its network, ${node}`)}
         {isSlow
           ? button('quicken', 'Restore its disk', `Restore its disk, ${node}`)
@@ -54,6 +70,8 @@ export function NodeHeader({ status }: { readonly status: SandboxNodeStatus }) {
     <div class="node-head">
       <h2 id={`node-${status.node}`}>{status.node}</h2>
       <span class="node-does">{describeNodeRole(status)}</span>
+      {status.isCutOff ? <span class="node-fault">cut off</span> : null}
+      {status.isSlow ? <span class="node-fault">slow disk</span> : null}
     </div>
   );
 }

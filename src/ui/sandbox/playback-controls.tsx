@@ -1,3 +1,4 @@
+import { Pause, Play, RotateCcw, StepBack, StepForward } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
 import { Button } from '../components/button.tsx';
 
@@ -34,15 +35,19 @@ export function PlaybackControls(props: PlaybackControlsProps) {
   return (
     <div class="steps">
       <Button kind="main" disabled={isFinished} onClick={next}>
+        <StepForward size={14} aria-hidden="true" />
         Next step
       </Button>
       <Button disabled={isAtEnd} onClick={() => setPlaying(!isPlaying)}>
+        {isPlaying ? <Pause size={14} aria-hidden="true" /> : <Play size={14} aria-hidden="true" />}
         {isPlaying ? 'Pause' : 'Play'}
       </Button>
       <Button disabled={isAtStart} onClick={back}>
+        <StepBack size={14} aria-hidden="true" />
         Back
       </Button>
       <Button disabled={isAtStart} onClick={restart}>
+        <RotateCcw size={14} aria-hidden="true" />
         Restart
       </Button>
     </div>

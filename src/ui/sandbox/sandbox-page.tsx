@@ -1,10 +1,10 @@
 import { version } from 'virtual:version';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { PageLayout } from '../components/layout.tsx';
-import { TraceView, useDebugger } from '../debug/debugger-page.tsx';
-import { isStandaloneFile, type PageContext } from '../page.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import type { PageContext } from '../page.ts';
 import { nextSandboxHint } from './hints.ts';
 import { SequenceDiagram } from './moments.tsx';
 import { NodeCard } from './node-card.tsx';
@@ -13,6 +13,7 @@ import { PRESET_SCENARIOS } from './preset-scenarios.ts';
 import type { Sandbox } from './sandbox.ts';
 import { emptyScenario, encodeScenarioLink } from './scenario.ts';
 import { ScenarioPlayer } from './scenario-player.ts';
+import type { ScenarioTrace } from './scenario-trace.tsx';
 import { formatSimulatedTime } from './summaries.ts';
 import { TargetCard } from './target-card.tsx';
 
@@ -39,15 +40,10 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
   }, []);
   return (
     <PageLayout page={page} section="sandbox">
-      <div class="title-row">
-        <div>
-          <h1>Sandbox</h1>
-          <p class="quiet">
-            Three xcron nodes deliver a callback while you break them. The consensus and task code is real; networks,
-            disks, clocks and the target are simulated.
-          </p>
-        </div>
-      </div>
+      <PageHeader
+        title="Sandbox"
+        description="Three xcron nodes deliver a callback while you break them. The consensus and task code is real; networks, disks, clocks and the target are simulated."
+      />
       <nav class="ready" aria-label="Example scenarios">
         <span class="quiet">Watch what happens when</span>
         {PRESET_SCENARIOS.map(({ name, title }) => (
@@ -112,36 +108,23 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
   );
 }
 
-/** A collapsible debugger that shows the trace of the current scenario. */
+/** A collapsible debugger that shows the trace of the current scenario. Its code is loaded when it is first opened. */
 function EmbeddedDebugger({ sandbox }: { readonly sandbox: Sandbox }) {
   const [isOpen, setOpen] = useState(false);
+  const [code, setCode] = useState<{ readonly ScenarioTrace: typeof ScenarioTrace } | 'loading' | 'failed'>('loading');
+  useEffect(() => {
+    if (isOpen) import('./scenario-trace.tsx').then(setCode, () => setCode('failed'));
+  }, [isOpen]);
+  const content =
+    typeof code === 'object' ? (
+      <code.ScenarioTrace sandbox={sandbox} />
+    ) : (
+      <p class="quiet">{code === 'loading' ? 'Loading …' : 'The debugger could not be loaded. Reload the page.'}</p>
+    );
   return (
     <details class="inside" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Details: state machines and all messages</summary>
-      {isOpen ? <Trace sandbox={sandbox} /> : null}
+      {isOpen ? content : null}
     </details>
-  );
-}
-
-function Trace({ sandbox }: { readonly sandbox: Sandbox }) {
-  const debug = useDebugger();
-  const shown = useRef<{ sandbox: Sandbox; lines: number } | null>(null);
-  const { header, lines } = sandbox;
-  const count = lines.length;
-  useEffect(() => {
-    if (shown.current?.sandbox !== sandbox) {
-      debug.watch();
-      shown.current = { sandbox, lines: 0 };
-    }
-    debug.appendLive({ header, lines: lines.slice(shown.current.lines, count) });
-    shown.current.lines = count;
-  }, [debug, sandbox, header, lines, count]);
-  return (
-    <div class="debugger">
-      <p class="quiet">
-        This is the <a {...(isStandaloneFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
-      </p>
-      {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
-    </div>
   );
 }
