@@ -316,6 +316,8 @@ function listViews(taskId: string): Readonly<Record<string, View>> {
     failing: { path: '/#/tasks?state=failing', heading: 'Tasks' },
     'no task': { path: '/#/tasks?name=none', heading: 'No matching tasks' },
     new: { path: '/#/new', heading: 'New task' },
+    runs: { path: '/#/runs?from=2026-01-01T00:00:00Z', heading: 'Runs' },
+    'no run': { path: '/#/runs?tag=none', heading: 'No matching runs' },
     task: { path: task, heading: longName },
     run: {
       path: task,

@@ -14,6 +14,7 @@ import { MissedRunsList } from './failed/missed-list.tsx';
 import { OverviewPage } from './now/now-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
 import { parseRoute, type Route } from './route.ts';
+import { RunsPage } from './runs/runs-page.tsx';
 import { GlobalSearch } from './search/search.tsx';
 import { RunPage } from './tasks/run-page.tsx';
 import { EditTaskPage, NewTaskPage } from './tasks/task-editor.tsx';
@@ -101,6 +102,8 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
       return <TaskPage key={route.taskId} page={page} taskId={route.taskId} />;
     case 'run':
       return <RunPage key={`${route.taskId}/${route.run}`} page={page} taskId={route.taskId} run={route.run} />;
+    case 'runs':
+      return <RunsPage page={page} filter={route.filter} cursors={route.cursors} />;
     case 'edit':
       return (
         <RequireEditor>

@@ -49,9 +49,19 @@ export interface RunListFilter {
   readonly target: string;
   readonly from: string;
   readonly to: string;
+  /** `true` includes the runs of notification tasks. */
+  readonly notifications: string;
 }
 
-export const EMPTY_RUN_FILTER: RunListFilter = { state: '', task: '', tag: '', target: '', from: '', to: '' };
+export const EMPTY_RUN_FILTER: RunListFilter = {
+  state: '',
+  task: '',
+  tag: '',
+  target: '',
+  from: '',
+  to: '',
+  notifications: '',
+};
 
 export interface FailureFilter {
   readonly name: string;

@@ -109,7 +109,7 @@ describe('the dashboard in a browser', () => {
       return route.continue();
     });
     await page.getByRole('button', { name: /^Retry now/ }).click();
-    await page.getByText('succeeded with 200').waitFor();
+    await page.getByRole('cell', { name: 'HTTP 200' }).waitFor();
     await page.getByText('Waiting runs will be sent').waitFor({ state: 'hidden' });
     assert.deepEqual(pageErrors, []);
   });

@@ -90,6 +90,8 @@ describe('attempt result labels', () => {
 test('task history records have labels, and missed due times are flagged', () => {
   const record = (type: string, by = 'schedule') => ({ at: '2027-01-01T00:00:00.000Z', type, by });
   assert.equal(describeHistoryRecord(record('TaskPaused')), 'Paused');
+  assert.equal(describeHistoryRecord(record('SuccessMissed')), 'Success deadline missed');
+  assert.match(describeHistoryRecord(record('TaskPausedAsGone')), /^Paused automatically.*410$/);
   assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Skipped: the reason was not recorded');
   const doubtful = { ...record('DueTimesSkipped'), reason: 'node_lost' };
   assert.equal(describeHistoryRecord(doubtful), 'Skipped: its node was down; it may have been sent');

@@ -9,12 +9,7 @@ import {
   matchesExecutionTask,
 } from './execution-filter.ts';
 import { SCHEDULED_AT_SQL } from './execution-index.ts';
-import {
-  EXECUTION_SCAN_CHARS_MAX,
-  EXECUTION_SCAN_ROWS_MAX,
-  READ_RESPONSE_CHARS_MAX,
-  SEARCH_DEFINITIONS_MAX,
-} from './projection-limits.ts';
+import { EXECUTION_SCAN_CHARS_MAX, EXECUTION_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
 import type { ScannedExecution, WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 import { toStateColumn } from './row-columns.ts';
 import { decodeExecution, formatRunKey } from './rows.ts';
@@ -24,7 +19,7 @@ type VerifyRow = (kind: 'definition' | 'execution', key: string, text: string, h
 
 /**
  * Prepares one step of the list of all executions, in the projection worker. A step ends when it has `limit` matches or
- * has used its budget of index rows and documents, so it may return no rows although the list continues.
+ * has used its budget of rows or text, so it may return no rows although the list continues.
  */
 export function prepareExecutionScan(
   database: Database.Database,
@@ -43,10 +38,9 @@ export function prepareExecutionScan(
     const stateColumns: readonly string[] | undefined = filter.states?.map((state) => toStateColumn({ state }));
     // The file has outdated definitions of the changed tasks, so the main thread filters their runs.
     const taskMatches = new Map(changedTasks.map((taskId) => [taskId, true]));
-    const used = { rows: 0, documents: 0, chars: 0, responseChars: 0 };
+    const used = { rows: 0, chars: 0, responseChars: 0 };
 
     function verify(kind: 'definition' | 'execution', key: string, [text, hash]: readonly [string, bigint]): string {
-      used.documents += 1;
       used.chars += text.length;
       return verifyRow(kind, key, text, hash);
     }
@@ -70,8 +64,6 @@ export function prepareExecutionScan(
       return matchesExecution(decodeExecution(taskId, run, document), filter, nowMs) ? document : null;
     }
 
-    // The rows of one task are read from the table, which costs as much as reading their documents.
-    const rowsMax = filter.taskId === undefined ? EXECUTION_SCAN_ROWS_MAX : SEARCH_DEFINITIONS_MAX;
     const rows: ScannedExecution[] = [];
     for (const indexRow of readIndex(query)) {
       const [scheduledAtMs, taskId, run] = indexRow;
@@ -81,8 +73,7 @@ export function prepareExecutionScan(
       used.responseChars += document?.length ?? 0;
       if (
         rows.length >= limit ||
-        used.rows >= rowsMax ||
-        used.documents >= SEARCH_DEFINITIONS_MAX ||
+        used.rows >= EXECUTION_SCAN_ROWS_MAX ||
         used.chars >= EXECUTION_SCAN_CHARS_MAX ||
         used.responseChars >= READ_RESPONSE_CHARS_MAX
       )

@@ -6,6 +6,8 @@ const RECORD_LABELS: Readonly<Record<string, string>> = {
   TaskCreated: 'Created',
   TaskUpdated: 'Updated',
   TaskPaused: 'Paused',
+  TaskPausedAsGone: 'Paused automatically: the target responded with HTTP 410',
+  SuccessMissed: 'Success deadline missed',
   TaskResumed: 'Resumed',
   TaskCancelled: 'Cancelled',
   TaskReplanned: 'Next due time recalculated, because a clock was wrong or time zone rules changed',
@@ -24,6 +26,12 @@ export function describeHistoryRecord(record: TaskRecord): string {
   if (type !== SKIPPED_RECORD_TYPE) return RECORD_LABELS[type] ?? type;
   if (isMissedRunsRecord(record) || record.reason !== undefined) return `Skipped: ${describeSkipReason(record.reason)}`;
   return 'Skipped manually';
+}
+
+/** Describes who caused a record. Returns null for the scheduler itself, and for a node that requires no token. */
+export function describeRecordActor({ by }: TaskRecord): string | null {
+  if (['schedule', 'dispatch', 'job', 'anonymous'].includes(by)) return null;
+  return by === 'token' ? 'the root token' : by.replace(/^token:/, 'token ');
 }
 
 /** Whether a history record describes missed due times. A manual skip does not count as missed. */

@@ -1,9 +1,7 @@
-import { Fragment } from 'preact';
+import { CalendarClock, History, Workflow } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
-import type { ApiClient } from '../api/client.ts';
-import { prettyPrintJson } from '../api/json-text.ts';
 import {
-  type LastRun,
+  type Execution,
   type PaginatedResponse,
   type Preview,
   parseTaskResponse,
@@ -16,258 +14,184 @@ import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
-import { CopyButton } from '../components/copy-button.tsx';
+import { HealthBadge } from '../components/health-badge.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
-import { LoadingPage } from '../components/placeholders.tsx';
-import { type formatRelativeTime, getNextRunFormatter } from '../components/relative-time.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import { Panel } from '../components/panel.tsx';
+import { LoadingPage, Skeleton } from '../components/placeholders.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { taskListUrl } from '../route.ts';
-import { RunChart, RunList } from './executions.tsx';
-import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from './history-labels.ts';
-import { describePolicies, toPolicyForm } from './policy-form.ts';
-import { describeRunDetails } from './run-labels.ts';
+import { inspectorUrl, taskListUrl } from '../route.ts';
+import { HeatMapPanel } from './heat-map.tsx';
+import {
+  describeHistoryRecord,
+  describeRecordActor,
+  formatDueTimeRange,
+  isMissedRunsRecord,
+} from './history-labels.ts';
+import { parseOneOffScheduleMs } from './schedule-text.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
 import { TaskActions } from './task-actions.tsx';
+import { TaskDetails } from './task-details.tsx';
+import { TaskRuns } from './task-runs.tsx';
+import { TaskStatus } from './task-status.tsx';
 
-/** The task is also polled, because the live event stream may disconnect. */
-const FALLBACK_POLL_INTERVAL_MS = 15_000;
+/** The task and its runs are also polled, because no event reports that a run is queued. */
+const POLL_INTERVAL_MS = 5_000;
+const HISTORY_POLL_INTERVAL_MS = 15_000;
+const RUNS_MAX = 50;
 
 export function TaskPage({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;
-  const {
-    value: task,
-    problem,
-    reload,
-  } = useFetch<TaskWithBody>(client, path, {}, FALLBACK_POLL_INTERVAL_MS, parseTaskResponse);
+  const fetched = useFetch<TaskWithBody>(client, path, {}, POLL_INTERVAL_MS, parseTaskResponse);
+  const { value: task, problem } = fetched;
+  const runs = useFetch<PaginatedResponse<Execution>>(
+    client,
+    `${path}/executions`,
+    { limit: RUNS_MAX },
+    POLL_INTERVAL_MS,
+  );
+  const reload = (): void => {
+    fetched.reload();
+    runs.reload();
+  };
   useReloadOnEvent(events, (event) => event.task_id === taskId, reload);
   const isSchedulingPaused = useSchedulingPaused(page);
   const downTargets = useDownTargets(page);
+  const preview = usePreview(page, task);
   useTitle(isolateBidi(task ? formatTaskLabel(task) : `Task ${taskId}`));
   if (task === null) {
     if (problem === null) return <LoadingPage title="Task" />;
-    return problem.code === 'task_not_found' ? (
-      <>
-        <h1>Task not found</h1>
-        <p>
-          It may have been deleted: finished tasks are kept for seven days by default.{' '}
-          <a href="#/tasks">Show all tasks</a>
-        </p>
-      </>
-    ) : (
-      <ProblemAlert problem={problem} />
-    );
+    return problem.code === 'task_not_found' ? <TaskNotFound /> : <ProblemAlert problem={problem} />;
   }
-  const downTarget = task.finished_at === null ? findDownTarget(task, downTargets) : undefined;
+  const isFinished = task.finished_at !== null;
+  const downTarget = isFinished ? undefined : findDownTarget(task, downTargets);
+  const isOneOff = task.timezone === null && parseOneOffScheduleMs(task.schedule) !== null;
   return (
     <>
-      <div class="title-row">
-        <div class="task-title">
-          <h1>
-            <TaskName task={task} />
-          </h1>
-          <StateBadge state={task.state} />
-          <LiveBadge events={events} />
-        </div>
+      <PageHeader
+        title={<TaskName task={task} />}
+        breadcrumbs={[{ label: 'Tasks', href: taskListUrl({}) }]}
+        status={
+          <>
+            {isFinished && task.health === 'healthy' ? null : <HealthBadge health={task.health} />}
+            {task.state === 'scheduled' || task.state === task.health ? null : <StateBadge state={task.state} />}
+            <LiveBadge events={events} />
+          </>
+        }
+        description={<ScheduleSummary task={task} description={isOneOff ? undefined : preview?.text} />}
+      >
+        <a class="button" href={inspectorUrl('task', taskId)}>
+          <Workflow size={14} aria-hidden="true" />
+          Inspect
+        </a>
         <TaskActions client={client} task={task} onDone={reload} />
-      </div>
+      </PageHeader>
       {problem === null ? null : <ProblemAlert problem={problem} />}
-      {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
+      <TaskStatus task={task} runs={runs.value?.items ?? []} />
+      {isSchedulingPaused && task.health_cause?.kind !== 'scheduling_paused' ? <SchedulingPausedAlert /> : null}
       {downTarget === undefined ? null : (
         <TargetDownAlert page={page} target={downTarget} onDone={downTargets.reload} />
       )}
-      <div class="task-columns">
+      {isOneOff ? null : <HeatMapPanel page={page} task={task} />}
+      <div class="task-page-columns">
         <div class="stack">
-          <RunChart page={page} taskId={taskId} />
-          <RunList
-            page={page}
-            taskId={taskId}
-            isPaused={isSchedulingPaused || task.state === 'paused'}
-            intervalMs={FALLBACK_POLL_INTERVAL_MS}
-          />
+          {runs.problem === null || problem !== null ? null : <ProblemAlert problem={runs.problem} />}
+          {runs.value === null ? (
+            runs.problem === null && <Skeleton lines={6} />
+          ) : (
+            <TaskRuns
+              taskId={taskId}
+              runs={runs.value.items}
+              isPaused={isSchedulingPaused || task.state === 'paused'}
+            />
+          )}
         </div>
         <div class="stack">
-          <TaskDetails task={task} formatNextRun={getNextRunFormatter(isSchedulingPaused, downTarget !== undefined)} />
-          <NextTimes client={client} task={task} />
-          <TaskHistory page={page} task={task} />
+          <TaskDetails client={client} task={task} />
+          {isFinished || preview === null ? null : <UpcomingRuns preview={preview} schedule={task.schedule} />}
+          <TaskHistory page={page} taskId={taskId} />
         </div>
       </div>
     </>
   );
 }
 
-function TaskDetails({
-  task,
-  formatNextRun,
-}: {
-  readonly task: TaskWithBody;
-  readonly formatNextRun: typeof formatRelativeTime;
-}) {
-  const { callback, retry } = task;
-  const headers = Object.entries(callback.headers);
-  return (
-    <section class="card card-body" aria-label="Task details">
-      <dl class="facts">
-        <dt>Next</dt>
-        <dd>
-          <Timestamp
-            at={task.next_at}
-            full
-            format={formatNextRun}
-            none={task.state === 'paused' ? 'paused' : 'no more runs'}
-          />
-        </dd>
-        {task.backfills.map(({ next, through }) => (
-          <Fragment key={next}>
-            <dt>Backfill</dt>
-            <dd>
-              {next === through ? 'one more run' : 'in progress'}, next for <Timestamp at={next} full />
-            </dd>
-          </Fragment>
-        ))}
-        <dt>Last run</dt>
-        <dd>
-          <LastRunResult run={task.last_run} />
-        </dd>
-        <dt>Schedule</dt>
-        <dd>
-          <ScheduleText task={task} />
-        </dd>
-        <dt>Callback</dt>
-        <dd class="mono small">
-          {callback.method} {callback.url} <CopyButton text={callback.url} subject="the URL" />
-        </dd>
-        {headers.length === 0 ? null : (
-          <>
-            <dt>Headers</dt>
-            <dd class="mono small">
-              {headers.map(([name, value]) => (
-                <div key={name}>
-                  {name}: {value}
-                </div>
-              ))}
-            </dd>
-          </>
-        )}
-        {task.bodyText === null ? null : (
-          <>
-            <dt>Body</dt>
-            <dd>
-              <pre class="code small">{prettyPrintJson(task.bodyText)}</pre>
-            </dd>
-          </>
-        )}
-        <dt>Retry</dt>
-        <dd>
-          {retry.attempts === 1
-            ? 'one attempt'
-            : `${retry.attempts} attempts, ${retry.backoff} doubling up to ${retry.backoff_max}`}
-        </dd>
-        <dt>Timeout</dt>
-        <dd>{task.timeout} for each attempt</dd>
-        <dt>Delivery</dt>
-        <dd>{task.delivery.replaceAll('_', ' ')}</dd>
-        {describePolicies(toPolicyForm(task)).map(([label, description]) => (
-          <Fragment key={label}>
-            <dt>{label}</dt>
-            <dd>{description}</dd>
-          </Fragment>
-        ))}
-        {task.tags.length === 0 ? null : (
-          <>
-            <dt>Tags</dt>
-            <dd class="task-name">
-              {task.tags.map((tag) => (
-                <a key={tag} class="tag" href={taskListUrl({ tag })}>
-                  {tag}
-                </a>
-              ))}
-            </dd>
-          </>
-        )}
-        {task.namespace == null ? null : (
-          <>
-            <dt>Namespace</dt>
-            <dd class="mono small">{task.namespace}</dd>
-          </>
-        )}
-        {task.key === null ? null : (
-          <>
-            <dt>Key</dt>
-            <dd class="mono small">
-              {task.key} <CopyButton text={task.key} subject="the key" />
-            </dd>
-          </>
-        )}
-        <dt>Id</dt>
-        <dd class="mono small">
-          {task.id} <CopyButton text={task.id} subject="the id" />
-        </dd>
-        <dt>Version</dt>
-        <dd class="number">{task.version}</dd>
-      </dl>
-    </section>
-  );
+const TaskNotFound = () => (
+  <>
+    <h1>Task not found</h1>
+    <p>
+      It may have been deleted: finished tasks are kept for seven days by default.{' '}
+      <a href={taskListUrl({})}>Show all tasks</a>
+    </p>
+  </>
+);
+
+/** Fetches the schedule in words and the next runs, with all policies of the task applied. */
+function usePreview({ client }: PageContext, task: Task | null): Preview | null {
+  const { value, reload } = useFetch<Preview>(client, task && `v1/tasks/${task.id}/preview`, {}, 0);
+  useEffect(reload, [reload, task?.next_at, task?.version, task?.open_executions]);
+  return value;
 }
 
-/** Shows the result of the latest run, which reveals whether a completed task succeeded or gave up. */
-function LastRunResult({ run }: { readonly run: LastRun | null }) {
-  if (run === null) return <span class="quiet">none yet</span>;
-  const description = describeRunDetails(run);
+function ScheduleSummary({ task, description }: { readonly task: Task; readonly description: string | undefined }) {
   return (
-    <span title={description}>
-      <StateBadge state={run.state} attempts={run.attempts} /> <Timestamp at={run.ended_at ?? run.scheduled_at} />
-      {description === '' ? null : <div class="small quiet">{description}</div>}
+    <span class="task-schedule">
+      {description === undefined ? null : <span>{description}</span>}
+      <ScheduleText task={task} />
+      {task.next_at === null ? null : (
+        <span>
+          Next run due <Timestamp at={task.next_at} />
+        </span>
+      )}
     </span>
   );
 }
 
-/** Previews the task's next runs, with all of its policies applied. */
-function NextTimes({ client, task }: { readonly client: ApiClient; readonly task: Task }) {
-  const path = task.finished_at === null ? `v1/tasks/${task.id}/preview` : null;
-  const { value, reload } = useFetch<Preview>(client, path, {}, 0);
-  useEffect(reload, [reload, task.next_at, task.version, task.open_executions]);
-  // A single due time without remarks is already shown in the task details.
-  const isKnown = value?.next.length === 1 && value.next[0]?.note === undefined && value.note === undefined;
-  if (path === null || value === null || isKnown) return null;
+function UpcomingRuns({ preview, schedule }: { readonly preview: Preview; readonly schedule: string }) {
+  // The page header already shows a single due time without remarks.
+  if (preview.next.length === 1 && preview.next[0]?.note === undefined && preview.note === undefined) return null;
   return (
-    <section class="card card-body" aria-labelledby="next-times">
-      <h2 id="next-times">Upcoming runs</h2>
-      <SchedulePreview preview={value} schedule={task.schedule} />
-    </section>
+    <Panel title="Upcoming runs" icon={CalendarClock} isPadded>
+      <SchedulePreview preview={preview} schedule={schedule} />
+    </Panel>
   );
 }
 
 /** Shows the task's own history, including missed due times. */
-function TaskHistory({ page, task }: { readonly page: PageContext; readonly task: Task }) {
-  const path = `v1/tasks/${task.id}/events`;
-  const { value, reload } = useFetch<PaginatedResponse<TaskRecord>>(page.client, path, {}, FALLBACK_POLL_INTERVAL_MS);
-  useReloadOnEvent(page.events, (event) => event.task_id === task.id, reload);
+function TaskHistory({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
+  const path = `v1/tasks/${taskId}/events`;
+  const { value, reload } = useFetch<PaginatedResponse<TaskRecord>>(page.client, path, {}, HISTORY_POLL_INTERVAL_MS);
+  useReloadOnEvent(page.events, (event) => event.task_id === taskId, reload);
   if (value === null) return null;
   return (
-    <section class="card card-body" aria-labelledby="records">
-      <h2 id="records">Task history</h2>
+    <Panel title="Task history" icon={History} isPadded>
       <ol class="records">
-        {value.items.toReversed().map((record, position) => (
-          <li
-            key={`${record.at} ${value.items.length - position}`}
-            class={isMissedRunsRecord(record) ? 'record-missed' : undefined}
-          >
-            <div>{describeHistoryRecord(record)}</div>
-            <div class="quiet small">
-              <Timestamp at={record.at} /> · by {record.by}
-            </div>
-            {record.from === undefined || record.through === undefined ? null : (
-              <div class="small number">{formatDueTimeRange(Date.parse(record.from), Date.parse(record.through))}</div>
-            )}
-          </li>
-        ))}
+        {value.items
+          .map((record, position) => <HistoryRecord key={`${record.at} ${position}`} record={record} />)
+          .toReversed()}
       </ol>
-    </section>
+    </Panel>
+  );
+}
+
+function HistoryRecord({ record }: { readonly record: TaskRecord }) {
+  const actor = describeRecordActor(record);
+  return (
+    <li class={isMissedRunsRecord(record) ? 'record-missed' : undefined}>
+      <div>{describeHistoryRecord(record)}</div>
+      <div class="quiet small">
+        <Timestamp at={record.at} />
+        {actor === null ? null : ` · by ${actor}`}
+      </div>
+      {record.from === undefined || record.through === undefined ? null : (
+        <div class="small number">{formatDueTimeRange(Date.parse(record.from), Date.parse(record.through))}</div>
+      )}
+    </li>
   );
 }
