@@ -85,3 +85,10 @@ export const systemClock: Clock = {
     setImmediate(run);
   },
 };
+
+/** Resolves to null if the promise has not settled in time. */
+export function resolveWithin<T>(clock: Pick<Clock, 'setTimer'>, ms: number, result: Promise<T>): Promise<T | null> {
+  const { promise: timeout, resolve } = Promise.withResolvers<null>();
+  const timer = clock.setTimer(ms, () => resolve(null));
+  return Promise.race([result, timeout]).finally(() => timer.cancel());
+}

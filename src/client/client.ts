@@ -19,6 +19,7 @@ import type {
   FailureCause,
   FailureFilter,
   FailureGroup,
+  HealthReport,
   GetOptions,
   Limit,
   ListedExecution,
@@ -177,6 +178,8 @@ export interface Xcron {
   executionById(id: string, options?: GetOptions): Promise<Execution | null>;
   /** Returns the events of the task itself, oldest first. The newest 50 events are retained. */
   history(task: TaskName, options?: ReadOptions): Promise<readonly TaskRecord[]>;
+  /** Counts the tasks by health state, and lists the incidents by cause. */
+  health(options?: ReadOptions): Promise<HealthReport>;
   /** Lists the runs in progress across all tasks, longest-running first. */
   running(options?: ReadOptions): Promise<Truncated<RunOfTask>>;
   /**
@@ -423,6 +426,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
     executionById: (id, options) =>
       orNull(read(`/v1/executions/${encodeURIComponent(id)}`, options, { wait: options?.wait }), 'execution_not_found'),
     history: async (task, options) => (await read<Page<TaskRecord>>(`${pathOf(task)}/events`, options)).items,
+    health: (options) => read('/v1/health', options, { namespace }),
     running: (options) => read(`${base}/running`, options),
     report: ({ id, token: reportToken }, report, options) =>
       // The run's report token replaces the API token.

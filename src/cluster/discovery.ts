@@ -196,8 +196,8 @@ export class PendingNode implements SchedulerNode {
   workerMetrics: SchedulerNode['workerMetrics'] = () => this.#node?.workerMetrics() ?? [];
   queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
 
-  statistics: SchedulerNode['statistics'] = (window) =>
-    this.#node?.statistics(window) ?? this.#options.statistics(window);
+  statistics: SchedulerNode['statistics'] = (window, withNotifications) =>
+    this.#node?.statistics(window, withNotifications) ?? this.#options.statistics(window);
 
   get planner(): SchedulePlanner {
     return this.#node?.planner ?? this.#options.planner;
@@ -214,7 +214,7 @@ export class PendingNode implements SchedulerNode {
   }
 
   get taskHealth(): SchedulerNode['taskHealth'] {
-    return this.#node?.taskHealth ?? { summarize: unavailableRead, list: unavailableRead };
+    return this.#node?.taskHealth ?? { summarize: unavailableRead, count: async () => null, list: unavailableRead };
   }
 
   get resources(): SchedulerNode['resources'] {

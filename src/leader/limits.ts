@@ -55,3 +55,7 @@ export const DEAD_LETTER_CANDIDATES_MAX = 10_000;
 
 /** The maximum number of tasks listed in a report of schedules that an earlier version parsed differently. */
 export const REINTERPRETED_SCHEDULES_REPORTED_MAX = 20;
+
+/** These two limit the size of an `OutagesObserved` event. */
+export const OBSERVED_OUTAGES_MAX = 100;
+export const OBSERVED_TARGET_CHARS_MAX = 300;

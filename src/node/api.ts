@@ -31,7 +31,7 @@ import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { TaskHealth } from '../tasks/health.ts';
 import type { HealthState } from '../tasks/health-states.ts';
-import type { HealthSummary } from '../tasks/incidents.ts';
+import type { HealthCounts, HealthSummary } from '../tasks/incidents.ts';
 import type { JobReport } from '../tasks/job.ts';
 import type { OccurrenceHistory } from '../tasks/ledger-history.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
@@ -152,7 +152,7 @@ export interface SchedulerNode {
   /** The feed of events that this node has applied. */
   readonly feed: EventFeed;
   /** Returns statistics of recent cluster-wide activity, based on the entries that this node has applied. */
-  statistics(window: StatisticsWindow): StatisticsReport;
+  statistics(window: StatisticsWindow, withNotifications?: boolean): StatisticsReport;
   /**
    * Returns a member's trace records after `cursor`, or null if the member does not respond. The call also keeps that
    * member's tracing enabled, unless `span` requests a past time range.
@@ -218,7 +218,12 @@ export interface HealthReport extends HealthSummary {
 
 export interface TaskHealthService {
   summarize(scope: AccessScope, consistency?: Consistency): Promise<ReadOutcome<HealthReport>>;
-  /** Lists the tasks in a health state, in id order. A page may be shorter than `limit` although it is not the last. */
+  /** Returns cached counts of all tasks for the metrics, or null if they cannot be read promptly. */
+  count(): Promise<HealthCounts | null>;
+  /**
+   * Lists the tasks in a health state, in id order. It omits notifications, unless the filter has their tag. A page may
+   * be shorter than `limit` although it is not the last.
+   */
   list(
     state: HealthState,
     filter: TaskFilter,

@@ -111,8 +111,8 @@ export class Node implements SchedulerNode {
   backUp: SchedulerNode['backUp'] = () => this.#deps.backUp();
   changeMembers = (change: MembershipChange): Promise<ChangeOutcome> => this.#node.replica.changeMembers(change);
   transferTo = (nodeId: NodeId): Promise<TransferOutcome> => this.#node.replica.transferTo(nodeId);
-  statistics: SchedulerNode['statistics'] = (window) =>
-    this.#node.observability.statistics.read(window, this.#node.clock.nowMs());
+  statistics: SchedulerNode['statistics'] = (window, withNotifications) =>
+    this.#node.observability.statistics.read(window, this.#node.clock.nowMs(), withNotifications);
   watchTask: SchedulerNode['watchTask'] = (...args) => this.#node.observability.taskWatchers.watch(...args);
   readTrace: SchedulerNode['readTrace'] = (...args) => this.#node.observability.traces.read(...args);
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import { type Clock, resolveWithin } from '../clock.ts';
 import { AdminService } from '../cluster/admin/admin-service.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { Leader } from '../leader/leader.ts';
@@ -201,9 +201,7 @@ export class RequestServices {
   async #queryLeaderBriefly<T>(query: () => Promise<T | null>): Promise<T | null> {
     const { clock, leadership } = this.#options;
     if (!leadership.mayDecide && leadership.remoteLeader === null) return null;
-    const { promise, resolve } = Promise.withResolvers<null>();
-    const timer = clock.setTimer(HEALTH_LEADER_WAIT_MS, () => resolve(null));
-    return Promise.race([query(), promise]).finally(() => timer.cancel());
+    return resolveWithin(clock, HEALTH_LEADER_WAIT_MS, query());
   }
 
   async #findUnchangedOutcome(command: PutTask, by: string) {

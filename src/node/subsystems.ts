@@ -22,6 +22,7 @@ import { ClockMonitor } from '../leader/clock-monitor.ts';
 import { HistoryRecorder } from '../leader/history-recorder.ts';
 import { Leader } from '../leader/leader.ts';
 import { OutageNotifier } from '../leader/outage-notifier.ts';
+import { OutageRecorder } from '../leader/outage-recorder.ts';
 import { PreclaimMarker } from '../leader/preclaim-marker.ts';
 import { Replanner } from '../leader/replanner.ts';
 import { RetentionService } from '../leader/retention.ts';
@@ -286,6 +287,7 @@ export function createSubsystems(deps: NodeDeps) {
   const services = [
     new HistoryRecorder({ identity, projection, replica, isDraining }),
     notifier,
+    new OutageRecorder({ identity, meta, health, replica }),
     ...(heartbeatUrl === null
       ? []
       : [

@@ -2,8 +2,10 @@ import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts'
 import type { EntityStore } from '../tasks/entities.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
 import type { TaskEvent } from '../tasks/event.ts';
+import { NOTIFICATION_TAG } from '../tasks/notification.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
 import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import type { TaskDefinition } from '../tasks/task.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS, SlowResponseCounter, type SlowTarget } from './slow-responses.ts';
 
 /**
@@ -59,8 +61,14 @@ class Bucket {
   readonly lateness = new LatenessHistogram();
   readonly slowResponses = new SlowResponseCounter();
   readonly atMs: number;
+  /** The figures of notification tasks, which are not part of this bucket's own. */
+  notifications: Bucket | null = null;
   constructor(atMs: number) {
     this.atMs = atMs;
+  }
+  openNotifications(): Bucket {
+    this.notifications ??= new Bucket(this.atMs);
+    return this.notifications;
   }
   merge(other: Bucket): void {
     for (const name of COUNTER_NAMES) this.counts[name] += other.counts[name];
@@ -99,13 +107,16 @@ class BucketSeries {
     this.#buckets = this.#buckets.filter(({ atMs }) => atMs <= toMs);
   }
 
-  read(nowMs: number, sinceMs: number): StatisticsReport {
+  read(nowMs: number, sinceMs: number, withNotifications: boolean): StatisticsReport {
     const endMs = Math.max(Math.floor(nowMs / this.#bucketMs) * this.#bucketMs, this.#buckets.at(-1)?.atMs ?? 0);
     const known = new Map(this.#buckets.map((bucket) => [bucket.atMs, bucket]));
     const total = new Bucket(0);
     const buckets = Array.from({ length: this.#count }, (_, at) => {
       const beginMs = endMs - (this.#count - 1 - at) * this.#bucketMs;
-      const bucket = known.get(beginMs) ?? new Bucket(beginMs);
+      const stored = known.get(beginMs);
+      const bucket = new Bucket(beginMs);
+      if (stored !== undefined) bucket.merge(stored);
+      if (withNotifications && stored?.notifications) bucket.merge(stored.notifications);
       total.merge(bucket);
       return bucket.summarize();
     });
@@ -149,8 +160,8 @@ export class StatisticsCollector {
     this.#sinceMs = this.#entities.meta().logTimeMs;
   }
 
-  read(window: StatisticsWindow, nowMs: number): StatisticsReport {
-    return this.#series[window].read(nowMs, this.#sinceMs);
+  read(window: StatisticsWindow, nowMs: number, withNotifications = true): StatisticsReport {
+    return this.#series[window].read(nowMs, this.#sinceMs, withNotifications);
   }
 
   #count(event: TaskEvent, buckets: readonly Bucket[]): void {
@@ -158,11 +169,18 @@ export class StatisticsCollector {
     if (counters.length === 0) return;
     const lateMs = this.#latenessOf(event);
     const slow = this.#slowResponseOf(event);
-    for (const bucket of buckets) {
+    const isNotification = this.#definitionOf(event)?.tags.includes(NOTIFICATION_TAG) === true;
+    for (const own of buckets) {
+      const bucket = isNotification ? own.openNotifications() : own;
       for (const name of counters) bucket.counts[name] += 1;
       if (lateMs !== null) bucket.lateness.add(lateMs);
       if (slow !== null) bucket.slowResponses.add(slow.target, slow.tookMs);
     }
+  }
+
+  #definitionOf(event: TaskEvent): TaskDefinition | undefined {
+    if (event.type === 'TaskCreated') return event.definition;
+    return 'taskId' in event && event.taskId !== null ? this.#entities.task(event.taskId)?.definition : undefined;
   }
 
   /**

@@ -183,3 +183,6 @@ export const RATE_OWNER_FAILOVER_MS = 10_000;
  */
 export const SHUTDOWN_SLOW_REQUEST_MS = 1_000;
 export const SHUTDOWN_POLL_INTERVAL_MS = 20;
+
+/** A new leader reopens the breaker of an outage without a notification only if the outage is younger than this. */
+export const OBSERVED_OUTAGE_TTL_MS = 60_000;

@@ -160,6 +160,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     taskHealth: {
       summarize: (wanted, consistency) =>
         node.taskHealth.summarize({ ...wanted, ...pickAccessScope(scope) }, consistency),
+      count: () => node.taskHealth.count(),
       list: (state, filter, ...args) => node.taskHealth.list(state, scopeFilter(filter), ...args),
     },
     // These statistics know no tags, so their routes reject a caller that is scoped to tags.
@@ -192,7 +193,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     get tokens() {
       return node.tokens;
     },
-    statistics: (window) => node.statistics(window),
+    statistics: (...args) => node.statistics(...args),
     readTrace: (...args) => node.readTrace(...args),
     // Token and target operations would reveal the tags, namespaces and targets of other callers.
     operations: () =>

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import { type Clock, resolveWithin } from '../clock.ts';
 import type { Consistency, HealthReport, ReadOutcome, TaskHealthService, TaskView } from '../node/api.ts';
 import { compareTaskIds, type Projection, type TaskFilter } from '../store/state/projection.ts';
 import { createTaskPredicate, getTaskComparator } from '../store/state/projection-reads.ts';
@@ -8,9 +8,9 @@ import type { EntityRef } from '../tasks/entry.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { assessHealth, type HealthFacts, type TaskHealth } from '../tasks/health.ts';
 import type { HealthState } from '../tasks/health-states.ts';
-import { type AssessedTask, summarizeHealth, type TaskTotals } from '../tasks/incidents.ts';
+import { type AssessedTask, type HealthCounts, summarizeHealth, type TaskTotals } from '../tasks/incidents.ts';
 import { BLOCKED_AFTER_MS } from '../tasks/limits.ts';
-import { excludeNotifications } from '../tasks/notification.ts';
+import { NOTIFICATION_TAG } from '../tasks/notification.ts';
 import type { Outage } from '../tasks/outage.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from './limits.ts';
@@ -42,6 +42,9 @@ const UNCACHED_TASKS_MAX = 200;
 const CACHE_MS_PER_COUNTED_TASK = 0.05;
 const UNCACHED_TOTAL_MAX = 10_000;
 const CACHED_SCOPES_MAX = 1_000;
+const METRIC_CACHE_MS = 5_000;
+/** A scrape must return the other metrics even if the disk hangs. */
+const METRIC_WAIT_MS = 2_000;
 
 /**
  * Reads the facts that determine task health. Indexes supply the tasks that may be unhealthy, so healthy tasks are
@@ -50,6 +53,7 @@ const CACHED_SCOPES_MAX = 1_000;
 export class TaskHealthReader implements TaskHealthService {
   readonly #options: TaskHealthOptions;
   readonly #unhealthy: ResultCache<UnhealthyTasks>;
+  readonly #counts: ResultCache<HealthCounts | null>;
   readonly #totals = new Map<string, ResultCache<TaskTotals>>();
 
   constructor(options: TaskHealthOptions) {
@@ -58,6 +62,11 @@ export class TaskHealthReader implements TaskHealthService {
       options.clock,
       () => this.#findUnhealthy(),
       ({ scanned }) => (scanned - UNCACHED_TASKS_MAX) * CACHE_MS_PER_SCANNED_TASK,
+    );
+    this.#counts = new ResultCache(
+      options.clock,
+      () => this.summarize({}, 'stale').then((read) => (read.ok ? read.value.counts : null)),
+      (counts) => (counts === null ? 0 : METRIC_CACHE_MS),
     );
   }
 
@@ -79,10 +88,17 @@ export class TaskHealthReader implements TaskHealthService {
     }, consistency);
   }
 
+  count(): Promise<HealthCounts | null> {
+    return resolveWithin(this.#options.clock, METRIC_WAIT_MS, this.#counts.read()).catch(() => null);
+  }
+
   list: TaskHealthService['list'] = (state, filter, after, limit, consistency) =>
     this.#options.read(async () => {
       const rows: Task[] = [];
-      const readPage = await this.#selectSource(state, excludeNotifications(filter));
+      const readPage = await this.#selectSource(
+        state,
+        filter.tag === NOTIFICATION_TAG ? filter : { ...filter, without: NOTIFICATION_TAG },
+      );
       for (let [cursor, scanned] = [after, 0]; ; scanned += BATCH_SIZE) {
         const page = await readPage(cursor);
         const healths = await this.#assess(page.tasks);

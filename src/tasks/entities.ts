@@ -65,6 +65,8 @@ export interface StateMeta {
   readonly retention?: RetentionSettings;
   /** Targets that have been down long enough to be recorded, sorted by name. Absent if there are none. */
   readonly outages?: readonly RecordedOutage[];
+  /** Current outages that are not in `outages` yet, oldest first. Absent if there are none. Since entry version 10. */
+  readonly observedOutages?: readonly Outage[];
   /** API tokens, sorted by name. Absent if there are none. */
   readonly tokens?: Readonly<Record<string, StoredToken>>;
   /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */

@@ -484,6 +484,11 @@ export interface TargetsChanged extends TargetChanges {
   /** Abandoned targets: no task calls them any more, so it is unknown whether they have recovered. */
   readonly forsaken?: readonly string[];
 }
+/** Replaces the list of outages that no `TargetsChanged` has recorded yet. Since entry version 10. */
+export interface OutagesObserved {
+  readonly type: 'OutagesObserved';
+  readonly outages: TargetChanges['down'];
+}
 /** These URLs were notified that runs have waited a long time for this target. Since entry version 9. */
 export interface WaitingTold {
   readonly type: 'WaitingTold';
@@ -545,6 +550,7 @@ export type TaskEvent =
   | OperationEnded
   | ReportKeyChosen
   | TargetsChanged
+  | OutagesObserved
   | WaitingTold
   | SchedulingPaused
   | LimitSet

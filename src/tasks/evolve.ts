@@ -58,7 +58,12 @@ import {
 } from './named-limits.ts';
 import { getNamespacedKey } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
-import { applyTargetChanges, findOutageSkipRecord, recordBacklogNotified } from './recorded-outages.ts';
+import {
+  applyObservedOutages,
+  applyTargetChanges,
+  findOutageSkipRecord,
+  recordBacklogNotified,
+} from './recorded-outages.ts';
 import { mergeRetention } from './retention-policy.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
 import { assignTaskKey, encodeTaskKeyRowKey, savePurgedRunCount } from './task-key.ts';
@@ -401,6 +406,9 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       return;
     case 'TargetsChanged':
       state.putMeta(applyTargetChanges(state.meta(), event));
+      return;
+    case 'OutagesObserved':
+      state.putMeta(applyObservedOutages(state.meta(), event));
       return;
     case 'WaitingTold':
       state.putMeta(recordBacklogNotified(state.meta(), event));

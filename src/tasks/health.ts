@@ -89,10 +89,6 @@ const createCause = (kind: CauseKind, fields: Partial<HealthCause> = {}): Health
   ...fields,
 });
 
-/** The time of the last missed success deadline in the task's history, or null. */
-export const lastMissedDeadlineMs = ({ records }: Pick<Task, 'records'>): number | null =>
-  records.findLast(({ type }) => type === 'SuccessMissed')?.atMs ?? null;
-
 function findOverdue(task: Task, { runs, planner }: HealthFacts): HealthProblem | null {
   if (task.definition.expect === undefined) return null;
   const ends = runs.map(({ state, endedAtMs }) => (state === 'succeeded' ? (endedAtMs ?? 0) : 0));

@@ -1,5 +1,5 @@
 import type { RecordedOutage, StateMeta } from './entities.ts';
-import type { TargetsChanged, WaitingTold } from './event.ts';
+import type { OutagesObserved, TargetsChanged, WaitingTold } from './event.ts';
 import { RECORDED_OUTAGES_MAX } from './limits.ts';
 import { isPathOfOrigin } from './outage.ts';
 import type { Task, TaskRecord } from './task.ts';
@@ -21,6 +21,11 @@ export function applyTargetChanges(meta: StateMeta, { down, back, forsaken = [] 
     .slice(0, RECORDED_OUTAGES_MAX)
     .sort((one, other) => (one.target < other.target ? -1 : 1));
   return after.length === 0 ? rest : { ...rest, outages: after };
+}
+
+export function applyObservedOutages(meta: StateMeta, { outages }: OutagesObserved): StateMeta {
+  const { observedOutages: _, ...rest } = meta;
+  return outages.length === 0 ? rest : { ...rest, observedOutages: outages };
 }
 
 export const recordBacklogNotified = (meta: StateMeta, { target, urls }: WaitingTold): StateMeta => ({

@@ -63,6 +63,7 @@ test('the client has a working method for every application-facing route', async
     execution: () => xcron.execution(failing.id, 1),
     executionById: () => xcron.executionById(`${failing.id}-${api.clock.nowMs()}`),
     history: () => xcron.history(failing.id),
+    health: () => xcron.health(),
     running: () => xcron.running(),
     report: () => xcron.report({ id: `${job.id}-${api.clock.nowMs()}`, token: '1' }, { status: 'succeeded' }),
     failures: () => Array.fromAsync(xcron.failures()),

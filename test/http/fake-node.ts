@@ -362,7 +362,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     }),
     taskHealth,
     planner,
-    statistics: (window) => statistics.read(window, clock.nowMs()),
+    statistics: (window, withNotifications) => statistics.read(window, clock.nowMs(), withNotifications),
     readTrace: async () => null,
     tokens,
     calendars: () => ({ days: state.meta().calendars ?? {}, changing: [] }),

@@ -54,6 +54,7 @@ test('POST /v1/tasks returns the full task with its defaults', async () => {
     overlap: 'allow',
     delivery: 'at_least_once',
     state: 'scheduled',
+    ...{ health: 'healthy', health_since: null, health_cause: null },
     version: 1,
     next_at: '2027-01-01T00:05:00.000Z',
     last_scheduled_at: null,

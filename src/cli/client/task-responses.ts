@@ -10,6 +10,7 @@ export interface TaskView {
   readonly key: string;
   readonly name: string;
   readonly state: string;
+  readonly health: { readonly state: string; readonly since: string; readonly kind: string; readonly name: string };
   readonly schedule: string;
   readonly timezone: string;
   readonly nextAt: string;
@@ -71,6 +72,12 @@ export function readTask(json: unknown): TaskView {
     key: getStringField(json, 'key'),
     name: getStringField(json, 'name'),
     state: getStringField(json, 'state'),
+    health: {
+      state: getStringField(json, 'health'),
+      since: getStringField(json, 'health_since'),
+      kind: getStringField(getJsonField(json, 'health_cause'), 'kind'),
+      name: getStringField(getJsonField(json, 'health_cause'), 'name'),
+    },
     schedule: getStringField(json, 'schedule'),
     timezone: getStringField(json, 'timezone'),
     nextAt: getStringField(json, 'next_at'),

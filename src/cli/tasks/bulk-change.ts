@@ -9,6 +9,7 @@ export interface TaskFilterOptions extends ServerOptions {
   readonly tag?: string;
   readonly name?: string;
   readonly state?: string;
+  readonly health?: string;
   readonly target?: string;
   readonly all?: true;
   readonly dryRun?: true;
@@ -39,8 +40,8 @@ const PRINTED_FAILURES_MAX = 20;
 const UNAVAILABLE_WAIT_MS_MAX = 60_000;
 const UNAVAILABLE_RETRY_MS = 500;
 
-export const hasTaskFilter = ({ tag, name, state, target, all, taskId }: TaskFilterOptions): boolean =>
-  [tag, name, state, target, all, taskId].some((given) => given !== undefined);
+export const hasTaskFilter = ({ tag, name, state, health, target, all, taskId }: TaskFilterOptions): boolean =>
+  [tag, name, state, health, target, all, taskId].some((given) => given !== undefined);
 
 /**
  * Applies an action to all tasks that match a filter, one page per request. If the node becomes unavailable midway, the
@@ -52,13 +53,13 @@ export async function runBulkAction(
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
-  const { tag, name, state, target, all, taskId, dryRun = false } = options;
+  const { tag, name, state, health, target, all, taskId, dryRun = false } = options;
   if (!hasTaskFilter(options))
     return printUsageError(terminal, `specify which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
-  const filter = { tag, name, state, target, all, task_id: taskId };
+  const filter = { tag, name, state, health, target, all, task_id: taskId };
   let [matched, done, failed] = [0, 0, 0];
   let cursor: string | null = options.cursor ?? null;
   let unavailableMs = 0;

@@ -23,6 +23,7 @@ export interface ShowOptions extends ServerOptions {
 
 export interface ListOptions extends ShowOptions {
   readonly state?: string;
+  readonly health?: string;
   readonly tag?: string;
   readonly key?: string;
   readonly name?: string;
@@ -48,10 +49,11 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
   do {
     const query = toQueryString({
       state: options.state,
+      health: options.health,
       tag: options.tag,
       key: options.key,
       name: options.name,
-      limit: String(options.all === true ? PAGE_ITEMS_MAX : options.limit),
+      limit: String(options.all === true ? PAGE_ITEMS_MAX : options.limit - shown),
       cursor: cursor ?? undefined,
     });
     const response = await client.send({ method: 'GET', path: `/v1/tasks${query}` });
@@ -66,7 +68,8 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
     }
     if (terminal.stdoutClosed.aborted) return EXIT_CODES.done;
     shown += page.items.length;
-  } while (options.all === true && cursor !== null);
+    // A page of a list by health can be empty although more tasks follow.
+  } while (cursor !== null && (options.all === true || (options.health !== undefined && shown < options.limit)));
   if (options.json === true) return EXIT_CODES.done;
   if (shown === 0) terminal.err('no tasks');
   else if (cursor !== null) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
@@ -89,9 +92,10 @@ function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string |
     formatCell(task.nextAt, '-'),
     escapeControlCharacters(task.schedule),
     formatTaskName(task, selectedNamespace),
+    formatCell(task.health.state, '-'),
     formatCell(`${task.lastRun.state} ${task.lastRun.response}`.trim(), '-'),
   ]);
-  return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'LAST RUN'], rows);
+  return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'], rows);
 }
 
 export async function showTask(id: string, options: ShowOptions, context: CommandContext): Promise<ExitCode> {
@@ -130,6 +134,11 @@ async function findDownTarget({ url }: TaskView, client: ApiClient): Promise<unk
 const describeOutage = (target: unknown): string =>
   `has been down since ${getStringField(target, 'since')} (${getStringField(target, 'reason')}), so runs may be delayed`;
 
+function formatHealth({ health: { state, since, kind, name } }: TaskView): string {
+  const cause = `${kind.replaceAll('_', ' ')} ${name}`.trim();
+  return `${state}${since === '' ? '' : ` since ${since}`}${cause === '' ? '' : ` (${cause})`}`;
+}
+
 function formatLastRun({ lastRun: { state, at, response, attempts } }: TaskView): string {
   const attemptCount = Number(attempts) > 1 ? `${attempts} attempts` : '';
   return [state, at, response, attemptCount].filter((part) => part !== '').join(' · ');
@@ -154,6 +163,7 @@ function printTask(terminal: Terminal, task: TaskView, downTarget: unknown, fiel
     ['key', task.key],
     ['name', task.name],
     ['state', task.state],
+    ['health', formatHealth(task)],
     ['schedule', task.schedule],
     ['timezone', task.timezone],
     ['next', task.nextAt],

@@ -1,6 +1,7 @@
 import { type Static, Type } from 'typebox';
-import type { ReadOutcome, SchedulerNode, SubmitOutcome } from '../../node/api.ts';
+import type { ProjectionPage, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from '../../node/api.ts';
 import type { CancelTask, PauseTask, ResumeTask, RetryWaitingRuns, RunTask } from '../../tasks/command.ts';
+import { HEALTH_STATES, type HealthState } from '../../tasks/health-states.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';
 import {
   BULK_ACTION_BATCH_SIZE,
@@ -49,6 +50,7 @@ const bulkActionBody = Type.Object(
           }),
         ),
         state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
+        health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
         ids: Type.Optional(
           Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
             minItems: 1,
@@ -63,7 +65,7 @@ const bulkActionBody = Type.Object(
         ...NON_EMPTY_FILTER,
         dependentSchemas: {
           ...NON_EMPTY_FILTER.dependentSchemas,
-          ids: { properties: { tag: false, name: false, state: false, all: { const: false } } },
+          ids: { properties: { tag: false, name: false, state: false, health: false, all: { const: false } } },
         },
       },
     ),
@@ -191,14 +193,11 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const listed =
-        ids === undefined
-          ? await context.node.listTasks({ ...stateFilter, ...criteria, forChange: true }, after, batchSize)
-          : await readTasksById(context.node, ids, after, batchSize);
+      const listed = await readBatch(context.node, { ...stateFilter, ...criteria }, ids, after, batchSize);
       // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
       // progress, and the next request resumes from the cursor.
       if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
-      const tasks = listed.ok ? listed.value : [];
+      const tasks = listed.ok ? listed.value.rows : [];
       const nowMs = context.clock.nowMs();
       const matching = tasks.filter(
         (task) =>
@@ -210,9 +209,10 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       const [failure] = result.failed;
       if (failure !== undefined && done + result.done === 0 && !result.hasUnknownOutcome) return failure.error;
       done += result.done;
-      scanned += tasks.length;
-      after = tasks.at(-1)?.taskId ?? after;
-      const isEnd = listed.ok && tasks.length < batchSize;
+      // A short batch that is not the last one has reached the scan limit of the health filter.
+      scanned = tasks.length < batchSize ? limit : scanned + tasks.length;
+      if (listed.ok) after = listed.value.through;
+      const isEnd = listed.ok && after === null;
       if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
       const next = isEnd || after === null ? null : encodeTaskCursor(after);
       const failed = result.failed.map(
@@ -244,6 +244,20 @@ function createCommandBuilder(
     const idempotency = idempotencyOf(taskId);
     return { type, taskId, version: null, ...(idempotency.ok ? { idempotency: idempotency.value } : {}) };
   };
+}
+
+async function readBatch(
+  node: SchedulerNode,
+  { health, ...criteria }: TaskFilter & { readonly health?: HealthState },
+  ids: readonly string[] | undefined,
+  after: TaskId | null,
+  count: number,
+): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>> {
+  if (health !== undefined) return node.taskHealth.list(health, criteria, after, count);
+  const read = await (ids === undefined
+    ? node.listTasks({ ...criteria, forChange: true }, after, count)
+    : readTasksById(node, ids, after, count));
+  return read.ok ? { ok: true, value: { rows: read.value, through: read.value[count - 1]?.taskId ?? null } } : read;
 }
 
 /** Reads the next batch of the given tasks in ID order. Tasks that do not exist are skipped. */

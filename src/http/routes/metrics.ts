@@ -245,6 +245,13 @@ export function createMetricsRegistry(
         labels: { ...labelQueue(queue), blocked_by: queue.blockedBy ?? 'none' },
       })),
   );
+  registerMetric(
+    registry,
+    'xcron_task_health',
+    'gauge',
+    'Tasks by health state, without notification tasks.',
+    async () => labelled('health', (await node.taskHealth.count()) ?? {}),
+  );
   const readWorkers = cachePerScrape(() => node.workerMetrics());
   for (const [name, help, read] of WORKER_GAUGES)
     registerMetric(registry, name, 'gauge', `${help} Only the leader exports it.`, () =>

@@ -74,14 +74,17 @@ export const statisticsRoute: ApiRoute = {
   coversAllTasks: true,
   summary: 'Read recent statistics of the whole cluster, up to the last log entry that this node has applied',
   query: Type.Object(
-    { window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')) },
+    {
+      window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')),
+      notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
+    },
     noAdditionalProperties,
   ),
   success: { status: 200, description: 'Counts, by log time.', schema: statisticsSchema },
   errors: [],
   handle({ query }, { node }) {
     const window = query.window === 'day' ? 'day' : 'hour';
-    const { bucketMs, sinceMs, total, buckets, slowTargets } = node.statistics(window);
+    const { bucketMs, sinceMs, total, buckets, slowTargets } = node.statistics(window, query.notifications !== 'false');
     const body = {
       window,
       bucket: serializeDuration(bucketMs),

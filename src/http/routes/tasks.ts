@@ -384,7 +384,7 @@ const listTasks: ApiRoute = {
     notifications: Type.Optional(
       enumSchema(
         ['true', 'false'],
-        '`false` omits notification tasks. A filter by tag, namespace or health omits them by default.',
+        '`false` omits notification tasks. A filter by namespace, by health or by another tag than `xcron:notice` always omits them.',
       ),
     ),
     runs: buildCountParameterSchema(
@@ -396,11 +396,8 @@ const listTasks: ApiRoute = {
   errors: ['cursor_refused'],
   async handle({ query }, context) {
     const health = query.health as HealthState | undefined;
-    const hidesNotifications =
-      query.notifications === 'false' ||
-      (health !== undefined && query.notifications === undefined && query.tag !== NOTIFICATION_TAG);
     const filter = {
-      ...(hidesNotifications ? { without: NOTIFICATION_TAG } : {}),
+      ...(query.notifications === 'false' ? { without: NOTIFICATION_TAG } : {}),
       ...(query.state === undefined ? {} : { state: query.state as TaskState }),
       ...(query.tag === undefined ? {} : { tag: query.tag }),
       ...(query.key === undefined ? {} : { key: { key: query.key } }),

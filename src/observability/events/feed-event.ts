@@ -243,6 +243,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'ReportKeyChosen':
     case 'IdempotencyKeysExpired':
     case 'TasksLookedThrough':
+    case 'OutagesObserved':
     case 'WaitingTold':
     case 'RunsRemembered':
     case 'ExecutionFellDue':
@@ -297,6 +298,7 @@ const INTERNAL_EVENT_TYPES = [
   'ReportKeyChosen',
   'IdempotencyKeysExpired',
   'TasksLookedThrough',
+  'OutagesObserved',
   'WaitingTold',
   'RunsRemembered',
   'ExecutionFellDue',

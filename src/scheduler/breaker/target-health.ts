@@ -19,6 +19,7 @@ import {
   HEALTH_CHECK_MIN_INTERVAL_MS,
   IDLE_TARGET_CLEANUP_INTERVAL_MS,
   NODE_UNREACHABLE_MS,
+  OBSERVED_OUTAGE_TTL_MS,
   ORIGIN_CACHE_SIZE_MAX,
   ORIGIN_EARLY_RETRY_AFTER_MS,
   TRACKED_FAILING_TASKS_MAX,
@@ -100,10 +101,15 @@ export class TargetHealthTracker {
   }
 
   /** Called when this node becomes the leader. Restores the stored outages, which may predate this process. */
-  start(listener: TargetHealthListener, { outages = [], healthChecks }: StateMeta, nowMs: number): void {
+  start(listener: TargetHealthListener, meta: StateMeta, nowMs: number): void {
+    const { outages = [], observedOutages = [], healthChecks } = meta;
     this.#listener = listener;
     this.configure(healthChecks, nowMs);
     for (const outage of outages) this.#restore(outage, nowMs);
+    // An older observation may predate a downtime of the cluster, and would cause a notification at once.
+    const down = new Set(this.outages.filter(({ state }) => state === 'down').map(({ name }) => name));
+    for (const outage of observedOutages)
+      if (down.has(outage.target) || nowMs - outage.sinceMs < OBSERVED_OUTAGE_TTL_MS) this.#restore(outage, nowMs);
     // Reset the idle timers, because the runs that wait for these targets have not been read yet.
     for (const target of this.#all()) target.failedAtMs = Math.max(target.failedAtMs, nowMs);
     this.#nextAtMs = nowMs;
@@ -119,6 +125,8 @@ export class TargetHealthTracker {
     const isOriginOutage = name === origin && (reason === NOT_CONNECTED_REASON || isUnreachable(reason));
     const check = isOriginOutage ? undefined : this.#checks.get(name);
     const target = check ?? (isOriginOutage ? this.#getOrCreateBreaker(origin) : this.#getOrCreateRoute(origin, name));
+    // This node may have noticed the outage later than the previous leader, for example after a restart.
+    if (target?.state === 'down' && target.backAtMs <= sinceMs) target.sinceMs = sinceMs;
     if (target?.state !== 'up') return;
     if (target instanceof CircuitBreaker) target.open(reason, sinceMs, nowMs);
     else target.markDown(reason, sinceMs);

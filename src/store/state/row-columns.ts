@@ -1,7 +1,6 @@
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { failingSinceMs } from '../../tasks/failing-run.ts';
-import { lastMissedDeadlineMs } from '../../tasks/health.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import type { MissedDueTimes } from './projection.ts';
@@ -66,6 +65,10 @@ export const findOpenAttempt = (execution: Execution) =>
  */
 export const toStateColumn = ({ state }: Pick<Execution, 'state'>) =>
   state === 'running' || state === 'held' ? 'attempting' : state;
+
+/** The time of the last missed success deadline in the task's history, or null. */
+export const lastMissedDeadlineMs = ({ records }: Pick<Task, 'records'>): number | null =>
+  records.findLast(({ type }) => type === 'SuccessMissed')?.atMs ?? null;
 
 export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDueTimes[] {
   const missed: MissedDueTimes[] = [];

@@ -274,7 +274,7 @@ describe('task list, get, history', () => {
   test('task list prints a table and escapes control characters in task names', async (t) => {
     const node = await startFakeNode(t, () =>
       page([
-        sampleTaskJson({ name: '\u001b[2Jx\u202e' }),
+        sampleTaskJson({ name: '\u001b[2Jx\u202e', health: 'failing' }),
         sampleTaskJson({ id: '2', name: null, next_at: null, last_run: null }),
       ]),
     );
@@ -286,11 +286,38 @@ describe('task list, get, history', () => {
     );
     assert.equal(code, 0);
     assert.deepEqual(out.split('\n'), [
-      'ID                  STATE      NEXT                      SCHEDULE     NAME                LAST RUN',
-      '289057701458138645  scheduled  2027-01-01T09:00:00.000Z  0 9 * * 1-5  \\u{1b}[2Jx\\u{202e}  failed 503',
-      '2                   scheduled  -                         0 9 * * 1-5  -                   -',
+      'ID                  STATE      NEXT                      SCHEDULE     NAME                HEALTH   LAST RUN',
+      '289057701458138645  scheduled  2027-01-01T09:00:00.000Z  0 9 * * 1-5  \\u{1b}[2Jx\\u{202e}  failing  failed 503',
+      '2                   scheduled  -                         0 9 * * 1-5  -                   -        -',
     ]);
     assert.equal(node.requests[0]?.url, '/v1/tasks?state=paused&tag=a+b&name=n&limit=2');
+  });
+  test('task list --health follows the cursor of an empty page', async (t) => {
+    const node = await startFakeNode(t, ({ url }) =>
+      url.includes('cursor=') ? page([sampleTaskJson({ health: 'blocked' })]) : page([], 'c'),
+    );
+    const { out } = await runCliInProcess([
+      'task',
+      'list',
+      '--health',
+      'blocked',
+      '--limit',
+      '5',
+      '--server',
+      node.url,
+    ]);
+    assert.match(out, /^289057701458138645 .* blocked /m);
+    assert.equal(node.requests[1]?.url, '/v1/tasks?health=blocked&limit=5&cursor=c');
+  });
+  test('task get prints the health with its cause', async (t) => {
+    const health = {
+      health: 'blocked',
+      health_since: '2027-01-01T00:48:10.000Z',
+      health_cause: { kind: 'limit', name: 'db' },
+    };
+    const node = await startFakeNode(t, () => ok(sampleTaskJson(health)));
+    const { out } = await runCliInProcess(['task', 'get', '1', '--server', node.url]);
+    assert.match(out, /^health +blocked since 2027-01-01T00:48:10.000Z \(limit db\)$/m);
   });
   test('task list --all follows the cursor, and without --all mentions that there are more tasks', async (t) => {
     const node = await startFakeNode(t, ({ url }) =>

@@ -23,6 +23,7 @@ import {
   countsAsHistory,
   findOpenAttempt,
   getExecutionDueAtMs,
+  lastMissedDeadlineMs,
   listMissedDueTimes,
 } from '../../../src/store/state/row-columns.ts';
 import { isInScope } from '../../../src/tasks/access-scope.ts';
@@ -30,7 +31,6 @@ import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { failingSinceMs } from '../../../src/tasks/failing-run.ts';
-import { lastMissedDeadlineMs } from '../../../src/tasks/health.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 

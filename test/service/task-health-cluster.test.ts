@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import type { ReadOutcome, SchedulerNode } from '../../src/node/api.ts';
+import type { TaskDraft } from '../../src/tasks/command.ts';
+import { by, followerOf, leaderOf } from '../support/cluster-actions.ts';
+import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { draft } from '../tasks/scenario.ts';
+
+async function setUp(t: TestContext) {
+  const { cluster, pass, passUntil, waitUntilAllReady, stop } = startSteppedCluster();
+  t.after(stop);
+  await waitUntilAllReady();
+  async function settle<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const settled = promise.finally(() => {
+      isSettled = true;
+    });
+    await passUntil(
+      () => isSettled,
+      () => 'the request has no response',
+    );
+    return settled;
+  }
+  async function read<T>(promise: Promise<ReadOutcome<T>>): Promise<T> {
+    const outcome = await settle(promise);
+    assert.ok(outcome.ok, JSON.stringify(outcome));
+    return outcome.value;
+  }
+  async function create(url: string, changes: Partial<TaskDraft> = {}): Promise<void> {
+    const task = draft({
+      schedule: '* * * * * *',
+      callback: { url, method: 'POST', headers: {}, body: null },
+      ...changes,
+    });
+    const outcome = await settle(
+      leaderOf(cluster).node.submit({ type: 'CreateTask', draft: task, idempotency: null }, by),
+    );
+    assert.equal(outcome.outcome, 'committed', JSON.stringify(outcome));
+  }
+  const listIncidents = async (node: SchedulerNode) =>
+    (await read(node.taskHealth.summarize({}, 'stale'))).incidents.map(({ cause, state, taskCount }) => [
+      cause.kind,
+      cause.limit ?? cause.target,
+      state,
+      taskCount,
+    ]);
+  return { cluster, pass, waitUntilAllReady, settle, read, create, listIncidents };
+}
+
+for (const [age, downForMs] of [
+  ['young', 5_000],
+  ['recorded', 35_000],
+] as const)
+  test(`the start of a ${age} outage survives leader changes and a restart of all nodes`, async (t) => {
+    const { cluster, pass, waitUntilAllReady, read, create } = await setUp(t);
+    cluster.setTargetStatus(502);
+    await create('xcron://billing/run');
+    for (let count = 0; count < 3; count += 1) await create('https://api.example/sync');
+    await pass(downForMs);
+    const listOutages = async () =>
+      (await read(followerOf(cluster).node.targets())).targets
+        .filter(({ state }) => state === 'down')
+        .map(({ target, sinceMs }) => `${target} ${sinceMs}`)
+        .sort();
+    const before = await listOutages();
+    assert.equal(before.length, 2);
+    // The followers restart first, so that they detect the outage again before one of them leads.
+    const followers = () => cluster.nodes().filter((one) => one !== cluster.leader());
+    for (const select of [
+      () => followers().slice(0, 1),
+      () => followers().slice(0, 1),
+      () => [leaderOf(cluster)],
+      cluster.nodes,
+    ]) {
+      const stopped = select();
+      for (const one of stopped) one.kill();
+      await pass(2_000);
+      for (const { nodeId } of stopped) cluster.restart(nodeId);
+      await waitUntilAllReady();
+      await pass(3_000);
+      assert.deepEqual(await listOutages(), before);
+    }
+    assert.deepEqual(cluster.failures, []);
+  });
