@@ -1,5 +1,6 @@
 import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { isReceiverUrl } from '../tasks/receiver.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
 import { ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
 import { PageLayout } from './components/layout.tsx';
@@ -13,6 +14,7 @@ import { FailureCauses } from './failed/failure-causes.tsx';
 import { MissedRunsList } from './failed/missed-list.tsx';
 import { OverviewPage } from './now/now-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
+import { LazyResourcePage } from './resources/lazy-resource-page.tsx';
 import { parseRoute, type Route } from './route.ts';
 import { RunsPage } from './runs/runs-page.tsx';
 import { GlobalSearch } from './search/search.tsx';
@@ -80,9 +82,10 @@ function Dashboard({ page }: { readonly page: PageContext }) {
   useDisplayZone();
   // A page starts anew in another namespace, so that it never shows the data of the previous one.
   const namespace = useSelectedNamespace();
+  const isWorkerPage = route.page === 'target' && isReceiverUrl(route.name);
   return (
     <RoleProvider page={page}>
-      <PageLayout page={page} section={SECTION_BY_PAGE[route.page]}>
+      <PageLayout page={page} section={isWorkerPage ? 'workers' : SECTION_BY_PAGE[route.page]}>
         <ClusterStatusProvider page={page}>
           <Content key={namespace} page={page} route={route} />
           <GlobalSearch page={page} />
@@ -116,6 +119,14 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
           <NewTaskPage key={route.like ?? ''} page={page} like={route.like} />
         </RequireEditor>
       );
+    case 'targets':
+    case 'target':
+    case 'workers':
+    case 'limits':
+    case 'limit':
+    case 'calendars':
+    case 'calendar':
+      return <LazyResourcePage page={page} route={route} />;
     case 'cluster':
       return <ClusterPage page={page} />;
     case 'failed':

@@ -1,0 +1,234 @@
+import { CalendarDays, ChevronLeft, ChevronRight, List } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { CalendarListResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { Alert } from '../components/alert.tsx';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { KeyFigures } from '../components/key-figures.tsx';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
+import { formatCount, pluralize } from '../components/numbers.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import { Panel } from '../components/panel.tsx';
+import { EmptyState } from '../components/placeholders.tsx';
+import { formatDateTime } from '../components/relative-time.ts';
+import { type Column, Table } from '../components/table.tsx';
+import { useTitle } from '../components/title.ts';
+import type { PageContext } from '../page.ts';
+import { calendarUrl } from '../route.ts';
+import {
+  countDays,
+  type DayRange,
+  describeExpiry,
+  findNextDay,
+  formatDay,
+  listMonthCells,
+  parseDayRange,
+} from './calendar-days.ts';
+import { FetchStatus, Missing } from './resource-parts.tsx';
+import { ResourceTasks } from './resource-tasks.tsx';
+
+const REFRESH_INTERVAL_MS = 30_000;
+const MONTHS = 'January February March April May June July August September October November December'.split(' ');
+const WEEKDAYS = ['Mo', 'Tu', 'We', 'Th', 'Fr', 'Sa', 'Su'];
+
+type Calendar = CalendarListResponse['items'][number];
+
+const getToday = (): string => formatDateTime(Date.now()).slice(0, 10);
+const yearOf = (day: string): number => Number(day.slice(0, 4));
+const qualify = ({ namespace, name }: Calendar): string => (namespace === null ? name : `${namespace}/${name}`);
+const rangesOf = ({ days }: Calendar): readonly DayRange[] => days.map(parseDayRange);
+const nextDayOf = (calendar: Calendar): string | null => findNextDay(rangesOf(calendar), getToday());
+const totalDaysOf = (calendar: Calendar): number => rangesOf(calendar).reduce((sum, one) => sum + countDays(one), 0);
+
+function useCalendars({ client }: PageContext) {
+  const path = scopePath(useSelectedNamespace(), 'v1/calendars');
+  return useFetch<CalendarListResponse>(client, path, { usage: 'true' }, REFRESH_INTERVAL_MS);
+}
+
+function ExpiryBadge({ calendar }: { readonly calendar: Calendar }) {
+  const { label, tone } = describeExpiry(calendar.last_day, getToday());
+  return <Badge tone={tone}>{label}</Badge>;
+}
+
+const COLUMNS: readonly Column<Calendar>[] = [
+  {
+    title: 'Calendar',
+    sortBy: qualify,
+    cell: (calendar) => (
+      <a class="resource-name" href={calendarUrl(qualify(calendar))}>
+        {qualify(calendar)}
+      </a>
+    ),
+  },
+  { title: 'State', cell: (calendar) => <ExpiryBadge calendar={calendar} /> },
+  {
+    title: 'Next excluded day',
+    sortBy: nextDayOf,
+    cell(calendar) {
+      const day = nextDayOf(calendar);
+      return day === null ? <Missing /> : formatDay(day);
+    },
+  },
+  { title: 'Last day', sortBy: ({ last_day }) => last_day, cell: ({ last_day }) => formatDay(last_day) },
+  { title: 'Days', isNumeric: true, sortBy: totalDaysOf, cell: (calendar) => formatCount(totalDaysOf(calendar)) },
+  { title: 'Tasks', isNumeric: true, sortBy: ({ tasks = 0 }) => tasks, cell: ({ tasks = 0 }) => formatCount(tasks) },
+];
+
+export function CalendarList({ page }: { readonly page: PageContext }) {
+  const state = useCalendars(page);
+  const calendars = state.value?.items;
+  return (
+    <>
+      <PageHeader
+        title="Calendars"
+        description="Days on which tasks do not run. A calendar expires after its last day."
+      />
+      <FetchStatus state={state} />
+      {calendars === undefined ? null : (
+        <div class="card">
+          {calendars.length === 0 ? (
+            <EmptyState title="No calendars">
+              <p>A calendar lists holidays or other days that tasks exclude. Create one from an .ics file:</p>
+              <code>xcron calendar set holidays holidays.ics</code>
+            </EmptyState>
+          ) : (
+            <Table label="Calendars" columns={COLUMNS} rows={calendars} keyOf={qualify} />
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+/** `name` may have a namespace. Like a task, the page falls back to the global calendar of that name. */
+export function CalendarPage({ page, name }: { readonly page: PageContext; readonly name: string }) {
+  const state = useCalendars(page);
+  const namespace = useSelectedNamespace();
+  const all = state.value?.items ?? [];
+  const find = (wanted: string) => all.find((one) => qualify(one) === wanted);
+  const isOtherNamespace = namespace !== '' && name.includes('/') && !name.startsWith(`${namespace}/`);
+  const calendar = find(name) ?? (isOtherNamespace ? undefined : find(name.slice(name.indexOf('/') + 1)));
+  const title = calendar === undefined ? name : qualify(calendar);
+  useTitle(title);
+  return (
+    <>
+      <PageHeader
+        title={title}
+        breadcrumbs={[{ label: 'Calendars', href: '#/calendars' }]}
+        status={calendar && <ExpiryBadge calendar={calendar} />}
+      />
+      <FetchStatus state={state} />
+      {state.value !== null && calendar === undefined ? (
+        <div class="card">
+          <EmptyState title="Calendar not found">
+            <p>No calendar has this name{namespace === '' ? '' : ` in the namespace ${namespace}`}.</p>
+          </EmptyState>
+        </div>
+      ) : null}
+      {calendar && (
+        <>
+          <CalendarDetails calendar={calendar} />
+          <ResourceTasks
+            page={page}
+            namespace={calendar.namespace ?? namespace}
+            filter={{ calendar: calendar.name }}
+            isUser={(task) => (find(`${task.namespace ?? ''}/${calendar.name}`) ?? calendar) === calendar}
+          />
+        </>
+      )}
+    </>
+  );
+}
+
+function CalendarDetails({ calendar }: { readonly calendar: Calendar }) {
+  const today = getToday();
+  const ranges = rangesOf(calendar);
+  const nextDay = nextDayOf(calendar);
+  const [year, setYear] = useState(yearOf(nextDay ?? calendar.last_day));
+  const { tone } = describeExpiry(calendar.last_day, today);
+  const inYear = ranges.filter(({ from, through }) => yearOf(from) <= year && year <= yearOf(through));
+  const yearButtons = (
+    <>
+      <Button
+        label="Previous year"
+        disabled={year <= yearOf(ranges[0]?.from ?? today)}
+        onClick={() => setYear(year - 1)}
+      >
+        <ChevronLeft size={14} aria-hidden="true" />
+      </Button>
+      <Button label="Next year" disabled={year >= yearOf(calendar.last_day)} onClick={() => setYear(year + 1)}>
+        <ChevronRight size={14} aria-hidden="true" />
+      </Button>
+    </>
+  );
+  return (
+    <>
+      {tone === 'good' ? null : (
+        <Alert kind={tone} title={`No day is excluded after ${formatDay(calendar.last_day)}`}>
+          After that day, the calendar stops no runs. Add more days with <code>xcron calendar set</code>.
+        </Alert>
+      )}
+      <KeyFigures
+        label="Key figures"
+        figures={[
+          { label: 'Next excluded day', value: nextDay === null ? null : formatDay(nextDay) },
+          { label: 'Last day', value: formatDay(calendar.last_day), tone: tone === 'good' ? undefined : tone },
+          { label: 'Excluded days', value: formatCount(totalDaysOf(calendar)) },
+          { label: 'Tasks', value: formatCount(calendar.tasks ?? 0) },
+        ]}
+      />
+      <div class="calendar-layout">
+        <Panel title={String(year)} icon={CalendarDays} actions={yearButtons}>
+          <YearGrid year={year} ranges={inYear} today={today} />
+        </Panel>
+        <Panel title={`Excluded days in ${year}`} icon={List}>
+          {inYear.length === 0 ? <p class="card-body quiet">None.</p> : null}
+          <ul class="day-list">
+            {inYear.map((range) => (
+              <li key={range.from} class={range.through < today ? 'quiet' : undefined}>
+                {formatDay(range.from)}
+                {range.from === range.through ? null : ` – ${formatDay(range.through)}`}{' '}
+                <span class="quiet small">{pluralize(countDays(range), 'day', 'days')}</span>
+              </li>
+            ))}
+          </ul>
+        </Panel>
+      </div>
+    </>
+  );
+}
+
+interface YearGridProps {
+  readonly year: number;
+  readonly ranges: readonly DayRange[];
+  readonly today: string;
+}
+
+/** Screen readers get the list beside the grid instead of 365 cells. */
+function YearGrid({ year, ranges, today }: YearGridProps) {
+  const renderDay = (day: string | null) => {
+    if (day === null) return <span />;
+    const isExcluded = ranges.some(({ from, through }) => from <= day && day <= through);
+    return (
+      <span key={day} class={`${isExcluded ? 'day-excluded' : ''} ${day === today ? 'day-today' : ''}`}>
+        {Number(day.slice(8))}
+      </span>
+    );
+  };
+  return (
+    <div class="year-grid" role="img" aria-label={`The months of ${year}, with the excluded days marked`}>
+      {MONTHS.map((name, month) => (
+        <div key={name} class="month-grid">
+          <span class="month-name">{name}</span>
+          {WEEKDAYS.map((weekday) => (
+            <span key={weekday} class="quiet">
+              {weekday[0]}
+            </span>
+          ))}
+          {listMonthCells(year, month).map(renderDay)}
+        </div>
+      ))}
+    </div>
+  );
+}

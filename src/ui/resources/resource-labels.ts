@@ -1,0 +1,69 @@
+import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/receiver.ts';
+import { getWorkerNamespace } from '../../tasks/target-filter.ts';
+import type { PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
+import { pluralize } from '../components/numbers.ts';
+
+/** A path whose p99 latency reaches this value is marked as slow, as in the API's `slow_paths`. */
+const SLOW_PATH_MS = 1_000;
+
+export const isSlow = ({ p99_ms }: Pick<PathLatencyResponse, 'p99_ms'>): boolean => (p99_ms ?? 0) >= SLOW_PATH_MS;
+export const formatPath = ({ path }: Pick<PathLatencyResponse, 'path'>): string => path ?? 'other paths';
+
+/** Formats a worker as `NAMESPACE/NAME`, like a task. An origin keeps its scheme unless it is HTTPS. */
+export function formatTarget(target: string): string {
+  if (!isReceiverUrl(target)) return target.replace(/^https:\/\//, '');
+  const namespace = getWorkerNamespace(target);
+  const name = target.slice('xcron://'.length);
+  return namespace === null ? name : `${namespace}/${name.replace(`.${namespace}`, '')}`;
+}
+
+export interface TargetCondition {
+  readonly label: string;
+  readonly tone: 'good' | 'warn' | 'bad' | 'idle';
+  readonly since: string | null;
+}
+
+type ConditionFields = 'target' | 'state' | 'outages' | 'queued' | 'requests' | 'connected_since';
+
+/** Summarizes a target's state. A target counts as up only if it has had requests, or a worker is connected. */
+export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFields>): TargetCondition {
+  const { target, state, outages, queued, requests, connected_since: connectedSince } = usage;
+  if (state === null) return { label: 'unknown', tone: 'idle', since: null };
+  const isWorker = isReceiverUrl(target);
+  const outage = outages.find((one) => one.target === target);
+  const since = outage?.since ?? null;
+  if (isWorker && connectedSince === null) {
+    const isMissed = (queued ?? 0) > 0;
+    return { label: isMissed ? 'disconnected' : 'not connected', tone: isMissed ? 'bad' : 'idle', since };
+  }
+  if (state === 'down' && outage?.reason !== NOT_CONNECTED_REASON) return { label: 'down', tone: 'bad', since };
+  if (state === 'returning') return { label: 'recovering', tone: 'warn', since: null };
+  const downPaths = outages.filter((one) => one !== outage && one.state === 'down');
+  if (downPaths.length > 0) {
+    const [earliest = null] = downPaths.flatMap((one) => one.since ?? []).sort();
+    return { label: pluralize(downPaths.length, 'path down', 'paths down'), tone: 'bad', since: earliest };
+  }
+  if (isWorker) return { label: 'connected', tone: 'good', since: connectedSince };
+  return { ...(requests === 0 ? { label: 'idle', tone: 'idle' } : { label: 'up', tone: 'good' }), since: null };
+}
+
+const BLOCKER_LABELS: Readonly<Record<NonNullable<QueueResponse['blocked_by']>, string>> = {
+  target_concurrency: 'target concurrency',
+  task_concurrency: "the task's share of the slots",
+  limit_concurrency: 'concurrency limit',
+  rate_limit: 'rate limit',
+  node_concurrency: 'node concurrency',
+  target_down: 'circuit breaker',
+  retry_budget: 'retry budget',
+  no_sender: 'scheduling paused, or no node available',
+};
+
+/** Describes what blocks a queue. `hasNoWorker` is true if its target is a worker that is not connected. */
+export function describeBlocker({ blocked_by: blocker, target }: QueueResponse, hasNoWorker = false): string {
+  if (blocker === null) return 'not blocked';
+  if (isReceiverUrl(target ?? '') && (blocker === 'target_down' || blocker === 'target_concurrency')) {
+    if (hasNoWorker) return 'no worker connected';
+    if (blocker === 'target_concurrency') return 'all workers busy';
+  }
+  return BLOCKER_LABELS[blocker];
+}

@@ -1,0 +1,93 @@
+import { ListChecks } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { QueryParams } from '../api/client.ts';
+import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { HealthBadge } from '../components/health-badge.tsx';
+import { scopePath } from '../components/namespace.tsx';
+import { Pagination } from '../components/pagination.tsx';
+import { Panel } from '../components/panel.tsx';
+import { SkeletonLines } from '../components/placeholders.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { TaskName } from '../components/task-name.tsx';
+import { Timestamp } from '../components/timestamp.tsx';
+import type { PageContext } from '../page.ts';
+import { RunMarks } from '../tasks/run-marks.tsx';
+
+const REFRESH_INTERVAL_MS = 10_000;
+const PAGE_SIZE = 20;
+const RECENT_RUNS = 10;
+const STATE_LABELS = { scheduled: 'Scheduled', paused: 'Paused', completed: 'Completed' };
+
+const COLUMNS: readonly Column<TaskWithRuns>[] = [
+  {
+    title: 'Task',
+    cell: (task) => (
+      <a class="resource-name" href={`#/tasks/${task.id}`}>
+        <TaskName task={task} />
+      </a>
+    ),
+  },
+  { title: 'Health', cell: ({ health }) => <HealthBadge health={health} /> },
+  {
+    title: 'Callback',
+    cell: ({ callback }) => <code class="resource-name quiet">{callback.url.split('?', 1)[0]}</code>,
+  },
+  { title: 'Schedule', cell: (task) => <span title={task.schedule}>{task.schedule_text ?? task.schedule}</span> },
+  { title: 'Last runs', cell: (task) => <RunMarks runs={task.recent_runs} /> },
+  { title: 'Next run', isNumeric: true, cell: (task) => <Timestamp at={task.next_at} /> },
+];
+
+interface ResourceTasksProps {
+  readonly page: PageContext;
+  /** The empty string means all namespaces. */
+  readonly namespace: string;
+  /** The parameters of `GET /v1/tasks` that select the resource. */
+  readonly filter: QueryParams;
+  /** Omits tasks that the API's filter cannot exclude. */
+  readonly isUser?: (task: TaskWithRuns) => boolean;
+}
+
+/** Lists the tasks that use a target, a limit or a calendar. */
+export function ResourceTasks({ page, namespace, filter, isUser = () => true }: ResourceTasksProps) {
+  const [{ state, cursors }, setView] = useState({ state: 'scheduled', cursors: [] as readonly string[] });
+  const cursor = cursors.at(-1) ?? null;
+  const { value, problem, current } = useFetch<PaginatedResponse<TaskWithRuns>>(
+    page.client,
+    scopePath(namespace, 'v1/tasks'),
+    { ...filter, state, cursor, order: 'newest', notifications: 'false', limit: PAGE_SIZE, runs: RECENT_RUNS },
+    REFRESH_INTERVAL_MS,
+  );
+  const position = {
+    cursor,
+    back: () => setView({ state, cursors: cursors.slice(0, -1) }),
+    forward: (next: string) => setView({ state, cursors: [...cursors, next] }),
+  };
+  const stateButtons = Object.entries(STATE_LABELS).map(([name, label]) => (
+    <Button key={name} kind="chip" pressed={name === state} onClick={() => setView({ state: name, cursors: [] })}>
+      {label}
+    </Button>
+  ));
+  const tasks = current ? value?.items.filter(isUser) : undefined;
+  const next = value?.next_cursor ?? null;
+  return (
+    <Panel title="Tasks" icon={ListChecks} actions={stateButtons}>
+      {problem === null ? null : <ProblemAlert problem={problem} />}
+      {tasks === undefined && problem === null ? <SkeletonLines lines={3} /> : null}
+      {tasks === undefined ? null : tasks.length === 0 ? (
+        <p class="card-body quiet">
+          No {state} tasks{(cursor ?? next) === null ? '' : ' on this page'}.
+        </p>
+      ) : (
+        <Table label="Tasks" columns={COLUMNS} rows={tasks} keyOf={({ id }) => id} />
+      )}
+      {(cursor ?? next) === null ? null : (
+        <div class="card-body">
+          <Pagination position={position} next={next} busy={!current} />
+        </div>
+      )}
+    </Panel>
+  );
+}

@@ -1,0 +1,112 @@
+import { Cpu, Globe } from 'lucide-preact';
+import { isReceiverUrl } from '../../tasks/receiver.ts';
+import type { TargetUsageResponse } from '../api/responses.ts';
+import { formatMilliseconds } from '../components/numbers.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import { Panel } from '../components/panel.tsx';
+import { EmptyState } from '../components/placeholders.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import type { PageContext } from '../page.ts';
+import { targetUrl } from '../route.ts';
+import { describeCondition, formatPath, formatTarget, isSlow } from './resource-labels.ts';
+import { Blocker, countColumn, FetchStatus, OLDEST_COLUMN, SlotUsage } from './resource-parts.tsx';
+import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
+
+const TONES_WORST_FIRST = ['bad', 'warn', 'idle', 'good'];
+
+/** Shows what blocks the target's largest queue, and its slowest path if that is slow. */
+function Details({ usage }: { readonly usage: TargetUsageResponse }) {
+  const queue = usage.queues.find(({ blocked_by: blocker }) => blocker !== null);
+  const path = usage.paths.find(isSlow);
+  if (queue === undefined && path === undefined) return null;
+  return (
+    <span class="resource-details small quiet">
+      {queue === undefined ? null : (
+        <span>
+          Blocked: <Blocker queue={queue} hasNoWorker={hasNoWorker(usage)} />
+        </span>
+      )}
+      {path === undefined ? null : (
+        <span>
+          Slow path: <code>{formatPath(path)}</code> (p99 {formatMilliseconds(path.p99_ms ?? 0)})
+        </span>
+      )}
+    </span>
+  );
+}
+
+const buildColumns = (title: string): readonly Column<TargetUsageResponse>[] => [
+  {
+    title,
+    sortBy: ({ target }) => formatTarget(target),
+    cell: (usage) => (
+      <span class="resource-name">
+        <a href={targetUrl(usage.target)}>{formatTarget(usage.target)}</a>
+        <Details usage={usage} />
+      </span>
+    ),
+  },
+  {
+    title: 'State',
+    sortBy: (usage) => TONES_WORST_FIRST.indexOf(describeCondition(usage).tone),
+    cell: (usage) => <Condition usage={usage} />,
+  },
+  countColumn('Tasks', ({ tasks }) => tasks),
+  countColumn('Queued', ({ queued }) => queued, 'warn'),
+  OLDEST_COLUMN,
+  {
+    ...countColumn('In flight', ({ in_flight }: TargetUsageResponse) => in_flight),
+    cell: ({ in_flight, concurrency }) => <SlotUsage used={in_flight} slots={concurrency} />,
+  },
+  countColumn('Requests', ({ requests }) => requests),
+  countColumn('Failed', ({ failures }) => failures, 'bad'),
+  latencyColumn('p50', 'p50_ms'),
+  latencyColumn('p99', 'p99_ms'),
+];
+
+const KINDS = {
+  targets: {
+    title: 'Targets',
+    icon: Globe,
+    columns: buildColumns('Target'),
+    description: 'The hosts that tasks call over HTTP.',
+    hint: 'A host appears here when a task has its URL as the callback.',
+  },
+  workers: {
+    title: 'Workers',
+    icon: Cpu,
+    columns: buildColumns('Worker'),
+    description: 'Programs that connect to xcron and receive their runs over that connection.',
+    hint: 'A worker appears here when it connects, or when a task has a callback URL such as xcron://mail/send.',
+  },
+};
+
+export function TargetList({ page, kind }: { readonly page: PageContext; readonly kind: keyof typeof KINDS }) {
+  const { title, icon, columns, description, hint } = KINDS[kind];
+  const { state, windowButtons } = useTargetStats(page);
+  const rows = state.value?.items.filter(({ target }) => isReceiverUrl(target) === (kind === 'workers'));
+  const note = (
+    <>
+      requests of all nodes <Since at={state.value?.since ?? null} />
+    </>
+  );
+  return (
+    <>
+      <PageHeader title={title} description={description} />
+      <FetchStatus state={state} />
+      {rows === undefined ? null : (
+        <Panel title={`All ${kind}`} icon={icon} note={note} actions={windowButtons}>
+          {rows.length === 0 ? (
+            <EmptyState title={`No ${kind}`}>
+              <p>{hint}</p>
+            </EmptyState>
+          ) : (
+            <div class="resource-table">
+              <Table label={title} columns={columns} rows={rows} keyOf={({ target }) => target} />
+            </div>
+          )}
+        </Panel>
+      )}
+    </>
+  );
+}

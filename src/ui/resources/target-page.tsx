@@ -1,0 +1,148 @@
+import { Timer } from 'lucide-preact';
+import { isReceiverUrl } from '../../tasks/receiver.ts';
+import type { PathLatencyResponse, TargetUsageResponse } from '../api/responses.ts';
+import { Alert } from '../components/alert.tsx';
+import { Badge } from '../components/badge.tsx';
+import { type KeyFigure, KeyFigures } from '../components/key-figures.tsx';
+import { useSelectedNamespace } from '../components/namespace.tsx';
+import { formatCount, formatMilliseconds, pluralize } from '../components/numbers.ts';
+import { PageHeader } from '../components/page-header.tsx';
+import { Panel } from '../components/panel.tsx';
+import { useUser } from '../components/permission.tsx';
+import { EmptyState } from '../components/placeholders.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { useTitle } from '../components/title.ts';
+import type { PageContext } from '../page.ts';
+import { inspectorUrl, runsUrl } from '../route.ts';
+import { describeFailureReason } from '../tasks/run-labels.ts';
+import { formatPath, formatTarget, isSlow } from './resource-labels.ts';
+import { Bar, countColumn, FetchStatus, listBacklogFigures, QueuesPanel } from './resource-parts.tsx';
+import { ResourceTasks } from './resource-tasks.tsx';
+import { TargetActions } from './target-actions.tsx';
+import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
+
+/** The page of one origin or worker. */
+export function TargetPage({ page, target }: { readonly page: PageContext; readonly target: string }) {
+  const { state, windowButtons } = useTargetStats(page, target);
+  const namespace = useSelectedNamespace();
+  const canInspect = useUser()?.namespace === null;
+  const [usage] = state.value?.items ?? [];
+  const parent = isReceiverUrl(target)
+    ? { label: 'Workers', href: '#/workers' }
+    : { label: 'Targets', href: '#/targets' };
+  useTitle(formatTarget(target));
+  const note = (
+    <>
+      requests of all nodes <Since at={state.value?.since ?? null} />
+    </>
+  );
+  return (
+    <>
+      <PageHeader title={formatTarget(target)} breadcrumbs={[parent]} status={usage && <Condition usage={usage} />}>
+        {usage && <TargetActions client={page.client} usage={usage} onDone={state.reload} />}
+        <a class="button" href={runsUrl({ target })}>
+          Runs
+        </a>
+        {usage && canInspect ? (
+          <a class="button" href={inspectorUrl('target', target)}>
+            Inspect
+          </a>
+        ) : null}
+      </PageHeader>
+      <FetchStatus state={state} />
+      {state.value !== null && usage === undefined ? (
+        <div class="card">
+          <EmptyState title="No activity">
+            <p>There are no queues or recent requests{namespace === '' ? '' : ` in the namespace ${namespace}`}.</p>
+          </EmptyState>
+        </div>
+      ) : null}
+      {usage && (
+        <>
+          <Outages usage={usage} />
+          <KeyFigures label="Key figures" figures={listFigures(usage)} />
+          <QueuesPanel backlog={usage} hasNoWorker={hasNoWorker(usage)} />
+          <Panel title="Latency by path" icon={Timer} note={note} actions={windowButtons}>
+            <PathTable paths={usage.paths} />
+          </Panel>
+        </>
+      )}
+      <ResourceTasks page={page} namespace={namespace} filter={{ target }} />
+    </>
+  );
+}
+
+function Outages({ usage }: { readonly usage: TargetUsageResponse }) {
+  const { queued } = usage;
+  if (hasNoWorker(usage))
+    return (
+      <Alert kind={queued ? 'bad' : 'quiet'} title="No worker is connected">
+        {queued ? `${pluralize(queued, 'run is', 'runs are')} queued` : 'Runs will be queued'} until a worker with this
+        name connects.
+      </Alert>
+    );
+  const down = usage.outages.filter(({ state }) => state === 'down');
+  if (down.length === 0) return null;
+  return (
+    <Alert kind="bad" title={usage.state === 'down' ? 'The target is down' : 'Part of the target is down'}>
+      {down.map(({ target, since, reason }) => (
+        <div key={target} class="resource-name">
+          <code>{target}</code> <Since at={since} />
+          {reason === null ? null : `: ${describeFailureReason(reason)}`}
+        </div>
+      ))}
+    </Alert>
+  );
+}
+
+function listFigures(usage: TargetUsageResponse): readonly KeyFigure[] {
+  const { in_flight: inFlight, concurrency, requests, failures, p50_ms: p50, p99_ms: p99 } = usage;
+  return [
+    ...listBacklogFigures(usage),
+    {
+      label: 'In flight',
+      value: inFlight === null ? null : formatCount(inFlight),
+      detail: concurrency === null ? undefined : `of ${pluralize(concurrency, 'slot', 'slots')}`,
+    },
+    { label: 'Requests', value: formatCount(requests) },
+    { label: 'Failed', value: formatCount(failures), tone: failures > 0 ? 'bad' : undefined },
+    { label: 'Latency p50', value: p50 === null ? null : formatMilliseconds(p50) },
+    {
+      label: 'Latency p99',
+      value: p99 === null ? null : formatMilliseconds(p99),
+      tone: isSlow(usage) ? 'warn' : undefined,
+    },
+    { label: 'Tasks', value: formatCount(usage.tasks) },
+  ];
+}
+
+function PathTable({ paths }: { readonly paths: readonly PathLatencyResponse[] }) {
+  if (paths.length === 0) return <p class="card-body quiet">No request has ended in this period.</p>;
+  const slowestMs = Math.max(1, ...paths.map(({ p99_ms: ms }) => ms ?? 0));
+  const p99Column = latencyColumn('p99', 'p99_ms');
+  const columns: readonly Column<PathLatencyResponse>[] = [
+    {
+      title: 'Path',
+      sortBy: formatPath,
+      cell: (path) => (
+        <span class="resource-name">
+          <code>{formatPath(path)}</code> {isSlow(path) ? <Badge tone="warn">slow</Badge> : null}
+        </span>
+      ),
+    },
+    countColumn('Requests', ({ requests }) => requests),
+    countColumn('Failed', ({ failures }) => failures, 'bad'),
+    latencyColumn('p50', 'p50_ms'),
+    {
+      ...p99Column,
+      cell: (path) => (
+        <span class="usage usage-wide">
+          {p99Column.cell(path)}
+          <Bar share={(path.p99_ms ?? 0) / slowestMs} isHighlighted={isSlow(path)} />
+        </span>
+      ),
+    },
+    latencyColumn('Max', 'max_ms'),
+  ];
+  return <Table label="Latency by path" columns={columns} rows={paths} keyOf={formatPath} />;
+}

@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { describeExpiry, findNextDay, listMonthCells, parseDayRange } from '../../src/ui/resources/calendar-days.ts';
+import { describeCondition, formatTarget } from '../../src/ui/resources/resource-labels.ts';
+
+const SINCE = '2027-01-04T21:50:00.000Z';
+
+test('a target is shown as up only if there is evidence for it', () => {
+  const target = 'https://api.example';
+  const up = { target, state: 'up', outages: [], queued: 0, requests: 1, connected_since: null } as const;
+  const outage = { target, state: 'down', since: SINCE, reason: '502' } as const;
+  const worker = { ...up, target: 'xcron://mail' };
+  assert.deepEqual(
+    [
+      up,
+      { ...up, requests: 0 },
+      { ...up, state: null },
+      { ...up, state: 'down' as const, outages: [outage] },
+      { ...up, outages: [{ ...outage, target: `${target}/users/*` }] },
+      worker,
+      { ...worker, queued: 2 },
+      { ...worker, connected_since: SINCE },
+    ].map((usage) => Object.values(describeCondition(usage))),
+    [
+      ['up', 'good', null],
+      ['idle', 'idle', null],
+      ['unknown', 'idle', null],
+      ['down', 'bad', SINCE],
+      ['1 path down', 'bad', SINCE],
+      ['not connected', 'idle', null],
+      ['disconnected', 'bad', null],
+      ['connected', 'good', SINCE],
+    ],
+  );
+});
+
+test('a worker is named with its namespace, and an HTTP origin keeps its scheme', () => {
+  assert.deepEqual(
+    ['xcron://mail', 'xcron://mail.eu.shop', 'https://a.example', 'http://a.example'].map(formatTarget),
+    ['mail', 'eu.shop/mail', 'a.example', 'http://a.example'],
+  );
+});
+
+test('a calendar expires after its last day, with a warning in the 60 days before', () => {
+  assert.deepEqual(
+    ['2026-12-31', '2027-01-01', '2027-03-02', '2027-03-03'].map((last) => describeExpiry(last, '2027-01-01').label),
+    ['expired', 'expires today', 'expires in 60 days', 'valid'],
+  );
+});
+
+test('the next excluded day is today within a range', () => {
+  const ranges = ['2027-05-01', '2027-12-24/2027-12-26'].map(parseDayRange);
+  assert.deepEqual(
+    ['2027-05-02', '2027-12-25', '2027-12-27'].map((today) => findNextDay(ranges, today)),
+    ['2027-12-24', '2027-12-25', null],
+  );
+});
+
+test('a month starts in the column of its weekday, and has its leap day', () => {
+  const cells = listMonthCells(2028, 1);
+  assert.deepEqual([cells[0], cells[1], cells.at(-1)], [null, '2028-02-01', '2028-02-29']);
+});
