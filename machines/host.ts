@@ -12,7 +12,12 @@ import { formatEventType } from './chart.ts';
 /** The environment of a node's lifecycle machines: the clock behind their delays, and the trace of their transitions. */
 export interface MachineHost {
   readonly clock: NonNullable<ActorOptions<AnyStateMachine>['clock']>;
-  readonly onTransition: (machine: string, event: string, state: string) => void;
+  readonly onTransition: (
+    machine: string,
+    event: string,
+    state: string,
+    actor: { readonly isActive: boolean; readonly context: unknown },
+  ) => void;
 }
 
 /** Creates an actor that runs on the host's clock and reports its transitions. The caller starts it. */
@@ -25,8 +30,11 @@ export function createHostedActor<Machine extends AnyStateMachine>(
     inspect(inspection) {
       // Invoked actors report here too.
       if (inspection.type !== '@xstate.snapshot' || inspection.actorRef.sessionId !== inspection.rootId) return;
-      const { value } = inspection.snapshot as SnapshotFrom<AnyStateMachine>;
-      host.onTransition(machine.id, formatEventType(inspection.event.type), String(value));
+      const { value, status, context } = inspection.snapshot as SnapshotFrom<AnyStateMachine>;
+      host.onTransition(machine.id, formatEventType(inspection.event.type), String(value), {
+        isActive: status === 'active',
+        context,
+      });
     },
   }) as Actor<Machine>;
 }

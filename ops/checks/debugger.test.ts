@@ -70,7 +70,7 @@ describe('the debugger on a three-node cluster', () => {
   test('the debugger shows a failover live, steps back through it, and saves and reopens the trace', async (t) => {
     const leader = await cluster.leader();
     const [viewer = '', third = ''] = MEMBERS.filter((node) => node !== leader);
-    const { page, pageErrors } = await openPage(t, browser, `${cluster.node(viewer).url}/debug`);
+    const { page, pageErrors } = await openPage(t, browser, `${cluster.node(viewer).url}/debug#trace`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await waitForRole(page, leader, 'leader');
     for (const node of [viewer, third]) await waitForRole(page, node, 'follower');
@@ -88,6 +88,8 @@ describe('the debugger on a three-node cluster', () => {
     await page.locator('.statechart [data-highlighted="true"]').waitFor();
     await page.getByRole('tab', { name: 'attempt' }).click();
     await page.locator('.statechart [data-highlighted="true"]').waitFor();
+    await page.getByRole('tab', { name: 'target' }).click();
+    await page.locator('.statechart [data-state="up"][data-highlighted="true"]').waitFor();
     await page.getByRole('tab', { name: 'raft-role' }).click();
 
     await cluster.kill(leader, 'SIGKILL');
@@ -183,7 +185,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByText('No trace is retained for 2020-01-01').waitFor();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await waitForRole(page, next, 'leader');
-    assert.equal(new URL(page.url()).hash, '');
+    assert.equal(new URL(page.url()).hash, '#trace');
     assert.deepEqual(pageErrors, []);
   });
 
@@ -197,7 +199,7 @@ describe('the debugger on a three-node cluster', () => {
     });
     const phone = { viewport: { width: 360, height: 690 }, colorScheme: 'dark', hasTouch: true } as const;
     const base = `${protectedNode.url.replace(/\/scheduler$/, '')}/scheduler`;
-    const { page, pageErrors } = await openPage(t, browser, `${base}/debug`, phone);
+    const { page, pageErrors } = await openPage(t, browser, `${base}/debug#trace`, phone);
     await page.getByText('This node requires a token').waitFor();
     await page.getByLabel('API token').fill(environment.XCRON_API_TOKEN);
     await page.getByRole('button', { name: 'Sign in' }).click();
@@ -239,7 +241,7 @@ describe('the debugger on a three-node cluster', () => {
       const nodes = header.nodes.map((node_id) => ({ node_id, answered: true, skipped: 0, restarted: false }));
       return route.fulfill({ json: { header: { ...header, source: 'live' }, cursor: `n1:1:${polls}`, nodes, items } });
     });
-    await page.goto(`${cluster.node(first).url}/debug`);
+    await page.goto(`${cluster.node(first).url}/debug#trace`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await page.evaluate(`{ window.longestMs = 0; window.frames = 0; let last = performance.now();
       const frame = (now) => { longestMs = Math.max(longestMs, now - last); last = now; frames += 1; requestAnimationFrame(frame); };

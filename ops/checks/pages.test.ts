@@ -346,9 +346,10 @@ function listViews(taskId: string): Readonly<Record<string, View>> {
     'add a node': { path: '/#/cluster', heading: 'Members', open: openDialog('Add a node') },
     'pause all scheduling': { path: '/#/cluster', heading: 'Members', open: openDialog('Pause all scheduling') },
     nowhere: { path: '/#/nowhere', heading: 'Page not found' },
-    debugger: { path: '/debug', heading: 'No trace is open' },
+    inspector: { path: '/debug', heading: 'Context' },
+    debugger: { path: '/debug#trace', heading: 'No trace is open' },
     'a trace': {
-      path: '/debug',
+      path: '/debug#trace',
       heading: 'Debugger',
       async open(page) {
         await press(page, 'Watch the cluster');

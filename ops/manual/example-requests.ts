@@ -79,6 +79,7 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
   await record({ route: 'runTask', params: REPORT, show: 'id key run_count' });
   await advance('1s');
   await record({ route: 'readExecution', params: [...REPORT, '1'] });
+  await record({ route: 'readAttemptActor', params: [...REPORT, '1'] });
   await record({ route: 'listExecutions', params: REPORT, show: 'items.id items.run items.state next_cursor' });
 
   await put('export', { schedule: 'in 1 minute', completion: 'report', callback: { url: 'xcron://exports/orders' } });
@@ -184,6 +185,7 @@ async function sendClusterRequests({ record }: ExampleSession): Promise<void> {
   await record({ route: 'readTraceCluster', query: 'limit=1', show: 'on dropped header.format header.version' });
   const query = 'from=2027-01-04T00:00:00Z&to=2027-01-04T00:01:00Z';
   await record({ route: 'readTrace', query, show: 'header.format header.version header.nodes' });
+  await record({ route: 'listNodeActors', show: 'items.node_id items.status items.actors.machine items.actors.state' });
   await record({ route: 'logLevelCluster', body: { level: 'debug' } });
   await record({ route: 'snapshotCluster' });
   await record({ route: 'backupCluster', show: 'node_id audited made_at' });

@@ -324,6 +324,13 @@ export interface Execution {
   readonly created_at: string;
   /** When the run ended. Null while it is running or waiting for its next attempt. */
   readonly ended_at: string | null;
+  /** Absent unless the run has been retried manually. */
+  readonly manual_retry?: {
+    /** When the run was last retried manually. */
+    readonly at: string;
+    /** Whether the run had failed permanently before a manual retry. */
+    readonly was_dead_letter: boolean;
+  };
   /** Set while the run is due and its request is not in flight. */
   readonly queued: {
     /** What the run waits for now. Null if it is not known. */

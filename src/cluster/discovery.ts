@@ -187,6 +187,8 @@ export class PendingNode implements SchedulerNode {
   history: SchedulerNode['history'] = () => this.#node?.history() ?? [];
   operations: SchedulerNode['operations'] = () => this.#node?.operations() ?? [];
   compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_STARTED_MESSAGE);
+  readActors: SchedulerNode['readActors'] = (...args) =>
+    this.#node?.readActors(...args) ?? Promise.resolve({ status: 'unreachable' });
   backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
   readTrace: SchedulerNode['readTrace'] = (...args) => this.#node?.readTrace(...args) ?? Promise.resolve(null);
   waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>

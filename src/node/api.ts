@@ -40,6 +40,7 @@ import type { TaskDraftKey } from '../tasks/put.ts';
 import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
+import type { MemberActors } from '../trace/actor-snapshot.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';
 import type { TransportCounts } from '../transport/counts.ts';
@@ -169,6 +170,8 @@ export interface SchedulerNode {
   calendars(): CalendarsView;
   /** Returns the health check URLs by URL prefix, as far as this node has applied them. */
   healthChecks(): Readonly<Record<string, string>>;
+  /** Reads a member's own actors or, with `attemptKey`, the actor of an attempt that the member is sending. */
+  readActors(nodeId: string, attemptKey: string | null): Promise<MemberActors>;
   /** Computes due times, with the calendars that this node has applied. */
   readonly planner: SchedulePlanner;
   /** Authenticates API tokens. */

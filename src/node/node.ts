@@ -113,6 +113,7 @@ export class Node implements SchedulerNode {
   transferTo = (nodeId: NodeId): Promise<TransferOutcome> => this.#node.replica.transferTo(nodeId);
   statistics: SchedulerNode['statistics'] = (window, withNotifications) =>
     this.#node.observability.statistics.read(window, this.#node.clock.nowMs(), withNotifications);
+  readActors: SchedulerNode['readActors'] = (...args) => this.#node.actorReader.read(...args);
   watchTask: SchedulerNode['watchTask'] = (...args) => this.#node.observability.taskWatchers.watch(...args);
   readTrace: SchedulerNode['readTrace'] = (...args) => this.#node.observability.traces.read(...args);
 

@@ -1,3 +1,4 @@
+import type { MachineHost } from '../../machines/host.ts';
 import { toActorClock } from '../clock.ts';
 import { NodeDrainer } from '../cluster/drain.ts';
 import { DuplicateProcessMonitor } from '../cluster/duplicate-process.ts';
@@ -28,6 +29,9 @@ import { Replanner } from '../leader/replanner.ts';
 import { RetentionService } from '../leader/retention.ts';
 import { SuccessMonitor } from '../leader/success-monitor.ts';
 import { WatchdogPing } from '../leader/watchdog-ping.ts';
+import { ActorRegistry } from '../observability/actor-registry.ts';
+import { MemberActorReader } from '../observability/member-actors.ts';
+import { TargetTracer } from '../observability/target-tracer.ts';
 import { Tracer } from '../observability/tracer.ts';
 import { createRaftCore } from '../raft/core.ts';
 import { isSoleVoter } from '../raft/quorum.ts';
@@ -85,7 +89,14 @@ export function createSubsystems(deps: NodeDeps) {
   const core = createRaftCore(readRaftInitialState(deps), RAFT_TIMINGS);
   const clock = createClusterClock(deps.clock, () => core, meta().logTimeMs);
   const tracer = new Tracer(identity.nodeId, clock);
-  const machineHost = { clock: toActorClock(clock), onTransition: tracer.recordLifecycle };
+  const actorRegistry = new ActorRegistry(() => clock.nowMs());
+  const machineHost: MachineHost = {
+    clock: toActorClock(clock),
+    onTransition(machine, event, state, actor) {
+      actorRegistry.record(machine, event, state, actor);
+      tracer.recordLifecycle(machine, event, state);
+    },
+  };
   const lifecycle = new Lifecycle({ machineHost, events });
   const { fail: failed, stopSignal } = lifecycle;
   const peers = new PeerMessenger({ transport, clock, dropped: (from, cause) => events.messageDropped(from, cause) });
@@ -375,9 +386,13 @@ export function createSubsystems(deps: NodeDeps) {
     isAlive: (member) => peers.failureDetector.isAlive(member),
     unavailableReason: writeUnavailableReason,
   });
+  const attemptStateOf = (key: string) => deps.sender.stateOf?.(key) ?? null;
+  const actorReader = new MemberActorReader({ core, clock, registry: actorRegistry, attemptStateOf, send });
+  const targetTracer = new TargetTracer({ health, tracer, monotonicMs: () => clock.monotonicMs() });
   const observability = new Observability({ identity, core, clock, log, projection, replica, health, tracer, send });
 
   return {
+    ...{ actorReader, targetTracer },
     ...{ core, clock, tracer, machineHost, lifecycle, peers, replica, leadership, leaderClient, compaction },
     ...{ stateRepair, drainer, inFlightLimits, peerStatuses, joinHandler, membershipNotifier, duplicateMonitor },
     ...{ planner, health, receiverCapacity, scheduler, sender, lease, resultHandler, dispatcher, readiness },

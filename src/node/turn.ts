@@ -48,6 +48,7 @@ export function takeTurn(node: Subsystems, time: Input): void {
   if (!node.lifecycle.stopSignal.aborted) node.readiness.poll();
   node.announceIncarnation();
   node.observability.feed.afterTurn();
+  node.targetTracer.afterTurn();
 }
 
 /** Passes an applied entry to every subsystem that tracks the log. */

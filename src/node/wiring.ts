@@ -98,6 +98,10 @@ function routeMessage(node: Subsystems, from: MemberId, message: RpcMessage): vo
     case 'trace-told':
       node.observability.traces.handleMessage(from, message);
       return;
+    case 'actors-request':
+    case 'actors-response':
+      node.actorReader.handleMessage(from, message);
+      return;
     case 'receiving':
       node.receiverCapacity.onReport(from, message);
       return;

@@ -44,3 +44,12 @@ export const FEED_CACHE_ENTRIES_MAX = 1_024;
 /** The maximum total text size of the cached entries, including task bodies. */
 export const FEED_CACHE_CHARS_MAX = 4 * 1_024 * 1_024;
 export const FEED_LOG_READ_BYTES = 128 * 1_024;
+
+/** The number of transitions that are retained per lifecycle actor, and the maximum length of a value in its context. */
+export const ACTOR_TRANSITIONS_MAX = 30;
+export const ACTOR_CONTEXT_CHARS_MAX = 500;
+/** A member that does not report its actors within this time is shown as unreachable. */
+export const ACTOR_RPC_TIMEOUT_MS = 600;
+/** How often the states of targets are compared while tracing is enabled, and how many healthy ones are traced. */
+export const TARGET_TRACE_INTERVAL_MS = 100;
+export const TRACED_HEALTHY_TARGETS_MAX = 50;

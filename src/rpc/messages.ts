@@ -18,6 +18,7 @@ import type { LeaseReport } from '../tasks/lease.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
 import type { AttemptOutcome } from '../tasks/outcome.ts';
 import type { TaskId } from '../tasks/task.ts';
+import type { ActorSnapshot } from '../trace/actor-snapshot.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';
 import { BATCH_BYTES_MAX } from '../transport/limits.ts';
@@ -106,6 +107,9 @@ export type RpcMessage =
       readonly query?: TraceQuery;
     }
   | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
+  /** A request for the recipient's own actors or, with `attemptKey`, for the actor of an attempt that it sends. */
+  | { readonly kind: 'actors-request'; readonly requestId: number; readonly attemptKey: string | null }
+  | { readonly kind: 'actors-response'; readonly requestId: number; readonly actors: readonly ActorSnapshot[] }
   | PollMessage
   | StateChunkRequest
   | StateChunkResponse;
@@ -165,6 +169,8 @@ export function parseRpcMessage(rpcMessage: unknown): RpcMessage | null {
   }
   if (kind === 'trace-told')
     return Number.isSafeInteger(askId) && isTracePage(page) ? (rpcMessage as RpcMessage) : null;
+  if (kind === 'actors-request' || kind === 'actors-response')
+    return isActorMessage(rpcMessage) ? (rpcMessage as RpcMessage) : null;
   if (kind === 'state-asked') return isStateChunkRequest(rpcMessage) ? (rpcMessage as RpcMessage) : null;
   if (kind === 'state-told') return isStateChunkResponse(rpcMessage) ? (rpcMessage as RpcMessage) : null;
   if (kind === 'receiving') {
@@ -220,6 +226,18 @@ const isTracePage = (value: unknown): boolean =>
   hasIntegerFields(value, ['epoch', 'skipped']) &&
   Array.isArray(value.lines) &&
   value.lines.every((line) => hasIntegerFields(line, ['line']));
+
+function isActorMessage(rpcMessage: object): boolean {
+  if (!hasIntegerFields(rpcMessage, ['requestId'])) return false;
+  const { kind, attemptKey, actors } = rpcMessage;
+  if (kind === 'actors-request') return attemptKey === null || typeof attemptKey === 'string';
+  const isActor = (actor: Partial<ActorSnapshot> | null): boolean =>
+    typeof actor?.machine === 'string' &&
+    typeof actor.state === 'string' &&
+    Array.isArray(actor.transitions) &&
+    actor.transitions.every((transition) => Number.isFinite(transition?.atMs));
+  return Array.isArray(actors) && actors.every(isActor);
+}
 
 function isStateChunkRequest(rpcMessage: object): boolean {
   const { snapshotId } = rpcMessage as Partial<StateChunkRequest>;

@@ -198,6 +198,8 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     // Token and target operations would reveal the tags, namespaces and targets of other callers.
     operations: () =>
       node.operations().filter(({ operation: { type } }) => !type.endsWith('-token') && type !== 'set-target'),
+    // The route for an attempt reads its run through this wrapper first.
+    readActors: (...args) => node.readActors(...args),
     history: () => node.history(),
     health: () => node.health(),
     status: () => node.status(),

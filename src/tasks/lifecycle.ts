@@ -62,3 +62,7 @@ export function transitionTarget(from: TargetState, event: TargetLifecycleEvent[
   invariant(to !== undefined, 'I7', `a target that is ${from} cannot ${event}`);
   return to as TargetState;
 }
+
+/** Returns the event that leads from one state of a target to another, or null if there is no such transition. */
+export const findTargetEvent = (from: TargetState, to: TargetState): string | null =>
+  Object.entries(targetTransitions[from] ?? {}).find(([, state]) => state === to)?.[0] ?? null;

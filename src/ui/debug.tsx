@@ -2,6 +2,7 @@ import { render } from 'preact';
 import { RoleProvider } from './components/permission.tsx';
 import { restoreDisplayZone } from './components/time-zone.ts';
 import { DebuggerPage } from './debug/debugger-page.tsx';
+import { Inspector } from './inspector/inspector.tsx';
 import { createPageContext, isStandaloneFile } from './page.ts';
 import { GlobalSearch } from './search/search.tsx';
 
@@ -14,7 +15,7 @@ if (root !== null)
       <DebuggerPage page={page} />
     ) : (
       <RoleProvider page={page}>
-        <DebuggerPage page={page} />
+        <DebuggerPage page={page} inspector={<Inspector page={page} />} />
         <GlobalSearch page={page} />
       </RoleProvider>
     ),

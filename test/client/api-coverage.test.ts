@@ -24,6 +24,8 @@ const ROUTES_NOT_IN_CLIENT = [
     'listLimits',
     'readStatistics',
     'readTrace',
+    'listNodeActors',
+    'readAttemptActor',
     'readLiveness',
     'readReadiness',
   ],

@@ -363,6 +363,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     taskHealth,
     planner,
     statistics: (window, withNotifications) => statistics.read(window, clock.nowMs(), withNotifications),
+    readActors: async () => ({ status: 'unreachable' }),
     readTrace: async () => null,
     tokens,
     calendars: () => ({ days: state.meta().calendars ?? {}, changing: [] }),

@@ -60,7 +60,7 @@ describe('the debugger in a browser', () => {
   });
 
   test('the debugger watches a node live, and then opens simulated, truncated and corrupt trace files', async (t) => {
-    const { page, pageErrors } = await openPage(t, browser, `${node.url}/debug`);
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/debug#trace`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     // The live trace starts here, so older events are not shown.
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();

@@ -95,6 +95,19 @@ test('a dead letter that is retried manually passes through failed', () => {
   assertEvents(given, 'CLAIM FAIL REVIVE');
 });
 
+test('a manual retry is told apart from an automatic one', () => {
+  const given = claimRun();
+  given.outcome(1, responseOutcome(500));
+  given.after(100).when({ type: 'RetryWaiting', version: null });
+  assertEvents(given, 'CLAIM RETRY REVIVE');
+  const exhausted = claimRun({ retry: { ...RETRY, attempts: 1 } });
+  exhausted.outcome(1, responseOutcome(500));
+  exhausted.after(1_000).when({ type: 'RetryRun', run: 1, version: null });
+  exhausted.claimAttempt(1);
+  exhausted.outcome(1, responseOutcome(200));
+  assertEvents(exhausted, 'CLAIM FAIL REVIVE CLAIM SUCCEED');
+});
+
 test('the path is partial once the oldest attempts are dropped', () => {
   const given = claimRun();
   for (let count = 0; count < RETAINED_ATTEMPTS_MAX; count += 1) {

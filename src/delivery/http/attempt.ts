@@ -96,6 +96,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#finalDeadlineMs = this.#startedMs + request.timeoutMs;
   }
 
+  get state(): AttemptState {
+    return this.#state;
+  }
+
   start(): void {
     const { request, connection } = this.#options;
     const prepared = this.#prepare();

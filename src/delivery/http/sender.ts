@@ -1,3 +1,4 @@
+import type { AttemptState } from '../../../machines/attempt.ts';
 import type { Clock, Timer } from '../../clock.ts';
 import { invariant } from '../../invariant.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
@@ -53,6 +54,8 @@ export interface Sender {
   withhold(key: string): void;
   /** Withholds an unsent attempt, or aborts one that is in flight. Unknown keys are ignored. */
   cancel(key: string): void;
+  /** Returns the state of an attempt that has a slot, or null for any other key. */
+  stateOf?(key: string): AttemptState | null;
   /**
    * Shuts down gracefully: accepts no new attempts, and resolves when all accepted ones have an outcome. Attempts that
    * are unfinished after `graceMs` are cancelled.
@@ -325,6 +328,7 @@ export function createSender(options: SenderOptions): Sender {
       accepted.set(request.key, item);
       enqueue(item);
     },
+    stateOf: (key) => accepted.get(key)?.attempt?.state ?? null,
     connect(text, done) {
       const url = parseUrl(text);
       if (!url.ok || closed !== null) queueMicrotask(() => done(false));

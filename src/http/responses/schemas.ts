@@ -323,6 +323,17 @@ export const executionSchema = Type.Object(
     ended_at: toSchema(
       orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
     ),
+    manual_retry: Type.Optional(
+      Type.Object(
+        {
+          at: toSchema(timestampSchema('When the run was last retried manually.')),
+          was_dead_letter: Type.Boolean({
+            description: 'Whether the run had failed permanently before a manual retry.',
+          }),
+        },
+        { additionalProperties: false, description: 'Absent unless the run has been retried manually.' },
+      ),
+    ),
     queued: queuedSchema('Set while the run is due and its request is not in flight.'),
     waits: Type.Array(waitSchema, { description: 'The waits of the listed attempts, summed per reason.' }),
     attempts: Type.Array(attemptSchema),

@@ -176,6 +176,10 @@ export function serializeExecution(execution: Execution, queued: QueuedStatus | 
     deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
     created_at: toTimestamp(execution.createdAtMs),
     ended_at: toTimestamp(execution.endedAtMs),
+    manual_retry:
+      execution.revivedAtMs === undefined
+        ? undefined
+        : { at: toTimestamp(execution.revivedAtMs), was_dead_letter: execution.isRepeat === true },
     queued: toQueuedJson(queued),
     waits: sumWaits(execution.attempts.flatMap(({ waits = [] }) => waits)).map(toWait),
     attempts: execution.attempts.map(attemptJson),

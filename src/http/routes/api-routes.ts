@@ -1,5 +1,6 @@
 import { toNamespacedRoutes } from '../namespaces.ts';
 import type { ApiRoute } from '../route.ts';
+import { actorRoutes } from './actors.ts';
 import { bulkActionRoutes } from './bulk-actions.ts';
 import { bulkWriteRoutes } from './bulk-writes.ts';
 import { calendarRoutes } from './calendars.ts';
@@ -56,6 +57,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...eventRoutes,
   statisticsRoute,
   clusterTraceRoute,
+  ...actorRoutes,
   ...healthRoutes,
 ];
 

@@ -412,6 +412,11 @@ export class TargetHealthTracker {
     return matching.filter((target) => isListed(target) && (target.state !== 'up' || target.waiting > 0));
   }
 
+  /** The routes on which a request has recently succeeded. */
+  get succeededRoutes(): Iterable<string> {
+    return this.#succeededAtMs.keys();
+  }
+
   /** The targets that are down or recovering. A name appears once. */
   get outages(): readonly TrackedTarget[] {
     const byName = new Map<string, TrackedTarget>();

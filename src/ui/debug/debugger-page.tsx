@@ -1,4 +1,5 @@
-import { useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks';
+import type { ComponentChildren } from 'preact';
+import { useCallback, useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
@@ -17,6 +18,8 @@ import { watchTraces } from './live-trace.ts';
 import { StatechartPanel } from './machines.tsx';
 import { ProjectionPanel } from './projection.tsx';
 import { ReplayView, useHistoricalTrace } from './replay.tsx';
+import { parseReplayLink } from './replay-link.ts';
+import { useHash } from './use-hash.ts';
 
 /** The minimum time between renders. Users cannot see faster changes. */
 const RENDER_INTERVAL_MS = 100;
@@ -44,10 +47,25 @@ export function useDebugger(): Debugger {
   return instance.current;
 }
 
-export function DebuggerPage({ page }: { readonly page: PageContext }) {
+/** The URL fragment of the trace tab. A link to a historical trace also selects that tab. */
+const TRACE_HASH = '#trace';
+
+interface DebuggerPageProps {
+  readonly page: PageContext;
+  /** The content of the first tab. A standalone file has no cluster to inspect. */
+  readonly inspector?: ComponentChildren;
+}
+
+export function DebuggerPage({ page, inspector }: DebuggerPageProps) {
+  const hash = useHash();
+  const isTraceTab = inspector === undefined || hash === TRACE_HASH || parseReplayLink(hash) !== null;
   const debug = useDebugger();
   const [pendingNavigation, setPendingNavigation] = useState<PendingNavigation | null>(null);
-  const past = useHistoricalTrace(page, debug, setPendingNavigation);
+  // Switching tabs keeps the open trace, so only a link to a historical trace needs confirmation.
+  const confirmReplay = useCallback((navigation: PendingNavigation) => {
+    if (parseReplayLink(location.hash) !== null) setPendingNavigation(navigation);
+  }, []);
+  const past = useHistoricalTrace(page, debug, confirmReplay);
   const isLive = debug.source === 'live';
   // Watching the cluster or opening a file ends the replay of a historical trace.
   const isPast = past !== null && (debug.source === 'past' || debug.source === null);
@@ -55,9 +73,9 @@ export function DebuggerPage({ page }: { readonly page: PageContext }) {
   useDisplayZone();
   useFileDrop(debug, setPendingNavigation);
   useLeaveWarning(debug, setPendingNavigation);
-  // Clears the URL fragment, so that a reload does not reopen the historical trace.
+  // Resets the URL fragment, so that a reload does not reopen the historical trace.
   useEffect(() => {
-    if (past !== null && !isPast) history.replaceState(null, '', location.pathname + location.search);
+    if (past !== null && !isPast) history.replaceState(null, '', TRACE_HASH);
   }, [past, isPast]);
   useEffect(() => {
     if (!isLive) return;
@@ -77,9 +95,19 @@ export function DebuggerPage({ page }: { readonly page: PageContext }) {
   return (
     <PageLayout page={page} section="debugger">
       <div class="debugger">
-        <Toolbar debug={debug} confirmLeave={setPendingNavigation} />
-        <TraceAlerts debug={debug} />
-        {isPast ? (
+        <div class="debugger-head">
+          <h1>Debugger</h1>
+          {inspector === undefined ? null : <DebuggerTabs hash={hash} isTraceTab={isTraceTab} />}
+        </div>
+        {isTraceTab ? (
+          <>
+            <Toolbar debug={debug} confirmLeave={setPendingNavigation} />
+            <TraceAlerts debug={debug} />
+          </>
+        ) : null}
+        {!isTraceTab ? (
+          inspector
+        ) : isPast ? (
           <ReplayView debug={debug} past={past}>
             {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
           </ReplayView>
@@ -98,6 +126,22 @@ export function DebuggerPage({ page }: { readonly page: PageContext }) {
         )}
       </div>
     </PageLayout>
+  );
+}
+
+/** Each tab links to the fragment that it showed last. */
+function DebuggerTabs({ hash, isTraceTab }: { readonly hash: string; readonly isTraceTab: boolean }) {
+  const hashes = useRef({ inspector: '#', trace: TRACE_HASH }).current;
+  hashes[isTraceTab ? 'trace' : 'inspector'] = hash || '#';
+  return (
+    <nav class="list-tabs" aria-label="Views">
+      <a href={hashes.inspector} aria-current={isTraceTab ? undefined : 'page'}>
+        Inspector
+      </a>
+      <a href={hashes.trace} aria-current={isTraceTab ? 'page' : undefined}>
+        Trace
+      </a>
+    </nav>
   );
 }
 
@@ -222,16 +266,13 @@ function Toolbar({ debug, confirmLeave }: ToolbarProps) {
   const { trace } = debug;
   return (
     <div class="title-row">
-      <div>
-        <h1>Debugger</h1>
-        <p class="quiet small">
-          {trace === null
-            ? 'Follow consensus step by step'
-            : debug.source === 'live'
-              ? `Live: cluster ${trace.header.clusterId || '…'}`
-              : `${debug.name}: ${trace.header.clusterId}, ${trace.header.made}`}
-        </p>
-      </div>
+      <p class="quiet">
+        {trace === null
+          ? 'Follow consensus step by step'
+          : debug.source === 'live'
+            ? `Live: cluster ${trace.header.clusterId || '…'}`
+            : `${debug.name}: ${trace.header.clusterId}, ${trace.header.made}`}
+      </p>
       <div class="buttons">
         {debug.source === 'live' || isStandaloneFile ? null : (
           <Button kind="main" onClick={() => watch(debug, confirmLeave)}>
@@ -324,6 +365,7 @@ function useFileDrop(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']
     const onDragOver = (event: DragEvent): void => event.preventDefault();
     const onDrop = (event: DragEvent): void => {
       event.preventDefault();
+      if (event.dataTransfer?.files.length && parseReplayLink(location.hash) === null) location.hash = TRACE_HASH;
       void openFiles(debug, confirmLeave, event.dataTransfer?.files);
     };
     document.addEventListener('dragover', onDragOver);

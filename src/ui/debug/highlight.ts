@@ -1,3 +1,4 @@
+import { matchesTarget } from '../../tasks/target-filter.ts';
 import type { StepRecord, TraceHeader, TransitionRecord } from '../../trace/format.ts';
 import { replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
@@ -5,6 +6,8 @@ import type { Debugger } from './debugger.ts';
 
 /** The highlighted parts of a statechart diagram: the current state, and the transition that led to it. */
 export interface StatechartHighlight {
+  /** The target whose state is shown. Other machines show the selected node or task. */
+  readonly subject?: string;
   readonly state: string | null;
   readonly move: { readonly event: string; readonly from: string; readonly to: string } | null;
   /** Whether a guard or the current state rejected the event. A rejected event has a different highlight. */
@@ -33,6 +36,8 @@ export function computeHighlight(machine: string, debug: Debugger): StatechartHi
         debug.lineIndex,
         (line) => line.machine === 'attempt' && (debug.task === null || line.of.startsWith(`${debug.task}/`)),
       );
+    case 'target':
+      return highlightTarget(trace, debug);
     case 'task':
     case 'execution':
       return highlightEntity(machine, debug);
@@ -91,9 +96,35 @@ function highlightLastTransition(
     if (line?.what !== 'move' || !matches(line)) continue;
     const { event, from, to } = line;
     const move = event === 'watched' ? null : { event, from, to };
-    return { state: to, move, refused: false, key: `${at}` };
+    return {
+      state: to,
+      move,
+      refused: false,
+      key: `${at}`,
+      ...(line.machine === 'target' ? { subject: line.of } : {}),
+    };
   }
   return NO_HIGHLIGHT;
+}
+
+/**
+ * Highlights the target of the selected task, or else the target that changed last. The leader traces its targets
+ * only while tracing is enabled. Without such records, the outages that the log records are used.
+ */
+function highlightTarget(trace: TraceIndex, debug: Debugger): StatechartHighlight {
+  const at = debug.folded;
+  const definition = debug.task === null ? undefined : at?.state.tasks.get(debug.task as never)?.definition;
+  const isWanted = (target: string): boolean => definition === undefined || matchesTarget(target, definition);
+  const isTarget = ({ machine, of }: TransitionRecord): boolean => machine === 'target' && isWanted(of);
+  const changed = highlightLastTransition(
+    trace,
+    debug.lineIndex,
+    (line) => isTarget(line) && (line.from !== 'up' || line.to !== 'up'),
+  );
+  if (changed.state !== null) return changed;
+  const outage = at?.state.meta().outages?.findLast(({ target }) => isWanted(target));
+  if (outage !== undefined) return { ...NO_HIGHLIGHT, state: 'down', subject: outage.target };
+  return highlightLastTransition(trace, debug.lineIndex, isTarget);
 }
 
 /** Maps log event types to state machine events. */
@@ -170,6 +201,7 @@ export function explainNoHighlight(
   }
   if (machine === 'node') return null;
   if (isNodeMachine(machine)) return 'The trace has no transition of this machine on this node.';
+  if (machine === 'target') return 'The trace has no state of a target up to this point.';
   return machine === 'attempt' ? explainNoAttempt(isSimulated, seen.task) : explainNoTask(machine, isSimulated, seen);
 }
 
@@ -181,7 +213,7 @@ function explainNoAttempt(isSimulated: boolean, task: string | null): string {
   return `${whose} changed its state in the last ${LOOK_BACK_LINES.toLocaleString('en')} lines.`;
 }
 
-const OLDER_TASKS_HINT = 'A trace does not contain tasks that were created before it.';
+const OLDER_TASKS_HINT = 'A trace does not contain tasks that were created before it. The inspector shows every task.';
 
 function explainNoTask(
   machine: string,

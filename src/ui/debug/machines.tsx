@@ -11,7 +11,7 @@ export function StatechartPanel({ debug }: { readonly debug: Debugger }) {
   const highlight = computeHighlight(name, debug);
   const explanation =
     highlight.state === null && debug.trace !== null ? explainNoHighlight(name, debug.trace.header, debug) : null;
-  const subject = isNodeMachine(name) ? debug.node : debug.task;
+  const subject = highlight.subject ?? (isNodeMachine(name) ? debug.node : debug.task);
   return (
     <section class="card machines" aria-label="Machines">
       <div class="tabs" role="tablist" aria-label="Machines">

@@ -40,7 +40,9 @@ export function ProjectionPanel({ debug }: { readonly debug: Debugger }) {
       <Entry folded={folded} kind={entry.kind} debug={debug} />
       {debug.task === null ? null : <TaskHistory debug={debug} taskId={debug.task as TaskId} state={state} />}
       <DetailSection title="Tasks">
-        {state.tasks.size === 0 ? <p class="quiet">This trace contains no tasks.</p> : null}
+        {state.tasks.size === 0 ? (
+          <p class="quiet">No task was created in this trace. The inspector shows the older ones.</p>
+        ) : null}
         {state.older.size === 0 ? null : (
           <p class="quiet small">
             {state.older.size} more tasks are older than this trace. Only their changes since then are known.

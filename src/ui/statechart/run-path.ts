@@ -30,6 +30,9 @@ export function deriveRunPath(run: Execution, completion?: string | null): RunPa
   const isPartial = (run.attempts[0]?.number ?? 1) > 1;
   if (run.trigger !== 'schedule') take('REQUEST', 'waiting', run.created_at);
   if (isPartial) state = 'waiting';
+  const retry = run.manual_retry;
+  // Only the last manual retry is stored. It follows this attempt.
+  const retried = run.attempts.findLast(({ claimed_at }) => retry !== undefined && claimed_at < retry.at);
   for (const attempt of run.attempts) {
     const { number, result, ended_at: endedAt } = attempt;
     const isLast = attempt === run.attempts.at(-1);
@@ -43,11 +46,13 @@ export function deriveRunPath(run: Execution, completion?: string | null): RunPa
     if (result === 'succeeded') take('SUCCEED', 'succeeded', endedAt, number);
     else if (result === 'withheld') take('RELEASE', 'waiting', endedAt, number);
     else if (result === 'failed' && isLast && run.state === 'failed') take('FAIL', 'failed', endedAt, number);
-    else if (result === 'failed' && isPermanentFailure(attempt)) {
+    else if (result === 'failed' && (isPermanentFailure(attempt) || (attempt === retried && retry?.was_dead_letter)))
       take('FAIL', 'failed', endedAt, number);
-      take('REVIVE', 'waiting', null);
-    } else if (result === 'failed') take('RETRY', 'waiting', endedAt, number);
+    else if (result === 'failed') take('RETRY', 'waiting', endedAt, number);
     else if (result === 'lost' && !(isLast && wasClosedWithRun(attempt, run))) take('LOSE', 'waiting', endedAt, number);
+    if (attempt === retried && (state === 'failed' || state === 'waiting'))
+      take('REVIVE', 'waiting', retry?.at ?? null);
+    else if (state === 'failed' && !(isLast && run.state === 'failed')) take('REVIVE', 'waiting', null);
   }
   if (run.state === 'cancelled') take('CANCEL', 'cancelled', run.ended_at);
   else if (run.state === 'skipped') take('SKIP', 'skipped', run.ended_at);
@@ -78,8 +83,8 @@ const FAILED_TO_CONNECT: readonly (string | null)[] = [
   'request_invalid',
 ];
 
-const RELEASED = { event: 'released', from: 'waiting', to: 'requesting' };
-const ANSWERED = { event: 'answered', from: 'requesting', to: 'reading' };
+export const RELEASED = { event: 'released', from: 'waiting', to: 'requesting' };
+export const ANSWERED = { event: 'answered', from: 'requesting', to: 'reading' };
 
 /**
  * Derives the path of an attempt through the attempt machine from its stored result. The path has only the transitions

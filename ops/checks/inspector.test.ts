@@ -1,0 +1,156 @@
+import assert from 'node:assert/strict';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import type { Browser, Page } from 'playwright-core';
+import { createTask, readJson } from '../../test/e2e/client.ts';
+import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
+import { until } from '../../test/e2e/node-process.ts';
+import { openSink, type Sink } from '../../test/e2e/sink.ts';
+import { assertAccessible } from '../../test/ui/accessibility.ts';
+import { openBrowser, openPage } from '../../test/ui/browser.ts';
+import { reservePort } from '../scripts/ports.ts';
+
+/** Tests the inspector in a browser, on a three-node cluster. */
+
+const MEMBERS = ['n1', 'n2', 'n3'];
+const YEARLY = '0 0 1 1 *';
+
+/** Waits until the state is highlighted, and checks that it is visible without scrolling. */
+async function waitForState(page: Page, state: string): Promise<void> {
+  const lit = page.locator(`.statechart [data-state="${state}"][data-highlighted="true"]`);
+  await lit.waitFor();
+  const [box, frame] = [await lit.boundingBox(), await page.locator('.statechart').boundingBox()];
+  assert.ok(box !== null && frame !== null);
+  assert.ok(box.x >= frame.x && box.x + box.width <= frame.x + frame.width, `${state} is within the diagram's width`);
+  assert.ok(box.y >= frame.y && box.y + box.height <= Math.min(900, frame.y + frame.height), `${state} is in view`);
+}
+
+const statusOf = (page: Page, text: RegExp) => page.locator('.actor-status', { hasText: text });
+const listed = (page: Page, group: string, name: string | RegExp) =>
+  page.getByRole('region', { name: group, exact: true }).getByRole('link', { name });
+const selectMachine = (page: Page, machine: string): Promise<void> =>
+  page.locator(`.actor-machines a[href$="machine=${machine}"]`).click();
+const eventNames = (page: Page): Promise<string[]> => page.locator('.actor-events code').allInnerTexts();
+
+describe('the inspector', () => {
+  let browser: Browser;
+  let cluster: NatsCluster;
+  let sink: Sink;
+  let url: string;
+
+  const open = (t: TestContext, hash: string) =>
+    openPage(t, browser, `${url}/debug${hash}`, { viewport: { width: 1440, height: 900 } });
+  const post = async (path: string): Promise<void> => assert.ok((await fetch(url + path, { method: 'POST' })).ok);
+
+  before(async () => {
+    browser = await openBrowser();
+    sink = await openSink(({ path, attempt }) => ({
+      status: path === '/flaky' && attempt === 1 ? 500 : 200,
+      delayMs: path === '/slow' ? 6_000 : 0,
+    }));
+    cluster = await openNatsCluster(MEMBERS);
+    const leader = await cluster.leader();
+    url = cluster.node(MEMBERS.find((node) => node !== leader) ?? '').url;
+  });
+  after(async () => {
+    await browser?.close();
+    await cluster?.close();
+    await sink?.close();
+  });
+
+  test('a task is found among many and followed live, and a finished run shows its path', async (t) => {
+    const task = { schedule: YEARLY, callback: { url: `${sink.url}/flaky` }, retry: { backoff: '1s' } };
+    const { taskId } = await createTask(url, { ...task, name: 'Quarterly report' });
+    await Promise.all(Array.from({ length: 200 }, (_, index) => createTask(url, { ...task, name: `Task ${index}` })));
+    await post(`/v1/tasks/${taskId}/run`);
+    const readState = async () => (await readJson<{ state: string }>(`${url}/v1/tasks/${taskId}/executions/1`)).value;
+    await until(
+      async () => (await readState()).state === 'succeeded',
+      () => 'the run has not succeeded',
+    );
+
+    const { page, pageErrors } = await open(t, '');
+    await waitForState(page, 'leader');
+    await page.getByLabel('Search actors').fill('quarterly');
+    await listed(page, 'Tasks', /^Quarterly report/).click();
+    await waitForState(page, 'scheduled');
+    await post(`/v1/tasks/${taskId}/pause`);
+    await waitForState(page, 'paused');
+    await page.locator('.actor-events code', { hasText: 'PAUSE' }).waitFor();
+
+    await listed(page, 'Runs', /^Quarterly report #1/).click();
+    await waitForState(page, 'succeeded');
+    assert.deepEqual(await eventNames(page), ['SUCCEED', 'CLAIM', 'RETRY', 'CLAIM', 'REQUEST']);
+    assert.equal(await page.locator('.statechart-arrow[data-taken="true"]').count(), 4);
+    await assertAccessible(page, 'a run');
+    await page.getByRole('link', { name: 'attempt 1: HTTP 500' }).click();
+    await waitForState(page, 'responded');
+
+    await page.goto(`${url}/debug#actor=run:${taskId}/2`);
+    await page.getByText('This run does not exist').waitFor();
+    await page.goto(`${url}/debug#actor=run:x`);
+    await page.getByText('This link does not name an actor').waitFor();
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('an attempt in flight is read from the node that sends it', async (t) => {
+    const { page, pageErrors } = await open(t, '');
+    const { taskId } = await createTask(url, { schedule: YEARLY, callback: { url: `${sink.url}/slow` } });
+    await post(`/v1/tasks/${taskId}/run`);
+    await page.goto(`${url}/debug#actor=run:${taskId}/1&machine=attempt`);
+    await waitForState(page, 'requesting');
+    await waitForState(page, 'responded');
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('a target is followed into an outage, in the inspector and in a live trace', async (t) => {
+    const target = `http://127.0.0.1:${await reservePort()}`;
+    const { page, pageErrors } = await open(t, `#actor=target:${encodeURIComponent(target)}`);
+    await waitForState(page, 'up');
+    await createTask(url, { schedule: '@every 1s', callback: { url: `${target}/hook` } });
+    await waitForState(page, 'down');
+    assert.deepEqual(await eventNames(page), ['FALL']);
+
+    await page.getByRole('link', { name: 'Trace', exact: true }).click();
+    await page.getByRole('button', { name: 'Watch the cluster' }).click();
+    await page.getByRole('tab', { name: 'target' }).click();
+    await page.getByText(`${target}: down`).waitFor();
+    await page.getByRole('link', { name: 'Inspector', exact: true }).click();
+    await waitForState(page, 'down');
+    assert.equal(await page.getByRole('dialog').count(), 0, 'switching tabs keeps the trace, so it needs no warning');
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('the machines of another member are shown, and a dead member is unreachable', async (t) => {
+    const leader = await cluster.leader();
+    const { page, pageErrors } = await open(t, `#actor=node:${leader}`);
+    await waitForState(page, 'leader');
+    await page
+      .locator('.actor-events code', { hasText: /^VOTES_WON$/ })
+      .first()
+      .waitFor();
+    await assertAccessible(page, 'a node');
+    await selectMachine(page, 'node');
+    await waitForState(page, 'serving');
+    await selectMachine(page, 'leader-term');
+    await waitForState(page, 'active');
+    for (const machine of ['shutdown', 'state-repair', 'state-transfer', 'fencing']) {
+      await selectMachine(page, machine);
+      await page.getByRole('region', { name: `Diagram of ${machine}` }).waitFor();
+      await statusOf(page, /^no actor/).waitFor();
+    }
+
+    await selectMachine(page, 'raft-role');
+    await cluster.kill(leader, 'SIGKILL');
+    await statusOf(page, /^unreachable/).waitFor();
+    assert.equal(await page.locator('[data-highlighted="true"]').count(), 0);
+    await listed(page, 'Nodes', `${leader} unreachable`).waitFor();
+    await listed(page, 'Nodes', `${await cluster.leader()} leader`).click();
+    await waitForState(page, 'leader');
+
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.emulateMedia({ colorScheme: 'dark' });
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
+    await assertAccessible(page, 'on a phone, in dark mode');
+    assert.deepEqual(pageErrors, []);
+  });
+});
