@@ -10,6 +10,7 @@ const COUNTS = { any: 0 };
 const STUB_NODE = {
   health: () => ({}),
   status: () => ({}),
+  taskHealth: { count: async () => ({ healthy: 0 }) },
   queueMetrics: () => [{}],
   workerMetrics: () => [{}],
   metrics: () => ({
