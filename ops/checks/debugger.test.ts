@@ -6,9 +6,9 @@ import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
-import { createTask } from '../../test/e2e/client.ts';
+import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
-import { startNodeProcess } from '../../test/e2e/node-process.ts';
+import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { simulate } from '../../test/sim/simulate.ts';
 import { assertAccessible } from '../../test/ui/accessibility.ts';
@@ -146,7 +146,7 @@ describe('the debugger on a three-node cluster', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('the history replays the failover after a leader is killed, and a run links to its trace', async (t) => {
+  test('the history replays the failover after a leader is killed, and shows the trace of one run', async (t) => {
     const killed = await cluster.leader();
     const [viewer = '', third = ''] = MEMBERS.filter((node) => node !== killed);
     const { url } = cluster.node(viewer);
@@ -169,17 +169,37 @@ describe('the debugger on a three-node cluster', () => {
       await nextButton.press('Enter');
     }
     await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
+    while (await nextButton.isEnabled()) await nextButton.press('Enter');
+    await last.getByText(`At the end, ${next} is the leader.`).waitFor();
+    await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
+    assert.equal(await page.locator('.arrow-lost').count(), 0);
     await assertAccessible(page, 'a replay');
     await page.setViewportSize({ width: 390, height: 844 });
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
     await page.getByText('Details: state machines').click();
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
+    await lane(page, killed).locator('.span-no-data').waitFor();
+    assert.equal(await lane(page, killed).locator('.span-follower').count(), 0);
+    await Promise.all([page.waitForResponse(/heartbeats=true/), page.getByLabel('Show heartbeats').check()]);
+    await page.getByRole('listbox').press('End');
+    await page.getByLabel('Kind').selectOption('heartbeat');
+    await page
+      .locator('.row', { hasText: /heartbeat n\d$/ })
+      .first()
+      .waitFor();
     await cluster.start(killed);
 
-    await page.goto(`${url}/#/tasks/${taskId}/runs/1`);
-    await page.getByRole('link', { name: 'Debugger', exact: true }).last().click();
-    await page.getByText(/^[1-9][\d,]* of [\d,]+ lines$/).waitFor();
+    // The leader may have been killed before it claimed the first run, so the run need not exist yet.
+    const readRun = async () => (await readJson<{ state?: string }>(`${url}/v1/tasks/${taskId}/executions/1`)).value;
+    await until(
+      async () => (await readRun()).state === 'succeeded',
+      () => 'run 1 has not succeeded',
+    );
+    await page.goto(`${url}/debug#task=${taskId}&run=1`);
+    await page.getByText('Show all').waitFor();
     assert.equal(await page.getByLabel('Task', { exact: true }).inputValue(), taskId);
+    await page.locator('.row', { hasText: 'wrote' }).first().waitFor();
+    assert.equal(await page.getByText(/omitted because of the size limit|No trace is retained/).count(), 0);
 
     await page.goto(`${url}/debug#from=2020-01-01T00:00:00Z&to=2020-01-01T00:01:00Z`);
     await page.getByText('No trace is retained for 2020-01-01').waitFor();
@@ -246,6 +266,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.evaluate(`{ window.longestMs = 0; window.frames = 0; let last = performance.now();
       const frame = (now) => { longestMs = Math.max(longestMs, now - last); last = now; frames += 1; requestAnimationFrame(frame); };
       requestAnimationFrame(frame); }`);
+    await page.getByLabel('Show heartbeats').check();
     await page.getByText(/^2\d,\d{3} lines$/).waitFor();
     const frameStats = await page.evaluate<{ frames: number; longestMs: number }>('({ frames, longestMs })');
     t.diagnostic(`${frameStats.frames} frames, the longest ${Math.round(frameStats.longestMs)} ms`);

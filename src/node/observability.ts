@@ -1,6 +1,7 @@
 import type { Clock } from '../clock.ts';
 import { AppliedEventFeed } from '../observability/events/event-feed.ts';
 import {
+  TRACE_HISTORY_RPC_TIMEOUT_MS,
   TRACE_PAGE_BYTES_MAX,
   TRACE_PAGE_RECORDS_MAX,
   TRACE_RPC_BYTES_MAX,
@@ -108,7 +109,8 @@ class PeerTraces {
     this.#requestCount += 1;
     const requestId = this.#requestCount;
     const response = await new Promise<TracePage | null>((resolve) => {
-      const timer = clock.setTimer(TRACE_RPC_TIMEOUT_MS, () => settle(null));
+      const timeoutMs = span === undefined ? TRACE_RPC_TIMEOUT_MS : TRACE_HISTORY_RPC_TIMEOUT_MS;
+      const timer = clock.setTimer(timeoutMs, () => settle(null));
       const settle = (page: TracePage | null): void => {
         timer.cancel();
         this.#pending.delete(requestId);

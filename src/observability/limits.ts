@@ -28,6 +28,8 @@ export const TRACE_PAGE_BYTES_MAX = 256 * 1_024;
 /** The maximum size of a trace RPC response, and its timeout. After the timeout, the member is shown as unreachable. */
 export const TRACE_RPC_BYTES_MAX = 96 * 1_024;
 export const TRACE_RPC_TIMEOUT_MS = 400;
+/** A past time range is requested only once, so a busy member gets more time to respond. */
+export const TRACE_HISTORY_RPC_TIMEOUT_MS = 1_500;
 /** Tracing stops this long after the last request for the trace. */
 export const TRACE_WATCH_MS_MAX = 10_000;
 /** The maximum number of concurrent event subscribers. Further ones are refused as `too_many_subscribers`. */

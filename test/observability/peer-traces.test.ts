@@ -47,6 +47,7 @@ test('malformed trace RPC messages are rejected', () => {
     { kind: 'trace-asked', askId: 1, place: null },
     { kind: 'trace-asked', askId: 1, place: { epoch: 1, line: 2 } },
     { kind: 'trace-asked', askId: 1, place: null, span: { fromMs: 1, untilMs: 2 } },
+    { kind: 'trace-asked', askId: 1, place: null, query: { task: '1', run: 2, heartbeats: false } },
     { kind: 'trace-told', askId: 1, page },
   ])
     assert.notEqual(parseRpcMessage(note), null, JSON.stringify(note));
@@ -55,6 +56,8 @@ test('malformed trace RPC messages are rejected', () => {
     { kind: 'trace-asked', askId: 1, place: 7 },
     { kind: 'trace-asked', askId: 1, place: null, span: { fromMs: 'x', untilMs: 2 } },
     { kind: 'trace-asked', askId: 1, place: { epoch: 1 } },
+    { kind: 'trace-asked', askId: 1, place: null, query: null },
+    { kind: 'trace-asked', askId: 1, place: null, query: { task: 1 } },
     { kind: 'trace-told', askId: 1, page: null },
     { kind: 'trace-told', askId: 1, page: { ...page, lines: 'all' } },
     { kind: 'trace-told', askId: 1, page: { ...page, lines: [null] } },

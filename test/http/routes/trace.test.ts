@@ -36,6 +36,33 @@ test('a historical trace query reports skipped records and leaves the live curso
   assert.deepEqual(new Set(spans.map((span) => (span as { fromMs: number }).fromMs)), new Set([Date.UTC(2027), 0]));
 });
 
+test('/v1/debug/trace passes its filters to the members, and its cursor advances past omitted records', async () => {
+  const { inject, node } = createTestServer();
+  let received: unknown;
+  node.readTrace = async (_nodeId, _position, _span, query) => {
+    received = query;
+    return { epoch: 2, skipped: 0, lines: [], filteredThrough: 40 };
+  };
+  const { json } = await inject(
+    'GET',
+    '/v1/debug/trace?task=12&run=3&target=http://a&machine=attempt&heartbeats=false',
+  );
+  assert.deepEqual(received, { task: '12', run: 3, target: 'http://a', machine: 'attempt', heartbeats: false });
+  assert.match((json as { readonly cursor: string }).cursor, /^n1:2:40/);
+  await inject('GET', '/v1/debug/trace?heartbeats=true');
+  assert.equal(received, undefined);
+  for (const query of [
+    'run=3',
+    'task=x',
+    'task=1&run=0',
+    'target=',
+    'machine=toaster',
+    'heartbeats=no',
+    'task=1&task=2',
+  ])
+    assertProblem(await inject('GET', `/v1/debug/trace?${query}`), 'validation_failed');
+});
+
 test('/v1/debug/trace rejects a malformed cursor', async () => {
   const { inject } = createTestServer();
   for (const cursor of ['n1', 'n1:x:1', 'N1:1:1', 'n1:1:1,', `n1:1:${'9'.repeat(20)}`])
