@@ -174,8 +174,8 @@ function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past
       )}
       {arrows.some(({ hasNoData, isLost, sentAt }) => (hasNoData === true || isLost) && sentAt < shown) ? (
         <p class="quiet small">
-          A dotted arrow with “no data” may have arrived: the receiver’s trace is missing there. A cross marks a lost
-          message: the receiver’s trace is complete and does not contain it.
+          A grey dotted line means no data: the receiver’s trace is missing, so the message may have arrived. A cross
+          marks a lost message: the receiver’s trace is complete and does not contain it.
         </p>
       ) : null}
       <details class="inside" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
