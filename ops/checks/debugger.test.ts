@@ -169,15 +169,15 @@ describe('the debugger on a three-node cluster', () => {
       await nextButton.press('Enter');
     }
     await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
-    while (await nextButton.isEnabled()) await nextButton.press('Enter');
-    await last.getByText(`At the end, ${next} is the leader.`).waitFor();
-    await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
-    assert.equal(await page.locator('.arrow-lost').count(), 0);
     await assertAccessible(page, 'a replay');
     await page.setViewportSize({ width: 390, height: 844 });
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
     await page.getByText('Details: state machines').click();
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
+    while (await nextButton.isEnabled()) await nextButton.press('Enter');
+    await last.getByText(`At the end, ${next} is the leader.`).waitFor();
+    await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
+    assert.equal(await page.locator('.arrow-lost').count(), 0);
     await lane(page, killed).locator('.span-no-data').waitFor();
     assert.equal(await lane(page, killed).locator('.span-follower').count(), 0);
     await Promise.all([page.waitForResponse(/heartbeats=true/), page.getByLabel('Show heartbeats').check()]);
