@@ -42,7 +42,7 @@ test('node statistics count created tasks and runs, and reset after a restart', 
 });
 
 test('responses that take a second or more count as slow for their target, but job completion reports do not', () => {
-  const definition = { callback: { url: 'https://api.example/billing?x=1' }, completion: 'answer' };
+  const definition = { tags: [], callback: { url: 'https://api.example/billing?x=1' }, completion: 'answer' };
   const tasks = { 1: { definition }, 2: { definition: { ...definition, completion: 'report' } } };
   const entities = { meta: () => ({ logTimeMs: 1 }), task: (id) => tasks[id], execution: () => undefined };
   const statistics = new StatisticsCollector(entities);
