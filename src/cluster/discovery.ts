@@ -211,6 +211,9 @@ export class PendingNode implements SchedulerNode {
     return this.#node?.feed ?? UNAVAILABLE_FEED;
   }
 
+  get queueStatus(): SchedulerNode['queueStatus'] {
+    return this.#node?.queueStatus ?? UNKNOWN_QUEUES;
+  }
   get overview(): OverviewService {
     return this.#node?.overview ?? UNAVAILABLE_OVERVIEW;
   }
@@ -263,6 +266,11 @@ const STARTING_OUTCOME = {
 
 const unavailableRead = <T>(): Promise<ReadOutcome<T>> =>
   Promise.resolve({ ok: false, reason: 'starting', retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS });
+
+const UNKNOWN_QUEUES: SchedulerNode['queueStatus'] = {
+  statusOf: async (subjects) => subjects.map(() => null),
+  depth: async () => null,
+};
 
 const UNAVAILABLE_OVERVIEW: OverviewService = {
   failing: unavailableRead,

@@ -16,6 +16,7 @@ import { DEFAULT_ATTEMPT_TIMEOUT_MS, MISFIRE_AFTER_MS } from '../tasks/limits.ts
 import { isPreclaimed } from '../tasks/preclaim.ts';
 import { isReceiverUrl, resolveCallbackUrl } from '../tasks/receiver.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+import { sumWaits, type WithheldCause } from '../tasks/waits.ts';
 import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
 import type { Sender } from './http/sender.ts';
 import {
@@ -28,7 +29,7 @@ import {
 } from './in-flight-attempts.ts';
 import { CLAIM_RELEASE_TIMEOUT_MS, OWN_CLAIMS_PAGE_SIZE } from './limits.ts';
 import { createLease, createReportToken } from './report-tokens.ts';
-import { outcomeFreesSlot, ResultReporter, toAttemptOutcome } from './result-reporter.ts';
+import { explainReport, outcomeFreesSlot, ResultReporter, toAttemptOutcome } from './result-reporter.ts';
 
 /**
  * The dispatcher sends the callbacks that were claimed for this incarnation of this node, and no others (I6), while it
@@ -112,10 +113,13 @@ export class Dispatcher {
    */
   returnUnsentClaims(isAlone: boolean): void {
     this.#acceptsPreclaims = false;
-    for (const entry of this.#inFlight.all) this.#returnClaim(entry);
+    for (const entry of this.#inFlight.all) this.#returnClaim(entry, 'shutdown');
     this.#shutdownTimer = this.#options.clock.setTimer(CLAIM_RELEASE_TIMEOUT_MS, () => {
       // Requests that are still queued by now are waiting for a slow target. Other nodes can send them.
-      if (!isAlone) for (const entry of this.#inFlight.all) this.#options.sender.withhold(formatAttemptKey(entry));
+      for (const entry of isAlone ? [] : this.#inFlight.all) {
+        entry.withheldCause ??= 'shutdown';
+        this.#options.sender.withhold(formatAttemptKey(entry));
+      }
       this.#reporter.abandonReturned(this.#inFlight.all);
     });
   }
@@ -218,19 +222,21 @@ export class Dispatcher {
       // The machine was suspended or its clock was stepped, so the run is a misfire. The leader applies the `misfire`
       // policy.
       entry.cancelWait = () => !entry.isReturned;
-      this.#returnClaim(entry);
+      this.#returnClaim(entry, 'misfire');
     });
     entry.cancelWait = cancelWait;
     entry.makeDue = () => {
       if (cancelWait()) send();
     };
-    if (entry.isSuperseded || !this.#acceptsPreclaims) this.#returnClaim(entry);
+    if (entry.isSuperseded) this.#returnClaim(entry);
+    else if (!this.#acceptsPreclaims) this.#returnClaim(entry, 'shutdown');
     else lease.acquire().catch(failed);
   }
 
   /** Returns an unsent claim that waits for its due time or for a lease. */
-  #returnClaim(entry: InFlightAttempt): void {
+  #returnClaim(entry: InFlightAttempt, cause?: WithheldCause): void {
     if (entry.cancelWait?.() !== true) return;
+    if (cause !== undefined) entry.withheldCause ??= cause;
     entry.isReturned = true;
     const { taskId, run, attempt } = entry;
     const report: AttemptReport = { taskId, run, attempt, outcome: { kind: 'withheld', changed: true } };
@@ -248,7 +254,7 @@ export class Dispatcher {
         entry.cancelWait = null;
         if (!entry.isReturned) this.#send(task, execution, entry);
       }, failed);
-      if (!this.#acceptsPreclaims) this.#returnClaim(entry);
+      if (!this.#acceptsPreclaims) this.#returnClaim(entry, 'shutdown');
     }
   }
 
@@ -263,11 +269,12 @@ export class Dispatcher {
       }
       case 'TaskPaused':
       case 'TaskUpdated':
-        for (const entry of this.#inFlight.ofTask(event.taskId)) this.#supersede(entry);
+        for (const entry of this.#inFlight.ofTask(event.taskId))
+          this.#supersede(entry, event.type === 'TaskPaused' ? 'paused' : 'task_changed');
         return;
       // The leader may make more claims before it applies the pause. `#track` checks the paused state for those.
       case 'SchedulingPaused':
-        for (const entry of this.#inFlight.all) this.#supersede(entry);
+        for (const entry of this.#inFlight.all) this.#supersede(entry, 'paused');
         return;
       case 'TaskReplanned':
         // After a backward clock step, runs that were due by the wrong clock are sent without waiting for the corrected
@@ -306,7 +313,8 @@ export class Dispatcher {
    * Prevents an attempt from being sent. A queued callback is withheld immediately, or repeated claims could fill the
    * sender (I10).
    */
-  #supersede(entry: InFlightAttempt): void {
+  #supersede(entry: InFlightAttempt, cause?: WithheldCause): void {
+    if (cause !== undefined) entry.withheldCause ??= cause;
     entry.isSuperseded = true;
     this.#options.sender.withhold(formatAttemptKey(entry));
     this.#returnClaim(entry);
@@ -350,6 +358,7 @@ export class Dispatcher {
       isEnded: false,
     };
     const entry: InFlightAttempt = { taskId, run, attempt, isUrgent: isResultUrgent(task, execution), ...state };
+    if (isSuperseded) entry.withheldCause = isPaused || task.state === 'paused' ? 'paused' : 'task_changed';
     this.#inFlight.add(entry);
     return entry;
   }
@@ -397,7 +406,11 @@ export class Dispatcher {
       },
       () => {
         // The attempt may have been superseded, lost its lease or expired while it was queued.
-        if (entry.isSuperseded || !lease.isHeld || clock.nowMs() >= runExpiresAtMs(task, execution)) return false;
+        if (entry.isSuperseded) return false;
+        if (!lease.isHeld || clock.nowMs() >= runExpiresAtMs(task, execution)) {
+          entry.withheldCause = lease.isHeld ? 'expired' : 'no_lease';
+          return false;
+        }
         // Backfills and runs that waited behind a circuit breaker are late by design, so they are not measured.
         if (attempt === 1 && execution.trigger !== 'backfill' && health.breakerOf(task.definition) === null)
           this.latenessSeconds.observe(Math.max(0, clock.nowMs() - execution.scheduledAtMs) / 1_000);
@@ -409,6 +422,9 @@ export class Dispatcher {
           { taskId, run, attempt, outcome: toAttemptOutcome(outcome, report !== undefined) },
           outcome,
         ),
+      (wait) => {
+        entry.waits = sumWaits([...(entry.waits ?? []), wait]);
+      },
     );
     // The attempt may have been superseded while it waited for the lease.
     if (entry.isSuperseded) sender.withhold(formatAttemptKey(entry));
@@ -442,7 +458,7 @@ export class Dispatcher {
     entry.isEnded = true;
     if (entry.isFinished || outcomeFreesSlot(report.outcome))
       this.#options.onRequestEnded(entry.taskId, entry.run, outcome.kind === 'response');
-    this.#reporter.submit(entry, report, () => this.#inFlight.remove(entry));
+    this.#reporter.submit(entry, explainReport(report, outcome, entry), () => this.#inFlight.remove(entry));
   }
 
   #countOutcome(outcome: CallbackOutcome): void {

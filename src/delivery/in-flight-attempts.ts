@@ -3,6 +3,7 @@ import { Heap } from '../heap-and-queue.ts';
 import { invariant } from '../invariant.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+import type { StoredWait, WithheldCause } from '../tasks/waits.ts';
 import { YoungGenerationMap } from '../young-map.ts';
 import { computeMaxPreclaims, PRECLAIM_POLL_INTERVAL_MS } from './limits.ts';
 
@@ -31,6 +32,10 @@ export interface InFlightAttempt {
   isReturned: boolean;
   /** Whether the request has ended, or was never sent. */
   isEnded: boolean;
+  /** What the attempt has waited for on this node. */
+  waits?: readonly StoredWait[];
+  /** The first reason for which this node has decided not to send the request. */
+  withheldCause?: WithheldCause;
 }
 
 /** Whether the replicated state shows this attempt as open. That overrides the node's local knowledge. */
@@ -97,6 +102,8 @@ const NONE: readonly InFlightAttempt[] = [];
 /** A claim that was made before its due time and waits for it. */
 interface Preclaim {
   readonly dueAtMs: number;
+  /** Preclaims with the same due time are sent in the order of their claims. */
+  readonly sequence: number;
   readonly onDue: () => void;
   isWaiting: boolean;
 }
@@ -104,9 +111,10 @@ interface Preclaim {
 export class PreclaimTracker {
   readonly #clock: Clock;
   readonly #readBarrier: () => Promise<boolean>;
-  readonly #heap = new Heap<Preclaim>((a, b) => a.dueAtMs - b.dueAtMs);
+  readonly #heap = new Heap<Preclaim>((a, b) => a.dueAtMs - b.dueAtMs || a.sequence - b.sequence);
   readonly #sizeMax: number;
   #size = 0;
+  #sequence = 0;
   #timer: Timer | null = null;
   #nextPollAtMs = 0;
   #isAwaitingBarrier = false;
@@ -128,7 +136,7 @@ export class PreclaimTracker {
   /** Calls `onDue` once, at or after `dueAtMs`. Returns a cancel function, which returns false if it is too late. */
   hold(dueAtMs: number, onDue: () => void): () => boolean {
     invariant(this.#size < this.#sizeMax, 'I10', `more than ${this.#sizeMax} preclaims are waiting for their due time`);
-    const preclaim: Preclaim = { dueAtMs, onDue, isWaiting: true };
+    const preclaim: Preclaim = { dueAtMs, sequence: ++this.#sequence, onDue, isWaiting: true };
     this.#size += 1;
     this.#heap.push(preclaim);
     if (this.#heap.first === preclaim) this.#armTimer();

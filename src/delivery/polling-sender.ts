@@ -17,10 +17,11 @@ export function createPollingSender({ sender, polls, receivers }: PollingSenderO
     polls.isConnected(receiver) &&
     (polls.slotsOf(receiver) > polls.queuedOf(receiver) || (receivers?.slotsOf(receiver) ?? 0) === 0);
   return {
-    send(request, mayStillSend, settled) {
+    send(request, mayStillSend, settled, waited) {
       const { lease } = request;
       const receiver = lease === undefined ? null : parseReceiverName(request.url);
-      if (lease === undefined || receiver === null || !isForPoll(receiver)) sender.send(request, mayStillSend, settled);
+      if (lease === undefined || receiver === null || !isForPoll(receiver))
+        sender.send(request, mayStillSend, settled, waited);
       else polls.add(receiver, { request: { ...request, lease }, mayStillSend, settled });
     },
     connect(url, done) {

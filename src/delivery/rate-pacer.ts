@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../clock.ts';
 import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../tasks/named-limits.ts';
 import type { NamedLimit } from '../tasks/operation.ts';
 import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
-import type { Sender } from './http/sender.ts';
+import type { Sender, WaitListener } from './http/sender.ts';
 import { DUE_POLL_INTERVAL_MS } from './limits.ts';
 
 interface RatePacerOptions {
@@ -16,6 +16,9 @@ interface QueuedCallback {
   readonly request: CallbackRequest;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
+  readonly waited: WaitListener | undefined;
+  /** By the monotonic clock. */
+  readonly queuedAtMs: number;
 }
 
 /** The queue of one named limit. */
@@ -70,7 +73,7 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
         queue.timer = clock.setTimer(Math.min(atMs - nowMs, DUE_POLL_INTERVAL_MS), () => drainQueue(limit));
         return;
       }
-      queue.waiting.delete(key);
+      dequeue(limit, queue.waiting, key);
       if (atMs === null) withhold(callback);
       else {
         queue.turnAtMs = nowMs + intervalMs;
@@ -79,16 +82,27 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
     }
   }
 
+  function dequeue(limit: string, waiting: LimitQueue['waiting'], key: string): void {
+    const callback = waiting.get(key);
+    waiting.delete(key);
+    callback?.waited?.(['rate_limit', clock.monotonicMs() - callback.queuedAtMs, limit]);
+  }
+
   function dispatch(limit: string, callback: QueuedCallback): void {
     let isTooSoon = false;
     const mayBeWritten = (): boolean => {
       isTooSoon = !takeWriteToken(limit);
       return !isTooSoon && callback.mayStillSend();
     };
-    sender.send(callback.request, mayBeWritten, (outcome) => {
-      if (isTooSoon) enqueue(limit, callback);
-      else callback.settled(outcome);
-    });
+    sender.send(
+      callback.request,
+      mayBeWritten,
+      (outcome) => {
+        if (isTooSoon) enqueue(limit, { ...callback, queuedAtMs: clock.monotonicMs() });
+        else callback.settled(outcome);
+      },
+      callback.waited,
+    );
   }
 
   function takeWriteToken(limit: string): boolean {
@@ -114,10 +128,10 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
 
   /** Withholds a queued callback. Returns false if it is not queued here. */
   function withholdQueued(key: string): boolean {
-    for (const { waiting } of queues.values()) {
+    for (const [limit, { waiting }] of queues) {
       const callback = waiting.get(key);
       if (callback === undefined) continue;
-      waiting.delete(key);
+      dequeue(limit, waiting, key);
       withhold(callback);
       return true;
     }
@@ -128,10 +142,10 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
     queueMicrotask(() => settled({ kind: 'withheld', reason: 'may_not_send' }));
 
   return {
-    send(request, mayStillSend, settled) {
+    send(request, mayStillSend, settled, waited) {
       const { limit } = request;
-      if (limit === undefined || rateOf(limit) === undefined) sender.send(request, mayStillSend, settled);
-      else enqueue(limit, { request, mayStillSend, settled });
+      if (limit === undefined || rateOf(limit) === undefined) sender.send(request, mayStillSend, settled, waited);
+      else enqueue(limit, { request, mayStillSend, settled, waited, queuedAtMs: clock.monotonicMs() });
     },
     connect: (url, done) => sender.connect(url, done),
     get inFlight() {

@@ -11,6 +11,7 @@ import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { progressThrottleMs } from '../tasks/job.ts';
 import { findLeasedAttempt } from '../tasks/lease.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+import { RECORDED_WAIT_MIN_MS, totalWaitMs, type WithheldCause } from '../tasks/waits.ts';
 import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
 import { formatAttemptKey, type InFlightAttempt, isAttemptOpen } from './in-flight-attempts.ts';
 import { REPORT_RETRY_MS, RESULT_BATCH_WINDOW_MS } from './limits.ts';
@@ -132,6 +133,27 @@ export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): Atte
   if (outcome.kind === 'withheld') return { kind: 'withheld', changed: IMMEDIATE_RETRY_REASONS.has(outcome.reason) };
   const isAccepted = isJob && outcome.kind === 'response' && outcome.status >= 200 && outcome.status < 300;
   return isAccepted ? { ...outcome, isAccepted } : outcome;
+}
+
+/** The causes that the sender knows by itself. For the other reasons, the dispatcher knows why it has refused. */
+const SENDER_CAUSES: Readonly<Partial<Record<WithheldReason, WithheldCause>>> = {
+  target_line_full: 'queue_full',
+  no_receiver: 'no_worker',
+  given_back: 'worker_declined',
+  waited_too_long: 'slot_timeout',
+  closed: 'shutdown',
+};
+
+/** Adds to a report what the attempt has waited for on this node, and why it was withheld. */
+export function explainReport(
+  report: AttemptReport,
+  outcome: CallbackOutcome,
+  { waits, withheldCause }: InFlightAttempt,
+): AttemptReport {
+  const cause = outcome.kind === 'withheld' ? (SENDER_CAUSES[outcome.reason] ?? withheldCause) : undefined;
+  const hasWaited = waits !== undefined && totalWaitMs(waits) >= RECORDED_WAIT_MIN_MS;
+  if (cause === undefined && !hasWaited) return report;
+  return { ...report, outcome: { ...report.outcome, ...(cause && { cause }), ...(hasWaited && { waits }) } };
 }
 
 /**

@@ -41,6 +41,7 @@ import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import type { MemberActors } from '../trace/actor-snapshot.ts';
+import type { QueuedStatus } from '../tasks/waits.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';
 import type { TransportCounts } from '../transport/counts.ts';
@@ -124,6 +125,7 @@ export interface SchedulerNode {
   ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedRunsCursor>>>;
   /** Aggregate queries across all tasks. */
   readonly overview: OverviewService;
+  readonly queueStatus: QueueService;
   readonly taskHealth: TaskHealthService;
   readonly resources: ResourceStatsService;
   /** Executes an admin operation at most once per `requestId`. If `requestId` is null, the node generates one. */
@@ -297,6 +299,14 @@ export interface OverviewService {
 
 export interface FailingTaskRow extends FailingTask {
   readonly task: Task;
+}
+
+/** The live status of due runs, from the leader. These reads never fail: without a leader, reasons are not known. */
+export interface QueueService {
+  /** Returns, for each task's next occurrence and for each run, why it is queued. Null if it is not due, or in flight. */
+  statusOf(subjects: readonly (Task | Execution)[]): Promise<readonly (QueuedStatus | null)[]>;
+  /** Counts the due runs in the leader's queues, which have no claim yet. Null if the number is not known. */
+  depth(namespace?: string): Promise<number | null>;
 }
 
 export interface RunningExecutions {

@@ -120,6 +120,9 @@ export class Node implements SchedulerNode {
   get feed(): EventFeed {
     return this.#node.observability.feed;
   }
+  get queueStatus(): SchedulerNode['queueStatus'] {
+    return this.#node.requests.queueStatus;
+  }
   get overview(): OverviewService {
     return this.#node.requests.overview;
   }

@@ -21,6 +21,7 @@ import { JobReportHandler } from '../service/job-reports.ts';
 import { HEALTH_LEADER_WAIT_MS } from '../service/limits.ts';
 import { createOverviewService } from '../service/overview.ts';
 import { QueryService } from '../service/queries.ts';
+import { QueueQueries } from '../service/queue-queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskHealthReader } from '../service/task-health.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
@@ -76,6 +77,7 @@ export class RequestServices {
   readonly rpcServer: LeaderRpcServer;
   readonly jobReports: JobReportHandler;
   readonly targets: TargetQueries;
+  readonly queueStatus: QueueQueries;
   readonly #options: RequestServicesOptions;
   readonly #commandHandler: CommandHandler;
   readonly #bulkCommandHandler: BulkCommandHandler;
@@ -178,6 +180,7 @@ export class RequestServices {
       },
       readOutages: () => this.#queryLeaderBriefly(() => this.targets.listOutages()),
     });
+    this.queueStatus = new QueueQueries(options);
     this.rpcServer = new LeaderRpcServer({
       leadership,
       clock,
@@ -244,6 +247,8 @@ export class RequestServices {
         return { type: 'operated', outcome: await this.adminService.decide(request.operation, request.by, rpcId) };
       case 'targets':
         return { type: 'targets', seen: this.targets.queryLocally(request.retry, request.scope) };
+      case 'queued':
+        return { type: 'queued', result: this.queueStatus.queryLocally(request.query) };
       case 'report':
         return toAckResponse(await resultHandler.decide(request.report));
       case 'operation-ended':

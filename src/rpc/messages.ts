@@ -19,6 +19,7 @@ import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation
 import type { AttemptOutcome } from '../tasks/outcome.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { ActorSnapshot } from '../trace/actor-snapshot.ts';
+import type { QueuedStatus } from '../tasks/waits.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';
 import { BATCH_BYTES_MAX } from '../transport/limits.ts';
@@ -45,8 +46,22 @@ export type RpcRequest =
     }
   /** Lists the targets that are down. If `retry` is a URL, the matching targets are also retried immediately. */
   | { readonly type: 'targets'; readonly retry: string | null; readonly scope?: UsageScope }
+  /** Since feature level 10. */
+  | { readonly type: 'queued'; readonly query: QueueQuery }
   /** Registers a node's new incarnation, so that it can be assigned claims. */
   | { readonly type: 'start'; readonly nodeId: string; readonly instance: string; readonly incarnation: number };
+
+/** Requests the live status of runs. Run 0 is the next occurrence of its task. */
+export interface QueueQuery {
+  readonly runs: readonly { readonly taskId: TaskId; readonly run: number }[];
+  /** Also requests the number of queued runs: of one namespace, or of all if it is null. */
+  readonly depthOf?: { readonly namespace: string | null };
+}
+export interface QueueQueryResult {
+  /** One item for each run: what it waits for, or null if it is not queued. */
+  readonly causes: readonly (Omit<QueuedStatus, 'sinceMs'> | null)[];
+  readonly depth: number | null;
+}
 
 /** The result of an attempt, from the node that made it. */
 export interface AttemptReport {
@@ -78,6 +93,7 @@ export type RpcResponse =
   | { readonly type: 'submitted-many'; readonly outcomes: readonly BulkItemOutcome[] }
   | { readonly type: 'operated'; readonly outcome: OperationOutcome }
   | { readonly type: 'targets'; readonly seen: TargetStatusList }
+  | { readonly type: 'queued'; readonly result: QueueQueryResult }
   /** The request is committed, now or earlier. */
   | { readonly type: 'taken' }
   | { readonly type: 'not-leading' };
@@ -142,12 +158,14 @@ const REQUEST_TYPES: ReadonlySet<unknown> = new Set<RpcRequest['type']>([
   'start',
   'operate',
   'operation-ended',
+  'queued',
   'targets',
 ]);
 const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
   'submitted',
   'submitted-many',
   'operated',
+  'queued',
   'targets',
   'taken',
   'not-leading',

@@ -30,6 +30,7 @@ import { isReceiverUrl, NOT_CONNECTED_REASON, parseReceiverName, resolveCallback
 import { replanAfterForwardStep } from '../tasks/replan.ts';
 import { earliestRetryMs, finalAttemptAtMs, isAwaitingRetry, mayExpediteRetry } from '../tasks/retry-policy.ts';
 import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
+import type { StoredWait } from '../tasks/waits.ts';
 import type { CircuitBreaker } from './breaker/circuit-breaker.ts';
 import type { RetryQueues } from './breaker/retry-queues.ts';
 import type { TargetHealthTracker } from './breaker/target-health.ts';
@@ -53,6 +54,7 @@ import {
 } from './queues/queue-key.ts';
 import type { QueuedRun, QueuePlacement, QueuePolicy, RunQueues } from './queues/run-queues.ts';
 import type { SenderPool } from './sender-pool.ts';
+import type { WaitTracker } from './waits/wait-tracker.ts';
 
 /**
  * The claimer evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or
@@ -73,6 +75,7 @@ export interface ClaimerOptions
   readonly router: QueueRouter;
   readonly speeds: PathLatencyTracker;
   readonly workers: WorkerSlots;
+  readonly waits: WaitTracker;
   /** This node, which holds the claims for workers that poll. */
   readonly self: ClaimHolder;
   readonly isPolling: (worker: string) => boolean;
@@ -199,7 +202,7 @@ export class Claimer {
 
   /** Checks that the next attempt of a run is due, and that the retry budget of its route admits it. */
   #admitRun(due: DueRun & { readonly execution: Execution }, context: Context, breaker: CircuitBreaker | null): void {
-    const { queues, retries, scanner } = this.#options;
+    const { queues, retries, scanner, waits } = this.#options;
     const { position, key, task, execution } = due;
     const { nowMs } = context;
     if (this.#endIfStale(task, execution, context)) return;
@@ -207,6 +210,7 @@ export class Claimer {
     const admit = (isOnSchedule: boolean): void =>
       this.#applyBreaker({ ...due, isOnSchedule }, { ...context, isWaitingForTarget: true }, breaker);
     const park = (): void => {
+      waits.onBackoffResumed(position);
       if (retries.park(task, execution, nowMs, true)) return;
       if (isDue) admit(true);
       else scanner.refresh(task.taskId, execution.run);
@@ -220,7 +224,10 @@ export class Claimer {
       const earliestMs = earliestRetryMs(task, execution);
       if (!isDue && !mayExpediteRetry(task, execution, 'operator')) park();
       else if (earliestMs > nowMs) queues.put(key, { ...position, dueAtMs: earliestMs }, 'blocked');
-      else admit(false);
+      else {
+        waits.onReleased(position, nowMs);
+        admit(false);
+      }
     } else if (
       isDue &&
       (key.gate !== null || breaker?.state === 'down' || nowMs >= finalAttemptAtMs(task, execution))
@@ -374,8 +381,13 @@ export class Claimer {
         execution === undefined
           ? this.#decideDueTimes(task, claimsMax, assigned)
           : this.#decideAttempt(task, execution, assigned);
-      this.#proposeClaims(position, key, claims, assigned);
+      this.#proposeClaims(position, key, this.#addWaits(due, claims, context), assigned);
     }
+  }
+
+  #addWaits({ task, execution }: DueRun, claims: readonly Claim[], { nowMs, level = 0 }: Context): readonly Claim[] {
+    if (level < FEATURE_LEVELS.waits) return claims;
+    return claims.map((claim) => withWaits(claim, this.#options.waits.collect(task, execution, claim.dueAtMs, nowMs)));
   }
 
   /**
@@ -505,6 +517,8 @@ export class Claimer {
   #decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] {
     const claims = decideDueTimes(task, claimsMax, context);
     if (claims === 'not-due') this.#options.scanner.refresh(task.taskId, 0);
+    else if (claims.length === 0)
+      this.#options.waits.onOverlap({ dueAtMs: 0, taskId: task.taskId, run: 0 }, context.nowMs);
     return claims === 'not-due' ? [] : claims;
   }
 
@@ -512,18 +526,20 @@ export class Claimer {
     const { run, nextAttemptAtMs } = execution;
     const decided = decideAttempt(task, execution, context);
     if (decided.ok) return [{ pair: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
+    if (decided.error === 'busy')
+      this.#options.waits.onOverlap({ dueAtMs: 0, taskId: task.taskId, run }, context.nowMs);
     // The due time in the queue was stale.
     if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) this.#options.scanner.refresh(task.taskId, run);
     return [];
   }
 
   #proposeClaims(position: DuePosition, key: TargetQueueKey, claims: readonly Claim[], context: ClaimContext): void {
-    const { replica, limiter, scanner, retries } = this.#options;
+    const { replica, limiter, scanner, retries, waits } = this.#options;
     const { taskId, run } = position;
     if (claims.length === 0) return;
     retries.forget(taskId, run);
     this.#deciding.add(formatPositionKey(position));
-    for (const [index, { pair, run: claimedRun, dueAtMs }] of claims.entries()) {
+    for (const [index, { pair, run: claimedRun, dueAtMs, isNextDue }] of claims.entries()) {
       limiter.takeToken(key);
       // The number of a new run is provisional, because another claim may still take it.
       const claimKey = run === 0 ? -claimedRun : claimedRun;
@@ -537,6 +553,8 @@ export class Claimer {
       );
       replica.propose(pair, (outcome) => {
         if (index === claims.length - 1) this.#deciding.delete(formatPositionKey(position));
+        // An occurrence that is already due has waited for the same causes as the one before it.
+        if (outcome.kind === 'applied' && isNextDue !== true) waits.forget(position);
         if (outcome.kind === 'applied') return;
         // The state has changed since the decision, or the proposal was rejected.
         limiter.release(taskId, claimKey);
@@ -552,6 +570,16 @@ interface Claim {
   readonly pair: LogDecision;
   readonly run: number;
   readonly dueAtMs: number;
+  /** Whether the next occurrence of the task is due as well. */
+  readonly isNextDue?: boolean;
+}
+
+function withWaits(claim: Claim, waits: readonly StoredWait[]): Claim {
+  if (waits.length === 0) return claim;
+  const events = claim.pair.events.map((event) =>
+    event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed' ? { ...event, waits } : event,
+  );
+  return { ...claim, pair: { ...claim.pair, events } };
 }
 
 /**
@@ -565,7 +593,8 @@ function decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): r
     const decided = decideClaim(current, claims.length === 0 ? context : { ...context, isContinuation: true });
     if (!decided.ok) return claims.length === 0 && decided.error === 'not-due' ? 'not-due' : claims;
     const { pair, claimed } = decided.value;
-    claims.push({ pair, run: claimed.run, dueAtMs: claimed.scheduledAtMs });
+    const isNextDue = claimed.nextAtMs !== null && claimed.nextAtMs <= context.nowMs;
+    claims.push({ pair, run: claimed.run, dueAtMs: claimed.scheduledAtMs, isNextDue });
     if (claimed.nextAtMs === null || claimed.nextAtMs > context.nowMs + context.aheadMs) return claims;
     // With an overlap policy, later runs depend on the outcome of this one.
     if (task.definition.overlap !== 'allow') return claims;

@@ -186,3 +186,8 @@ export const SHUTDOWN_POLL_INTERVAL_MS = 20;
 
 /** A new leader reopens the breaker of an outage without a notification only if the outage is younger than this. */
 export const OBSERVED_OUTAGE_TTL_MS = 60_000;
+
+/** The maximum number of segments in a timeline of waits. */
+export const WAIT_SEGMENTS_MAX = 12;
+/** The maximum number of runs whose waits are tracked individually, because they have left the queue they waited in. */
+export const TRACKED_WAITS_MAX = 40_000;

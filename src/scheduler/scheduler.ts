@@ -18,6 +18,7 @@ import { OPEN_RUNS_MAX } from '../tasks/limits.ts';
 import { isPreclaimed } from '../tasks/preclaim.ts';
 import { formatReceiverUrl, isReceiverUrl, parseReceiverName } from '../tasks/receiver.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+import type { QueuedStatus } from '../tasks/waits.ts';
 import { classifyAttemptEvent } from './breaker/attempt-result.ts';
 import { Prober } from './breaker/prober.ts';
 import { RetryQueues } from './breaker/retry-queues.ts';
@@ -32,6 +33,7 @@ import type { ReceiverCapacity } from './limits/receiver-capacity.ts';
 import {
   CLAIM_BATCH_SIZE,
   CLAIM_TIME_BUDGET_MS,
+  CLOCK_JUMP_MS_MIN,
   LOOK_AHEAD_MAX_MS,
   PRECLAIM_BATCH_WINDOW_MS,
   QUEUE_LIMITS,
@@ -44,6 +46,9 @@ import type { WaitReason } from './queues/queue-kinds.ts';
 import { collectQueueStats, type QueueStats, type QueueView, type RunLocation } from './queues/queue-stats.ts';
 import { type QueuePriority, RunQueues } from './queues/run-queues.ts';
 import { FormerClaimHolderTracker, type SenderPool } from './sender-pool.ts';
+import { knownLeaderlessMs, toWaitCause } from './waits/wait-causes.ts';
+import type { WaitCause } from './waits/wait-timeline.ts';
+import { WaitTracker } from './waits/wait-tracker.ts';
 
 /**
  * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is
@@ -68,6 +73,8 @@ import { FormerClaimHolderTracker, type SenderPool } from './sender-pool.ts';
  * - Q5: A decision that frees a slot never waits for that slot.
  * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
  * - Q7: The number of queues is bounded.
+ * - Q8: The recorded waits of an attempt never exceed the time between its due time (for a later attempt, the end of
+ *   the previous one) and its request, and each reason held for at least the recorded time. Other time is unrecorded.
  */
 interface SchedulerOptions extends JobDeciders {
   readonly isSingleNode: () => boolean;
@@ -121,6 +128,9 @@ export class Scheduler {
   #areSendersFull = false;
   #arePreclaimsFull = false;
   readonly #timer: DueTimer;
+  readonly #waits = new WaitTracker();
+  /** Since when the cluster is known to have had no leader before this term, by the wall clock. */
+  #leaderlessSinceMs = 0;
 
   constructor(options: SchedulerOptions) {
     const {
@@ -175,6 +185,8 @@ export class Scheduler {
         hasPreclaimSlot: (key) => !isTargetQueueKey(key) || this.#limiter.freeForPreclaims(key) > 0,
         isLoaded: (position) => this.#scanner.isLoaded(position),
         load: (positions, done) => this.#scanner.load(positions, done),
+        causeOf: (key, blocker) => this.#causeOf(key, blocker),
+        waits: this.#waits,
       },
       queueLimits.queuesMax,
     );
@@ -196,6 +208,7 @@ export class Scheduler {
       limiter: this.#limiter,
       scanner: this.#scanner,
       speeds: this.#speeds,
+      waits: this.#waits,
       blockerOf: (key) => this.#blockerOf(key),
       workers: this.#workers,
       isPolling: (worker) => polls.isConnected(worker),
@@ -219,6 +232,10 @@ export class Scheduler {
     // Without a connected worker, the runs move on to its circuit breaker.
     const worker = parseReceiverName(key.target);
     return worker !== null && !this.#isConnected(worker) ? null : this.#limiter.blockerOf(key);
+  }
+
+  #causeOf(key: QueueKey, blocker: WaitReason): WaitCause {
+    return toWaitCause(key, blocker, (worker) => this.#isConnected(worker));
   }
 
   #isConnected(worker: string): boolean {
@@ -245,6 +262,38 @@ export class Scheduler {
       queue: key,
       blockedBy: this.#hasSender ? this.#queues.blockerOf(taskId, run) : 'no_sender',
     };
+  }
+
+  /** Returns what each run waits for now, or null if it is not queued. Run 0 is the next occurrence of its task. */
+  waitCausesOf(runs: readonly RunRef[]): readonly (Omit<QueuedStatus, 'sinceMs'> | null)[] {
+    if (this.#phase !== 'active' || runs.length === 0) return runs.map(() => null);
+    this.#limiter.advance(this.#clock.nowMs(), this.#clock.monotonicMs());
+    const { memberCount } = this.#senders;
+    const followerShare = this.#aheadMs === 0 ? memberCount : Math.max(1, memberCount - 1);
+    const findAtSender = this.#limiter.findQueuedAtSenders((nodeId) =>
+      nodeId === this.#self.nodeId ? memberCount : followerShare,
+    );
+    return runs.map(({ taskId, run }) => {
+      const location = this.locate(taskId, run);
+      if (location?.state === 'queued') {
+        const { stall } = this.#waits;
+        const { queue, blockedBy } = location;
+        if (stall === 'paused' || blockedBy === null) return { reason: stall, name: null };
+        return this.#causeOf(queue, blockedBy);
+      }
+      if (this.#waits.isOverlapping({ dueAtMs: 0, taskId, run })) return { reason: 'overlap', name: null };
+      const target = findAtSender(taskId, run);
+      return target === null ? null : { reason: 'target_concurrency', name: target };
+    });
+  }
+
+  /** Counts the due runs in the leader's queues, of one namespace or, if it is null, of all. */
+  queueDepth(namespace: string | null): number | null {
+    if (this.#phase !== 'active') return null;
+    let count = 0;
+    for (const { key, depth } of this.#queues.list(this.#clock.nowMs()))
+      if (namespace === null || key.namespace === namespace) count += depth;
+    return count;
   }
 
   queueStats(): readonly QueueStats[] {
@@ -364,6 +413,7 @@ export class Scheduler {
   /** Starts subtracting the claims that end. The caller must add the existing open claims with `adopt`. */
   startCounting(): void {
     this.#phase = 'counting';
+    this.#leaderlessSinceMs = this.#clock.nowMs() - knownLeaderlessMs(this.#replica.core);
   }
 
   /** Counts a claim that was already open when this node became the leader. */
@@ -392,6 +442,7 @@ export class Scheduler {
     this.#phase = 'active';
     this.#presentSinceMs = this.#clock.nowMs();
     this.#activeSinceMs = this.#clock.monotonicMs();
+    this.#waits.recordNoLeader(this.#leaderlessSinceMs, this.#presentSinceMs);
     this.#health.start(
       { wakeGate: ({ id }) => this.#queues.wake(id), wakeRetries: (uses, nowMs) => this.retries.wake(uses, nowMs) },
       this.#projection.entities.meta(),
@@ -410,6 +461,7 @@ export class Scheduler {
     this.#limiter.clear();
     this.#health.stop();
     this.#formerHolders.clear();
+    this.#waits.clear();
     this.claimer.clear();
   }
 
@@ -423,6 +475,8 @@ export class Scheduler {
     // During a leadership transfer the log rejects proposals. The queues are kept in case the transfer fails.
     if (this.#phase !== 'active' || this.#replica.core.transfer !== null) return;
     this.#timer.checkStall(nowMs);
+    // After a backward clock step, the recorded intervals would overlap the new ones.
+    if (nowMs < this.#turnAtMs - CLOCK_JUMP_MS_MIN) this.#waits.clear();
     this.#turnAtMs = nowMs;
     this.#senders.refresh();
     this.#scanner.advance(nowMs);
@@ -436,10 +490,18 @@ export class Scheduler {
     this.retries.advance(nowMs, (position) => this.#scanner.recheck(position));
     this.#queues.advance(nowMs);
     const decided = this.#claimDue(nowMs);
+    this.#waits.endTurn(this.#stall, this.#queues.listThrottledNamespaces(), nowMs);
     if (decided < CLAIM_BATCH_SIZE) this.#preclaim(nowMs, CLAIM_BATCH_SIZE - decided);
     this.#queues.loadMissingRows();
     // Set the timer here, because moving a run between queues produces no log entry whose application would set it.
     if (!this.#health.isIdle || this.#queues.size > 0) this.#armTimer();
+  }
+
+  /** What has kept this turn from claiming any further run. */
+  get #stall(): 'paused' | 'no_sender' | 'node_concurrency' | null {
+    if (this.#projection.entities.meta().schedulingPaused === true) return 'paused';
+    if (!this.#areSendersFull) return null;
+    return this.#hasSender ? 'node_concurrency' : 'no_sender';
   }
 
   #updateCapacity(): void {

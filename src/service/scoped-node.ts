@@ -140,6 +140,15 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
         ({ missed }) => missed,
         ({ task }) => isInScope(task, scope),
       ),
+    queueStatus: {
+      // The caller has read these tasks and runs through this wrapper.
+      statusOf: (subjects) => node.queueStatus.statusOf(subjects),
+      // The leader counts runs by namespace, but not by tag.
+      async depth(wanted) {
+        if (namespace !== undefined && (wanted ?? namespace) !== namespace) return 0;
+        return tags === undefined ? node.queueStatus.depth(wanted ?? namespace) : null;
+      },
+    },
     overview: {
       failing: (filter, ...args) => node.overview.failing(scopeFilter(filter), ...args),
       soonest: (filter, ...args) => node.overview.soonest(scopeFilter(filter), ...args),

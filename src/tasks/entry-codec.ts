@@ -6,6 +6,7 @@ import { formatScheduledExecutionId } from './execution.ts';
 import { copyStoredFields } from './fields/stored-fields.ts';
 import { createTask } from './new-task.ts';
 import type { Callback, RetryPolicy, Task, TaskDefinition } from './task.ts';
+import type { StoredWait } from './waits.ts';
 
 /**
  * Log entry codec. An entry is JSON, and each decision is encoded when it is made. Most of a log consists of simple
@@ -23,10 +24,11 @@ export function encodeDecision(decision: LogDecision, version: number): string {
 }
 
 /** Event fields of entry version 10. The leader always computes them, and applying an older entry ignores them. */
-const OCCURRENCE_FIELDS = ['plan', 'unsent', 'shiftMs', 'occurrences', 'dropped', 'keepsDueThroughMs'];
+const OCCURRENCE_FIELDS = ['plan', 'unsent', 'shiftMs', 'occurrences', 'dropped', 'keepsDueThroughMs', 'waits'];
 
 function omitOccurrenceFields(event: TaskEvent): TaskEvent {
   const older = Object.fromEntries(Object.entries(event).filter(([field]) => !OCCURRENCE_FIELDS.includes(field)));
+  if (event.type === 'AttemptWithheld') delete older.cause;
   if (event.type === 'SuccessExpected' && event.watch !== null)
     older.watch = { sinceMs: event.watch.sinceMs, checkAtMs: event.watch.checkAtMs };
   return older as unknown as TaskEvent;
@@ -224,6 +226,7 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
     instance,
     shiftMs,
     isPolled,
+    waits,
   } = claim;
   const isOfTask = due.taskId === taskId && next.taskId === taskId && known.taskId === taskId;
   if (!isOfTask || next.run !== run || due.dueAtMs !== scheduledAtMs || attempt !== 1) return null;
@@ -239,6 +242,7 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
     // JSON.stringify omits undefined properties.
     instance: instance as string,
     isPolled: isPolled as true,
+    waits: waits as readonly StoredWait[],
     shift: (shiftMs && shiftMs / 1_000) as number,
   };
   return { claimed };
@@ -274,7 +278,7 @@ function compactSuccess({ requires, events, by }: LogDecision, version: number):
   const [open] = requires;
   if (end?.type !== 'ExecutionSucceeded' || events.length > 1 || by !== 'dispatch') return null;
   if (requires.length !== 1 || open?.type !== 'attempt-open') return null;
-  const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt, output } = end;
+  const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt, output, waits } = end;
   if (open.taskId !== taskId || open.run !== run || open.attempt !== attempt) return null;
   // Members with entry version 7 only read an excerpt from the full form.
   if (error !== null || (excerpt !== null && version < FEATURE_LEVELS.compactExcerpts)) return null;
@@ -288,6 +292,7 @@ function compactSuccess({ requires, events, by }: LogDecision, version: number):
     // Most targets respond with an empty body, and JSON.stringify omits undefined properties.
     excerpt: (excerpt ?? undefined) as string,
     output: output as string,
+    waits: waits as readonly StoredWait[],
   };
   return { succeeded };
 }

@@ -16,6 +16,7 @@ import type {
   TaskDefinition,
   TaskId,
 } from './task.ts';
+import type { StoredWait, WithheldCause } from './waits.ts';
 
 /**
  * Events are facts and are named in the past tense. The leader has already computed everything that needs a clock,
@@ -179,6 +180,8 @@ interface Claim extends ClaimHolder {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;
+  /** What the attempt waited for before the claim. Absent if nothing was recorded. Since entry version 10. */
+  readonly waits?: readonly StoredWait[];
 }
 /**
  * Sets when the task's success deadline is checked next, and through which due time it has been checked. `watch` is
@@ -229,8 +232,13 @@ interface AttemptRef {
   readonly run: number;
   readonly attempt: number;
 }
+/** An event that may carry the result of an attempt from its sender. */
+export interface AttemptResult extends AttemptRef {
+  /** What the attempt waited for on its node, after the claim. Since entry version 10. */
+  readonly waits?: readonly StoredWait[];
+}
 /** The timing and result of an attempt, as measured by its sender. */
-export interface AttemptMeasurement extends AttemptRef {
+export interface AttemptMeasurement extends AttemptResult {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   readonly status: number | null;
@@ -263,7 +271,7 @@ export interface ExecutionFailed extends Omit<AttemptMeasurement, 'startedAtMs'>
   readonly startedAtMs: number | null;
 }
 /** For at-most-once delivery: it is unknown whether the target received the request. */
-export interface ExecutionDoubted extends AttemptRef, NotifiedFlag, TargetFailureFlag {
+export interface ExecutionDoubted extends AttemptResult, NotifiedFlag, TargetFailureFlag {
   readonly type: 'ExecutionDoubted';
   readonly error: string;
 }
@@ -271,7 +279,7 @@ export interface ExecutionDoubted extends AttemptRef, NotifiedFlag, TargetFailur
  * The target is working on the run and will report the result later. The event is repeated when the target reports
  * progress, or when it could not report because there was no leader. Since entry version 8.
  */
-export interface JobAwaited extends AttemptRef {
+export interface JobAwaited extends AttemptResult {
   readonly type: 'JobAwaited';
   /** The report deadline. The attempt fails if no report arrives by this time. */
   readonly silentAtMs: number;
@@ -287,8 +295,10 @@ export interface AttemptLost extends AttemptRef {
   readonly nextAttemptAtMs: number;
 }
 /** The request was not sent, for example because the task had changed since the claim. */
-export interface AttemptWithheld extends AttemptRef {
+export interface AttemptWithheld extends AttemptResult {
   readonly type: 'AttemptWithheld';
+  /** Since entry version 10. */
+  readonly cause?: WithheldCause;
   readonly nextAttemptAtMs: number;
 }
 

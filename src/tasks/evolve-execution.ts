@@ -13,6 +13,7 @@ import { transitionExecution } from './lifecycle.ts';
 import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from './limits.ts';
 import { isUnsentPreclaim } from './preclaim.ts';
 import type { Task } from './task.ts';
+import { type StoredWait, sumWaits, type WithheldCause } from './waits.ts';
 
 /**
  * State transitions of a single execution. Every new state comes from the transition table of the execution machine.
@@ -64,6 +65,22 @@ export function beginExecution(
     createdAtMs: begin.atMs,
     endedAtMs: null,
   };
+}
+
+/** Adds the waits of a claim or a result to the newest attempt, and the cause if that attempt was withheld. */
+export function recordWaits(
+  execution: Execution,
+  { waits, cause }: { readonly waits?: readonly StoredWait[]; readonly cause?: WithheldCause },
+  version: number,
+): Execution {
+  const attempt = (waits ?? cause) === undefined ? undefined : execution.attempts.at(-1);
+  if (attempt === undefined || version < FEATURE_LEVELS.waits) return execution;
+  const recorded: Attempt = {
+    ...attempt,
+    ...(waits === undefined ? {} : { waits: sumWaits([...(attempt.waits ?? []), ...waits]) }),
+    ...(cause === undefined ? {} : { withheldCause: cause }),
+  };
+  return { ...execution, attempts: execution.attempts.with(-1, recorded) };
 }
 
 /** Turns a preclaimed run into what it would be if it had been claimed at its due time. */

@@ -9,7 +9,14 @@ import { type CommandId, formatCommandResultKey } from './command.ts';
 import { pruneSentEarlySpans } from './due-times.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from './entities.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
-import type { DueTimesSkipped, ExecutionSucceeded, TaskEvent, TaskReplanned, TaskUpdated } from './event.ts';
+import type {
+  AttemptResult,
+  DueTimesSkipped,
+  ExecutionSucceeded,
+  TaskEvent,
+  TaskReplanned,
+  TaskUpdated,
+} from './event.ts';
 import {
   appendClusterRecord,
   recordMembers,
@@ -26,6 +33,7 @@ import {
   isEnded,
   markJobRunning,
   markPreclaimDue,
+  recordWaits,
   requestExecution,
   requeueExecution,
   resetForRetry,
@@ -209,10 +217,8 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'ExecutionClaimed': {
       const task = requireTask(state, event.taskId);
       assertNextRun(task, event.run);
-      state.putExecution(
-        addShift(beginExecution(task, { ...event, sender: event, atMs }, version), event, version),
-        true,
-      );
+      const begun = beginExecution(task, { ...event, sender: event, atMs }, version);
+      state.putExecution(recordWaits(addShift(begun, event, version), event, version), true);
       const opened = addOpenRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs);
       if (!hasOccurrences || task.definition.schedule.kind === 'once') state.putTask(opened);
       else state.putTask({ ...consumeClaimed(opened, event, atMs), ledger: openLedger(task, nominalMsOf(event)) });
@@ -224,7 +230,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'AttemptClaimed': {
       const task = requireTask(state, event.taskId);
       const execution = requireRun(state, event.taskId, event.run);
-      state.putExecution(claimAttempt(execution, task, event.attempt, event, atMs));
+      state.putExecution(recordWaits(claimAttempt(execution, task, event.attempt, event, atMs), event, version));
       if (execution.backfill === undefined) return;
       const ran = { fromMs: execution.backfill.sinceMs, throughMs: execution.scheduledAtMs };
       const opened =
@@ -236,30 +242,30 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     }
     case 'ExecutionSucceeded': {
       const { output } = event;
-      const ended = endAttempt(requireRun(state, event.taskId, event.run), event, 'SUCCEED', atMs);
+      const ended = endAttempt(requireReportedRun(state, event, version), event, 'SUCCEED', atMs);
       endRun(state, output === undefined ? ended : { ...ended, output }, atMs, version);
       clearFailureNotified(state, event.taskId, false);
       if (version >= FEATURE_LEVELS.calendars) recordSuccess(state, event);
       return;
     }
     case 'ExecutionFailed':
-      endRun(state, endAttempt(requireRun(state, event.taskId, event.run), event, 'FAIL', atMs), atMs, version);
+      endRun(state, endAttempt(requireReportedRun(state, event, version), event, 'FAIL', atMs), atMs, version);
       if (event.isTold === true) state.putTask({ ...requireTask(state, event.taskId), failureTold: true });
       return;
     case 'AttemptFailed':
-      state.putExecution(endAttempt(requireRun(state, event.taskId, event.run), event, 'RETRY', event.nextAttemptAtMs));
+      state.putExecution(endAttempt(requireReportedRun(state, event, version), event, 'RETRY', event.nextAttemptAtMs));
       return;
     case 'ExecutionDoubted':
       endRun(
         state,
-        closeExecution(requireRun(state, event.taskId, event.run), 'DOUBT', event.error, atMs),
+        closeExecution(requireReportedRun(state, event, version), 'DOUBT', event.error, atMs),
         atMs,
         version,
       );
       if (event.isTold === true) state.putTask({ ...requireTask(state, event.taskId), failureTold: true });
       return;
     case 'JobAwaited':
-      state.putExecution(markJobRunning(requireRun(state, event.taskId, event.run), event, atMs));
+      state.putExecution(markJobRunning(requireReportedRun(state, event, version), event, atMs));
       return;
     case 'AttemptLost':
       state.putExecution(
@@ -268,7 +274,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       return;
     case 'AttemptWithheld':
       state.putExecution(
-        requeueExecution(requireRun(state, event.taskId, event.run), 'RELEASE', event.nextAttemptAtMs, atMs),
+        requeueExecution(requireReportedRun(state, event, version), 'RELEASE', event.nextAttemptAtMs, atMs),
       );
       return;
     case 'ExecutionsWithdrawn': {
@@ -749,3 +755,7 @@ function pruneRuns(task: Task, throughRun: number): Task {
     draft.prunedThroughRun = Math.max(task.prunedThroughRun, throughRun);
   });
 }
+
+/** Returns the run of an attempt's result, with the waits that the sender has reported. */
+const requireReportedRun = (state: EntityStore, event: AttemptResult, version: number): Execution =>
+  recordWaits(requireRun(state, event.taskId, event.run), event, version);

@@ -11,9 +11,15 @@ import { withdrawIfReplaced } from './replaced-runs.ts';
 import { decideRetry, type OutcomeContext } from './retry-policy.ts';
 import { RESULT_INVALID_ERROR, validateResult } from './run-result.ts';
 import type { Task } from './task.ts';
+import { capWaits, type StoredWait, type WithheldCause } from './waits.ts';
 
 /** The result of an attempt, as observed by its sender. */
-export type AttemptOutcome =
+export type AttemptOutcome = RequestOutcome & {
+  /** What the attempt waited for on its node. Absent if it did not wait. */
+  readonly waits?: readonly StoredWait[];
+};
+
+type RequestOutcome =
   | {
       readonly kind: 'response';
       readonly status: number;
@@ -39,7 +45,7 @@ export type AttemptOutcome =
    * No request was sent. `changed` means that the task had changed or the node was shutting down. Otherwise the sender
    * had no free slot.
    */
-  | { readonly kind: 'withheld'; readonly changed: boolean }
+  | { readonly kind: 'withheld'; readonly changed: boolean; readonly cause?: WithheldCause }
   /** The node that held the claim was lost. */
   | { readonly kind: 'lost' };
 
@@ -57,9 +63,11 @@ export function decideOutcome(
   const claimed = execution.attempts.at(-1);
   const attempt = claimed?.number ?? 0;
   const { taskId, run } = execution;
+  const event = toOutcomeEvent(task, execution, { taskId, run, attempt }, outcome, context);
+  const waits = senderWaitsOf(execution, outcome, context);
   const result: LogDecision = {
     requires: [{ type: 'attempt-open', taskId, run, attempt }],
-    events: withdrawIfReplaced(execution, toOutcomeEvent(task, execution, { taskId, run, attempt }, outcome, context)),
+    events: withdrawIfReplaced(execution, waits === null ? event : { ...event, ...waits }),
     by: 'dispatch',
   };
   if (outcome.kind !== 'response' || outcome.status !== GONE) return [result];
@@ -75,6 +83,15 @@ export function decideOutcome(
     by: 'dispatch',
   };
   return [result, paused];
+}
+
+/** Limits the sender's waits to the time between the claim and the request, because the two clocks may differ. */
+function senderWaitsOf(execution: Execution, outcome: AttemptOutcome, { nowMs, level = 0 }: OutcomeContext) {
+  if (outcome.waits === undefined || outcome.kind === 'lost' || level < FEATURE_LEVELS.waits) return null;
+  const claimedAtMs = execution.attempts.at(-1)?.claimedAtMs ?? nowMs;
+  const fromMs = isPreclaimed(execution) ? execution.scheduledAtMs : claimedAtMs;
+  const waits = capWaits(outcome.waits, ('startedAtMs' in outcome ? outcome.startedAtMs : nowMs) - fromMs);
+  return waits.length === 0 ? null : { waits };
 }
 
 type AttemptRef = { readonly taskId: Task['taskId']; readonly run: number; readonly attempt: number };
@@ -97,6 +114,7 @@ function toOutcomeEvent(
         type: 'AttemptWithheld',
         ...attemptRef,
         nextAttemptAtMs: Math.max(nowMs + (outcome.changed ? 0 : NO_FREE_SLOT_RETRY_MS), notBeforeMs),
+        ...(outcome.cause === undefined || (context.level ?? 0) < FEATURE_LEVELS.waits ? {} : { cause: outcome.cause }),
       };
     case 'lost':
       // The target may have accepted the run and may work on it for hours, so the run must not be resent immediately.

@@ -127,7 +127,7 @@ const WITHHELD_DESCRIPTIONS = {
   task_changed: 'the task was changed',
   paused: 'the task or all scheduling was paused',
   shutdown: 'the node was shutting down',
-  no_lease: 'the node had lost contact with the leader',
+  no_lease: 'the node had no confirmation from the leader',
   misfire: 'the node missed the due time',
   expired: 'the run had expired',
   slot_timeout: 'the wait for a slot timed out',

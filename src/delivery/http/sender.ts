@@ -2,6 +2,7 @@ import type { AttemptState } from '../../../machines/attempt.ts';
 import type { Clock, Timer } from '../../clock.ts';
 import { invariant } from '../../invariant.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
+import type { StoredWait } from '../../tasks/waits.ts';
 import { YoungGenerationMap } from '../../young-map.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
 import { TargetRequestCounter, type TargetRequestStats } from './busiest-targets.ts';
@@ -25,15 +26,23 @@ import type { SsrfGuard } from './ssrf-guard.ts';
  * one on a pooled connection or a worker's connection. Every accepted attempt gets exactly one outcome.
  */
 
+export type WaitListener = (wait: StoredWait) => void;
+
 export interface Sender {
   /**
    * Makes one attempt. `mayStillSend` is called just before the request is written to a live connection; if it returns
-   * false, nothing is sent. `settled` is called exactly once, and never synchronously.
+   * false, nothing is sent. `settled` is called exactly once, and never synchronously. `waited` is called before
+   * that, for each time that the attempt has spent in a queue.
    *
    * Throws if the key is already in use (I6) or if there are more than `acceptedMax` attempts (I10). The caller has to
    * limit its claims.
    */
-  send(request: CallbackRequest, mayStillSend: () => boolean, settled: (outcome: CallbackOutcome) => void): void;
+  send(
+    request: CallbackRequest,
+    mayStillSend: () => boolean,
+    settled: (outcome: CallbackOutcome) => void,
+    waited?: WaitListener,
+  ): void;
   /**
    * Tests whether a callback to the URL's origin could be written now: connects as a callback would, within
    * `connectMsMax`, and closes the connection. It writes no request to the target and takes no slot. An `xcron:` URL is
@@ -108,6 +117,9 @@ interface AcceptedAttempt {
   readonly url: CallbackUrl;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
+  readonly waited: WaitListener | undefined;
+  /** Set while the attempt waits for a slot: since when, by the monotonic clock, and whether the node was full. */
+  queued: { readonly sinceMs: number; readonly isNodeFull: boolean } | null;
   /** The attempt's lane at its target. Undefined for the shared default lane. */
   lane: string | undefined;
   /** When the wait for a slot times out, by the monotonic clock. */
@@ -165,7 +177,17 @@ export function createSender(options: SenderOptions): Sender {
 
   function withhold(item: AcceptedAttempt, reason: WithheldReason): void {
     if (queue.remove(item.url.origin, item.request.key, item.lane) === null) return;
+    reportWait(item);
     queueMicrotask(() => settle(item, { kind: 'withheld', reason }));
+  }
+
+  /** Reports a wait for a slot. If the node was full at only one end of the wait, the cause is not known. */
+  function reportWait(item: AcceptedAttempt): void {
+    const { queued, url, waited } = item;
+    item.queued = null;
+    if (queued === null || queued.isNodeFull !== queue.inFlight >= limits.inFlightMax) return;
+    const durationMs = clock.monotonicMs() - queued.sinceMs;
+    waited?.(queued.isNodeFull ? ['node_concurrency', durationMs] : ['target_concurrency', durationMs, url.origin]);
   }
 
   /**
@@ -194,6 +216,7 @@ export function createSender(options: SenderOptions): Sender {
   function start(item: AcceptedAttempt): void {
     const { request, url } = item;
     clearDeadline(item);
+    reportWait(item);
     const pool = url.protocol === 'xcron:' ? receivers : pools;
     // A retry also gets a new connection, because a reused one may have caused the failure.
     const connection =
@@ -259,6 +282,7 @@ export function createSender(options: SenderOptions): Sender {
     queue.add(url.origin, request.key, item, lane);
     startNext();
     if (item.attempt !== null) return;
+    item.queued = { sinceMs: clock.monotonicMs(), isNodeFull: queue.inFlight >= limits.inFlightMax };
     const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
     const waitMs = isShort ? limits.atMostOnceWaitMsMax : limits.waitMsMax;
     item.waitsUntilMs = clock.monotonicMs() + waitMs;
@@ -293,7 +317,7 @@ export function createSender(options: SenderOptions): Sender {
   }
 
   return {
-    send(request, mayStillSend, settled) {
+    send(request, mayStillSend, settled, waited) {
       invariant(!accepted.has(request.key), 'I6', `attempt ${request.key} is already in flight`);
       invariant(
         accepted.size < limits.acceptedMax,
@@ -321,6 +345,8 @@ export function createSender(options: SenderOptions): Sender {
         url: url.value,
         mayStillSend,
         settled,
+        waited,
+        queued: null,
         lane,
         waitsUntilMs: Number.POSITIVE_INFINITY,
         attempt: null,

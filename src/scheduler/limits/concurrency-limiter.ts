@@ -96,6 +96,8 @@ interface Pool {
   ahead: number;
   failing: number;
   readonly dueByNode: Map<string, number>;
+  /** Includes the preclaims. */
+  readonly claimsByNode: Map<string, number>;
   /** Per node: when its last request failed without a response. */
   readonly failedAtMs: Map<string, number>;
   /** How many requests got a response in the window that began at `windowAtMs`, and in the previous window. */
@@ -112,6 +114,9 @@ type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
   | {
       state: 'ahead' | 'due' | 'released';
       readonly dueAtMs: number;
+      /** When the sender queues the request, by the wall clock. `sequence` breaks ties. */
+      readonly queuedAtMs: number;
+      readonly sequence: number;
       key: TargetQueueKey;
       pool: Pool;
       readonly holder: HolderClaimCount;
@@ -138,6 +143,7 @@ export class ConcurrencyLimiter {
   readonly #failingByLimit = new Map<string, number>();
   readonly #slotsByNamespace = new Map<string | null, number>();
   #slotsHeld = 0;
+  #sequence = 0;
   #capacity: ClusterCapacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
   #nowMs = 0;
   #monotonicMs = 0;
@@ -200,6 +206,7 @@ export class ConcurrencyLimiter {
    * as it has recently completed within the look-ahead, so preclaims never pile up for a slow target.
    */
   freeForPreclaims(key: TargetQueueKey): number {
+    if (this.#isLeaderEnforced(key.target)) return 0;
     const pool = this.#pools.get(formatSlotPoolId(key));
     if (pool === undefined) return this.#freeInPool(key, null);
     this.#rollWindow(pool);
@@ -267,7 +274,32 @@ export class ConcurrencyLimiter {
     if (pool === undefined) return true;
     const failedAtMs = pool.failedAtMs.get(nodeId) ?? Number.NEGATIVE_INFINITY;
     const share = Math.ceil(this.#claimsMax(key) / this.#capacity.nodes);
-    return held < share && this.#monotonicMs - failedAtMs > RECENT_FAILURE_WINDOW_MS;
+    return (
+      held < share &&
+      this.#monotonicMs - failedAtMs > RECENT_FAILURE_WINDOW_MS &&
+      !this.#isOverloaded(key, pool, nodeId)
+    );
+  }
+
+  /**
+   * Whether a node has more than its share of the claims for a target with its own concurrency, while a member is
+   * unavailable. Preclaims prefer followers, so the leader's slots would stay unused while the last follower has a queue.
+   */
+  #isOverloaded({ target }: TargetQueueKey, pool: Pool, nodeId: string): boolean {
+    const { nodes, members, targets } = this.#capacity;
+    const concurrency = nodes < members ? targets?.[target]?.concurrency : undefined;
+    if (concurrency === undefined) return false;
+    const share = Math.max(computeSlotsPerNode(concurrency, members), Math.ceil((pool.claims + 1) / nodes));
+    return (pool.claimsByNode.get(nodeId) ?? 0) >= share;
+  }
+
+  /**
+   * Whether a target has fewer slots than the cluster has members. Every node has at least one slot, so the senders
+   * cannot enforce such a limit. The leader does, by making a claim only for a due run and a free slot.
+   */
+  #isLeaderEnforced(target: string): boolean {
+    const { members, targets } = this.#capacity;
+    return (targets?.[target]?.concurrency ?? members) < members && parseReceiverName(target) === null;
   }
 
   hasRate(limit: string): boolean {
@@ -315,6 +347,8 @@ export class ConcurrencyLimiter {
     const claim: NodeClaim = {
       state: isPreclaim ? 'ahead' : 'due',
       dueAtMs,
+      queuedAtMs: isPreclaim ? dueAtMs : this.#nowMs,
+      sequence: ++this.#sequence,
       limit: key.limit,
       sinceMs: this.#monotonicMs + (isPreclaim ? dueAtMs - this.#nowMs : 0),
       key,
@@ -414,6 +448,40 @@ export class ConcurrencyLimiter {
     );
   }
 
+  /**
+   * Applies the senders' slot rules to the open claims, in the order in which the senders got them. Returns a lookup of
+   * the target for whose slot a run waits on its node. `sharedBy` is the divisor of the concurrency on a node.
+   */
+  findQueuedAtSenders(sharedBy: (nodeId: string) => number): (taskId: TaskId, run: number) => string | null {
+    const due: NodeClaim[] = [];
+    for (const [, claims] of this.#claims)
+      for (const claim of claims.values()) if (claim.state === 'due') due.push(claim);
+    const inFlight = new Map<string, number>();
+    const queued = new Map<Claim | undefined, string>();
+    for (const claim of due.sort((a, b) => a.queuedAtMs - b.queuedAtMs || a.sequence - b.sequence)) {
+      const { target, limit, lane } = claim.key;
+      const { nodeId } = claim.holder;
+      const worker = parseReceiverName(target);
+      const concurrency = this.#capacity.targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY;
+      const senderLane = worker === null ? (limit ?? (lane === 'failing' ? null : lane)) : null;
+      const [targetId, laneId] = [`${nodeId} ${target}`, `${nodeId} ${target} ${senderLane}`];
+      const free = countFreeTargetSlots({
+        slots:
+          worker === null
+            ? computeSlotsPerNode(concurrency, sharedBy(nodeId))
+            : this.#options.workers.at(nodeId, worker),
+        inFlight: inFlight.get(targetId) ?? 0,
+        inLane: senderLane === null ? null : (inFlight.get(laneId) ?? 0),
+      });
+      if (free <= 0) queued.set(claim, target);
+      else for (const id of [targetId, laneId]) addToCount(inFlight, id, 1);
+    }
+    return (taskId, run) => {
+      const claims = this.#claims.get(taskId);
+      return queued.get(claims?.get(run) ?? claims?.get(-run)) ?? null;
+    };
+  }
+
   get openClaims(): number {
     return this.#holders.open;
   }
@@ -480,6 +548,7 @@ export class ConcurrencyLimiter {
     const queuedAtSenders = this.#holders.open - this.#slotsHeld;
     const mayQueue =
       !key.needsFreeSlot &&
+      !this.#isLeaderEnforced(key.target) &&
       queuedAtSenders < this.#capacity.slots &&
       !this.#options.needsFreeSlot(formatSlotPoolId(key));
     const concurrency = this.#concurrencyOf(key);
@@ -494,8 +563,9 @@ export class ConcurrencyLimiter {
     const worker = parseReceiverName(target);
     if (worker !== null) return this.#options.workers.of(worker);
     const { nodes, members, targets } = this.#capacity;
-    const totalSlots =
-      nodes * computeSlotsPerNode(targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY, members);
+    const concurrency = targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY;
+    if (this.#isLeaderEnforced(target)) return Math.min(concurrency, nodes);
+    const totalSlots = nodes * computeSlotsPerNode(concurrency, members);
     return countFreeTargetSlots({ slots: totalSlots, inFlight: 0, inLane: (limit ?? lane) === null ? null : 0 });
   }
 
@@ -508,6 +578,7 @@ export class ConcurrencyLimiter {
     storeOrDeleteUsage(target.byNamespace, key.namespace, namespaceUsage);
     storeOrDeleteUsage(this.#targets, key.target, target);
     pool.claims += change;
+    addToCount(pool.claimsByNode, holder.nodeId, change);
     if (key.lane === 'failing') pool.failing += change;
     if (key.lane === 'failing' && key.limit !== null) addToCount(this.#failingByLimit, key.limit, change);
     if (state === 'ahead') pool.ahead += change;
@@ -539,6 +610,7 @@ export class ConcurrencyLimiter {
         ahead: 0,
         failing: 0,
         dueByNode: new Map(),
+        claimsByNode: new Map(),
         failedAtMs: new Map(),
         completed: 0,
         completedBefore: 0,

@@ -8,6 +8,9 @@ import {
   PREFETCH_ROWS,
   ROW_LOADS_IN_FLIGHT_MAX,
 } from '../limits.ts';
+import { QueueWaits } from '../waits/queue-waits.ts';
+import { type WaitCause, WaitTimeline } from '../waits/wait-timeline.ts';
+import type { WaitTracker } from '../waits/wait-tracker.ts';
 import { PositionHeap } from './position-heap.ts';
 import { NO_ENTRY, type PositionEntry, PositionStore } from './position-store.ts';
 import { formatQueueId, formatSlotPoolId, isTargetQueueKey, type QueueKey, SHARED_QUEUE_KEY } from './queue-key.ts';
@@ -54,6 +57,8 @@ export interface QueuePolicy {
   hasPreclaimSlot(key: QueueKey): boolean;
   isLoaded(position: DuePosition): boolean;
   load(positions: readonly DuePosition[], done: () => void): void;
+  causeOf(key: QueueKey, blocker: WaitReason): WaitCause;
+  readonly waits: Pick<WaitTracker, 'onQueued' | 'onDequeued'>;
 }
 
 /** Determines whether a run may open a new queue when the number of queues is near its limit. */
@@ -87,6 +92,8 @@ interface Queue {
   timer: QueueTimer | null;
   /** Whether the head missed the row cache, and no run has been taken since. */
   hadCacheMiss: boolean;
+  /** Null until the queue is first blocked. */
+  waits: QueueWaits | null;
 }
 
 interface QueueTimer {
@@ -149,6 +156,8 @@ export class RunQueues {
   readonly #pools = new Map<string, PoolWaiters>();
   readonly #wokenPools = new Set<PoolWaiters>();
   readonly #limitWaiters = new Map<string, LimitWaiters>();
+  /** Why each limit in `#limitWaiters` has blocked its queues. */
+  readonly #limitTimelines = new Map<string, WaitTimeline>();
   #toLoad: { readonly positions: DuePosition[]; readonly queues: Queue[] } = { positions: [], queues: [] };
   #rowsLoading = 0;
   #pinnedQueues = 0;
@@ -181,6 +190,7 @@ export class RunQueues {
     }
     const queue = this.#byKey.get(mapKey) ?? this.#openQueue(key, mapKey, placement, position.dueAtMs);
     const entry = this.#store.add(position, queue.id);
+    this.#policy.waits.onQueued(position, this.#nowMs);
     queue.runs.push(entry);
     if (queue.key.gate !== null) queue.key.gate.waiting += 1;
     if (queue.state === 'sleeping' && queue.runs.head === entry) this.#schedule(queue);
@@ -242,7 +252,12 @@ export class RunQueues {
     const woken = [...this.#wokenPools];
     this.#wokenPools.clear();
     for (const waiters of woken) this.#wakePool(waiters);
-    for (const [limit, waiters] of this.#limitWaiters) if (this.#isOpen(waiters)) this.#wakeLimit(limit, waiters);
+    for (const [limit, waiters] of this.#limitWaiters) {
+      const key = firstWaiter(waiters)?.key;
+      const blocker = key === undefined ? null : this.#policy.blockerOf(key);
+      if (key === undefined || !isLimitBlocker(blocker)) this.#wakeLimit(limit, waiters);
+      else this.#limitTimelines.get(limit)?.set(this.#policy.causeOf(key, blocker), nowMs);
+    }
     for (const timers of [this.#timers, this.#gateTimers])
       for (let timer = peekLiveTimer(timers); timer !== undefined && timer.atMs <= nowMs; timer = peekLiveTimer(timers))
         this.#schedule(timer.queue);
@@ -267,6 +282,14 @@ export class RunQueues {
   get hasRunnable(): boolean {
     for (const namespace of this.#readyNamespaces) if (this.#nextOf(namespace) !== undefined) return true;
     return false;
+  }
+
+  /** The namespaces with ready queues that cannot be served, because they have used up their share of all slots. */
+  listThrottledNamespaces(): readonly (string | null)[] {
+    const names: (string | null)[] = [];
+    for (const namespace of this.#readyNamespaces)
+      if (!this.#policy.admits(namespace.name, 'backlog')) names.push(namespace.name);
+    return names;
   }
 
   get nextDueAtMs(): number | null {
@@ -366,7 +389,7 @@ export class RunQueues {
       this.#preclaimTimers,
     ])
       all.clear();
-    for (const all of [this.#pools, this.#wokenPools, this.#limitWaiters]) all.clear();
+    for (const all of [this.#pools, this.#wokenPools, this.#limitWaiters, this.#limitTimelines]) all.clear();
     this.#byId.length = 0;
     this.#freeIds.length = 0;
     this.#toLoad = { positions: [], queues: [] };
@@ -489,8 +512,17 @@ export class RunQueues {
       queue.timer = { atMs: opensAtMs, sequence: ++this.#sequence, queue };
       this.#gateTimers.push(queue.timer);
     }
-    if (queue.key.gate !== null || reason === 'target_concurrency' || reason === 'task_concurrency') return;
+    const cause = this.#policy.causeOf(queue.key, reason);
+    queue.waits ??= new QueueWaits();
+    if (queue.key.gate !== null || !isLimitBlocker(reason)) {
+      queue.waits.block(cause, this.#nowMs);
+      return;
+    }
     const limit = limitIdOf(queue.key);
+    const timeline = this.#limitTimelines.get(limit) ?? new WaitTimeline();
+    this.#limitTimelines.set(limit, timeline);
+    timeline.set(cause, this.#nowMs);
+    queue.waits.blockByLimit(timeline, this.#nowMs);
     const waiters: LimitWaiters = this.#limitWaiters.get(limit) ?? new Map();
     queue.list = (waiters.get(queue.namespace) ?? new Set<Queue>()).add(queue);
     this.#limitWaiters.set(limit, waiters.set(queue.namespace, queue.list));
@@ -501,13 +533,15 @@ export class RunQueues {
     list?.delete(queue);
     queue.list = null;
     queue.timer = null;
+    if (state === 'blocked' && queue.runs.size > 0) queue.waits?.unblock(this.#nowMs, this.#headAtMs(queue));
     if (state === 'ready') {
       namespace.readyQueues -= 1;
       if (namespace.readyQueues === 0) this.#readyNamespaces.delete(namespace);
     } else if (state === 'blocked' && list?.size === 0) {
       const limit = limitIdOf(queue.key);
       const waiters = this.#limitWaiters.get(limit);
-      if (waiters?.delete(namespace) && waiters.size === 0) this.#limitWaiters.delete(limit);
+      if (waiters?.delete(namespace) && waiters.size === 0)
+        for (const byLimit of [this.#limitWaiters, this.#limitTimelines]) byLimit.delete(limit);
     } else if (state === 'sleeping' && pool !== null) this.#pools.get(pool)?.ahead.delete(queue);
   }
 
@@ -571,8 +605,7 @@ export class RunQueues {
   #isOpen(waiters: LimitWaiters): boolean {
     const queue = firstWaiter(waiters);
     if (queue === undefined) return false;
-    const blocker = this.#policy.blockerOf(queue.key);
-    return blocker === null || blocker === 'target_concurrency' || blocker === 'task_concurrency';
+    return !isLimitBlocker(this.#policy.blockerOf(queue.key));
   }
 
   #isInItsList(queue: Queue): boolean {
@@ -604,6 +637,8 @@ export class RunQueues {
   #removeEntry(entry: PositionEntry): void {
     const queue = this.#queueOf(entry);
     const wasHead = queue.runs.head === entry;
+    const waited = queue.waits?.since(this.#store.dueAtMs(entry), this.#nowMs);
+    if (waited !== undefined && waited.length > 0) this.#policy.waits.onDequeued(this.#store.position(entry), waited);
     queue.runs.remove(entry);
     if (queue.key.gate !== null) queue.key.gate.waiting -= 1;
     this.#store.delete(entry);
@@ -648,6 +683,7 @@ export class RunQueues {
       list: null,
       timer: null,
       hadCacheMiss: false,
+      waits: null,
     };
     this.#byId[queue.id] = queue;
     this.#byKey.set(mapKey, queue);
@@ -683,6 +719,9 @@ export class RunQueues {
 const secondOf = (atMs: number): number => Math.floor(atMs / 1_000);
 
 const needsSlot = ({ kind }: QueueKey): boolean => kind === 'first_attempt' || kind === 'retry';
+
+const isLimitBlocker = (blocker: WaitReason | null): blocker is WaitReason =>
+  blocker !== null && blocker !== 'target_concurrency' && blocker !== 'task_concurrency';
 
 const mayPreclaim = (key: QueueKey): boolean =>
   key.kind === 'first_attempt' && key.limit === null && !key.needsFreeSlot;

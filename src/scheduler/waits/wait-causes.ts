@@ -1,0 +1,28 @@
+import type { RaftCore } from '../../raft/core.ts';
+import { IDLE_HEARTBEAT_FACTOR } from '../../raft/limits.ts';
+import { parseReceiverName } from '../../tasks/receiver.ts';
+import { type QueueKey, resolveTaskTarget } from '../queues/queue-key.ts';
+import type { WaitReason } from '../queues/queue-kinds.ts';
+import type { WaitCause } from './wait-timeline.ts';
+
+/** Converts the blocker of a queue to the cause that its runs record. A target is named by its origin. */
+export function toWaitCause(key: QueueKey, blocker: WaitReason, isConnected: (worker: string) => boolean): WaitCause {
+  if (blocker === 'limit_concurrency' || blocker === 'rate_limit') return { reason: blocker, name: key.limit };
+  if (blocker === 'node_concurrency' || blocker === 'no_sender') return { reason: blocker, name: null };
+  const name = key.target === null ? null : resolveTaskTarget({ callback: { url: key.target } });
+  if (blocker !== 'target_down') return { reason: blocker, name };
+  const worker = parseReceiverName(name ?? '');
+  return { reason: worker === null || isConnected(worker) ? 'circuit_breaker' : 'no_worker', name };
+}
+
+/**
+ * Returns for how long before this node's election the cluster is known to have had no leader. The previous leader may
+ * have worked for one more heartbeat interval after its last message. If it was only unresponsive, this node may have
+ * been the isolated one, and the election proves no more than one election timeout of silence.
+ */
+export function knownLeaderlessMs({ leading, timings }: RaftCore): number {
+  if (leading == null) return 0;
+  const { silentMs, isGone } = leading.predecessor;
+  const leaderlessMs = Math.max(0, silentMs - IDLE_HEARTBEAT_FACTOR * timings.heartbeatMs);
+  return Math.floor(isGone ? leaderlessMs : Math.min(leaderlessMs, timings.electionTimeoutMinMs));
+}

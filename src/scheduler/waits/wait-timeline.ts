@@ -1,0 +1,100 @@
+import { type StoredWait, sumWaits, type WaitReason } from '../../tasks/waits.ts';
+import { WAIT_SEGMENTS_MAX } from '../limits.ts';
+
+export interface WaitCause {
+  readonly reason: WaitReason;
+  readonly name: string | null;
+}
+
+/** An interval, and how much of it was spent waiting for each cause. */
+export interface WaitSegment {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly waits: readonly StoredWait[];
+}
+
+/**
+ * Records when something was blocked, and why. All runs of a queue share one timeline, and each run reads the part
+ * after its due time. The size is bounded: neighboring segments are merged, and a reader that starts inside a merged
+ * segment gets a lower bound for each cause. So a timeline may omit a wait, but never overstates one.
+ */
+export class WaitTimeline {
+  readonly #segments: WaitSegment[] = [];
+  #cause: WaitCause | null = null;
+  #causeSinceMs = 0;
+
+  /** What blocks now. */
+  get cause(): WaitCause | null {
+    return this.#cause;
+  }
+
+  /** Sets what blocks from now on. Null means that nothing does. */
+  set(cause: WaitCause | null, nowMs: number): void {
+    if (cause?.reason === this.#cause?.reason && cause?.name === this.#cause?.name) return;
+    if (this.#cause !== null) this.append([toSegment(this.#cause, this.#causeSinceMs, nowMs)]);
+    this.#cause = cause;
+    this.#causeSinceMs = nowMs;
+  }
+
+  /** Adds segments in time order, without the parts that precede the end of this timeline. */
+  append(added: readonly WaitSegment[]): void {
+    const segments = this.#segments;
+    for (const whole of added) {
+      const last = segments.at(-1);
+      const segment = clip(whole, last?.toMs ?? whole.fromMs);
+      if (segment === null) continue;
+      if (last !== undefined && continues(last, segment)) segments[segments.length - 1] = merge(last, segment);
+      else if (segments.push(segment) > WAIT_SEGMENTS_MAX) this.#mergeShortestPair();
+    }
+  }
+
+  /** Returns the segments after `fromMs`, including the wait that lasts until now. */
+  since(fromMs: number, nowMs: number): readonly WaitSegment[] {
+    const open = this.#cause === null ? [] : [toSegment(this.#cause, this.#causeSinceMs, nowMs)];
+    return [...this.#segments, ...open].flatMap((segment) => clip(segment, fromMs) ?? []);
+  }
+
+  dropBefore(atMs: number): void {
+    while ((this.#segments[0]?.toMs ?? atMs) < atMs) this.#segments.shift();
+  }
+
+  #mergeShortestPair(): void {
+    const segments = this.#segments;
+    const spans = segments.slice(1).map(({ toMs }, index) => toMs - (segments[index] as WaitSegment).fromMs);
+    const index = spans.indexOf(Math.min(...spans));
+    segments.splice(index, 2, merge(segments[index] as WaitSegment, segments[index + 1] as WaitSegment));
+  }
+}
+
+export const toSegment = ({ reason, name }: WaitCause, fromMs: number, toMs: number): WaitSegment => ({
+  fromMs,
+  toMs,
+  waits: [name === null ? [reason, toMs - fromMs] : [reason, toMs - fromMs, name]],
+});
+
+/** Removes the part before `fromMs`. Any one cause may have filled that part, so each cause loses its whole length. */
+function clip(segment: WaitSegment, fromMs: number): WaitSegment | null {
+  const cutMs = fromMs - segment.fromMs;
+  if (segment.toMs <= Math.max(fromMs, segment.fromMs)) return null;
+  if (cutMs <= 0) return segment;
+  const waits = segment.waits.flatMap(([reason, ms, ...name]): StoredWait[] =>
+    ms > cutMs ? [[reason, ms - cutMs, ...name]] : [],
+  );
+  return waits.length === 0 ? null : { fromMs, toMs: segment.toMs, waits };
+}
+
+const merge = (first: WaitSegment, second: WaitSegment): WaitSegment => ({
+  fromMs: first.fromMs,
+  toMs: second.toMs,
+  waits: sumWaits([...first.waits, ...second.waits]),
+});
+
+const isUninterrupted = ({ fromMs, toMs, waits }: WaitSegment): boolean => waits[0]?.[1] === toMs - fromMs;
+
+/** Whether two segments are one uninterrupted wait, so that merging them loses nothing. */
+const continues = (first: WaitSegment, second: WaitSegment): boolean =>
+  first.toMs === second.fromMs &&
+  isUninterrupted(first) &&
+  isUninterrupted(second) &&
+  first.waits[0]?.[0] === second.waits[0]?.[0] &&
+  first.waits[0]?.[2] === second.waits[0]?.[2];

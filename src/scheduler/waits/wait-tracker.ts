@@ -1,0 +1,164 @@
+import type { DuePosition } from '../../store/state/projection.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { lastPausedAtMs } from '../../tasks/preclaim.ts';
+import { isAwaitingRetry } from '../../tasks/retry-policy.ts';
+import type { Task } from '../../tasks/task.ts';
+import {
+  capWaits,
+  RECORDED_WAIT_MIN_MS,
+  type StoredWait,
+  sumWaits,
+  totalWaitMs,
+  type WaitReason,
+} from '../../tasks/waits.ts';
+import { TRACKED_WAITS_MAX } from '../limits.ts';
+import { formatPositionKey } from '../queues/queue-key.ts';
+import { toSegment, type WaitSegment, WaitTimeline } from './wait-timeline.ts';
+
+interface RunWaits {
+  readonly timeline: WaitTimeline;
+  /** When a retry was released before the end of its backoff. */
+  releasedAtMs: number | null;
+}
+
+/**
+ * Attributes the time between a run's due time and its claim to causes (invariant Q8 in `scheduler.ts`).
+ *
+ * A queued run costs nothing here, because its queue has the timeline. A run gets a record only when it leaves a queue
+ * in which it has waited, or waits outside the queues for an earlier run. A claim deletes the record. If there are too
+ * many records, the oldest are evicted, and those waits stay unrecorded.
+ */
+export class WaitTracker {
+  #runs = new GenerationalMap<string, RunWaits>();
+  /** When no run could be claimed at all. */
+  #cluster = new WaitTimeline();
+  /** When a namespace had used up its share of the slots of all nodes. */
+  #namespaces = new GenerationalMap<string | null, WaitTimeline>();
+  #throttled: ReadonlySet<string | null> = new Set();
+
+  clear(): void {
+    this.#runs = new GenerationalMap();
+    this.#cluster = new WaitTimeline();
+    this.#namespaces = new GenerationalMap();
+    this.#throttled = new Set();
+  }
+
+  /** What keeps the leader from claiming any run now. */
+  get stall(): WaitReason | null {
+    return this.#cluster.cause?.reason ?? null;
+  }
+
+  recordNoLeader(fromMs: number, toMs: number): void {
+    this.#cluster.append([toSegment({ reason: 'no_leader', name: null }, fromMs, toMs)]);
+  }
+
+  /** Records what blocks all runs, and which namespaces are at their share, from this turn until the next. */
+  endTurn(stall: WaitReason | null, throttled: readonly (string | null)[], nowMs: number): void {
+    this.#cluster.set(stall && { reason: stall, name: null }, nowMs);
+    if (throttled.length + this.#throttled.size === 0) return;
+    const current = new Set(throttled);
+    for (const name of this.#throttled) if (!current.has(name)) this.#namespaces.get(name)?.set(null, nowMs);
+    for (const name of current)
+      this.#namespaces
+        .getOrCreate(name, () => new WaitTimeline())
+        .set({ reason: 'node_concurrency', name: null }, nowMs);
+    this.#throttled = current;
+  }
+
+  /** Keeps the waits of a run that leaves a queue. */
+  onDequeued(position: DuePosition, segments: readonly WaitSegment[]): void {
+    this.#recordOf(position).timeline.append(segments);
+  }
+
+  /** Records that a run waits for an earlier run of its task, until it is queued again. */
+  onOverlap(position: DuePosition, nowMs: number): void {
+    this.#recordOf(position).timeline.set({ reason: 'overlap', name: null }, nowMs);
+  }
+  onQueued(position: DuePosition, nowMs: number): void {
+    this.#find(position)?.timeline.set(null, nowMs);
+  }
+  isOverlapping(position: DuePosition): boolean {
+    return this.#find(position)?.timeline.cause?.reason === 'overlap';
+  }
+
+  /** Ends the backoff of a retry early. */
+  onReleased(position: DuePosition, nowMs: number): void {
+    this.#recordOf(position).releasedAtMs ??= nowMs;
+  }
+  onBackoffResumed(position: DuePosition): void {
+    const record = this.#find(position);
+    if (record !== undefined) record.releasedAtMs = null;
+  }
+
+  forget(position: DuePosition): void {
+    if (!this.#runs.isEmpty) this.#runs.delete(formatPositionKey(position));
+  }
+
+  /**
+   * Returns the waits for the claim of a run's next attempt, or of an occurrence if there is no execution yet.
+   * `dueAtMs` is when that attempt or occurrence is due.
+   */
+  collect(task: Task, execution: Execution | undefined, dueAtMs: number, nowMs: number): readonly StoredWait[] {
+    const isRetry = execution !== undefined && isAwaitingRetry(execution);
+    if (!isRetry && nowMs - dueAtMs < RECORDED_WAIT_MIN_MS) return NO_WAITS;
+    const record = this.#find({ dueAtMs, taskId: task.taskId, run: execution?.run ?? 0 });
+    const endedAtMs = execution?.attempts.at(-1)?.endedAtMs ?? task.createdAtMs;
+    const fromMs = Math.max(endedAtMs, Math.min(dueAtMs, nowMs, (isRetry ? record?.releasedAtMs : null) ?? nowMs));
+    const backoff = isRetry ? capWaits([['backoff', fromMs - endedAtMs]], nowMs - endedAtMs) : NO_WAITS;
+
+    const resumedAtMs = task.records.findLast(({ type }) => type === 'TaskResumed')?.atMs ?? fromMs;
+    const pausedMs = resumedAtMs - Math.max(fromMs, lastPausedAtMs(task) ?? resumedAtMs);
+    const queuedFromMs = Math.max(fromMs, resumedAtMs, execution === undefined ? rescheduledAtMs(task) : fromMs);
+    // Several causes can hold at once. The cap counts that time once, for the cause that comes first here.
+    const timelines = [this.#cluster, record?.timeline, this.#namespaces.get(task.definition.namespace ?? null)];
+    const segments = timelines.flatMap((timeline) => timeline?.since(queuedFromMs, nowMs) ?? []);
+    const queued = capWaits(
+      sumWaits([...capWaits([['paused', pausedMs]], nowMs - fromMs), ...segments.flatMap(({ waits }) => waits)]),
+      nowMs - fromMs,
+    );
+    return totalWaitMs(queued) < RECORDED_WAIT_MIN_MS ? backoff : [...backoff, ...queued];
+  }
+
+  #find(position: DuePosition): RunWaits | undefined {
+    return this.#runs.isEmpty ? undefined : this.#runs.get(formatPositionKey(position));
+  }
+
+  #recordOf(position: DuePosition): RunWaits {
+    return this.#runs.getOrCreate(formatPositionKey(position), () => ({
+      timeline: new WaitTimeline(),
+      releasedAtMs: null,
+    }));
+  }
+}
+
+const NO_WAITS: readonly StoredWait[] = [];
+
+/** A new schedule may name an instant in the past. The occurrence did not wait before the change. */
+const rescheduledAtMs = ({ records }: Task): number =>
+  records.findLast(({ changed }) => changed?.includes('schedule'))?.atMs ?? 0;
+
+/** A bounded map. When the young generation is full, it replaces the old one. */
+class GenerationalMap<Key, Value> {
+  #young = new Map<Key, Value>();
+  #old = new Map<Key, Value>();
+
+  get isEmpty(): boolean {
+    return this.#young.size + this.#old.size === 0;
+  }
+
+  get(key: Key): Value | undefined {
+    return this.#young.get(key) ?? this.#old.get(key);
+  }
+
+  getOrCreate(key: Key, create: () => Value): Value {
+    const value = this.get(key) ?? create();
+    if (this.#young.size >= TRACKED_WAITS_MAX / 2) [this.#old, this.#young] = [this.#young, new Map()];
+    this.#young.set(key, value);
+    return value;
+  }
+
+  delete(key: Key): void {
+    this.#young.delete(key);
+    this.#old.delete(key);
+  }
+}

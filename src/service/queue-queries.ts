@@ -1,0 +1,95 @@
+import type { Clock } from '../clock.ts';
+import type { QueueService } from '../node/api.ts';
+import type { RaftCore } from '../raft/core.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { LeaderClient } from '../rpc/leader-rpc.ts';
+import type { QueueQuery, QueueQueryResult } from '../rpc/messages.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { CommandId } from '../tasks/command.ts';
+import { nextPollAtMs } from '../tasks/due-times.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
+import type { Task } from '../tasks/task.ts';
+import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/waits.ts';
+
+/** The maximum number of runs in one RPC, so that the response fits into one message. */
+const RUNS_PER_QUERY_MAX = 250;
+/** A read continues without the leader's response after this time. */
+const QUERY_TIMEOUT_MS = 500;
+
+interface QueueQueriesOptions {
+  readonly core: RaftCore;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly projection: Pick<Projection, 'readTask'>;
+  readonly leadership: LeadershipTracker;
+  readonly leaderClient: LeaderClient;
+  readonly nextRpcId: () => CommandId;
+  readonly scheduler: Pick<Scheduler, 'waitCausesOf' | 'queueDepth'>;
+}
+
+/** Reads the live status of due runs from the leader, which alone has the queues. */
+export class QueueQueries implements QueueService {
+  readonly #options: QueueQueriesOptions;
+
+  constructor(options: QueueQueriesOptions) {
+    this.#options = options;
+  }
+
+  async statusOf(subjects: readonly (Task | Execution)[]): Promise<readonly (QueuedStatus | null)[]> {
+    const { clock, projection } = this.#options;
+    const nowMs = clock.nowMs();
+    const due = subjects.filter((subject) => (dueSinceMs(subject) ?? Number.POSITIVE_INFINITY) <= nowMs);
+    const runs = due.map((subject) => ({ taskId: subject.taskId, run: 'run' in subject ? subject.run : 0 }));
+    const batches = Array.from({ length: Math.ceil(runs.length / RUNS_PER_QUERY_MAX) }, (_, index) =>
+      runs.slice(index * RUNS_PER_QUERY_MAX, (index + 1) * RUNS_PER_QUERY_MAX),
+    );
+    const results = await Promise.all(batches.map((batch) => this.#query({ runs: batch })));
+    const statuses = new Map<Task | Execution, QueuedStatus>();
+    for (const [index, subject] of due.entries()) {
+      const cause = results[Math.floor(index / RUNS_PER_QUERY_MAX)]?.causes[index % RUNS_PER_QUERY_MAX] ?? null;
+      const sinceMs = dueSinceMs(subject) ?? nowMs;
+      if (cause !== null) statuses.set(subject, { ...cause, sinceMs });
+      // The run is overdue and has no claim, so it is queued even if the leader cannot say why.
+      else if (!('run' in subject && subject.state !== 'waiting') && nowMs - sinceMs >= RECORDED_WAIT_MIN_MS) {
+        const isPaused = 'run' in subject && (await projection.readTask(subject.taskId))?.state === 'paused';
+        statuses.set(subject, { reason: isPaused ? 'paused' : null, name: null, sinceMs });
+      }
+    }
+    return subjects.map((subject) => statuses.get(subject) ?? null);
+  }
+
+  async depth(namespace?: string): Promise<number | null> {
+    return (await this.#query({ runs: [], depthOf: { namespace: namespace ?? null } }))?.depth ?? null;
+  }
+
+  /** Executes the query on the leader. */
+  queryLocally({ runs, depthOf }: QueueQuery): QueueQueryResult {
+    const { scheduler } = this.#options;
+    return {
+      causes: scheduler.waitCausesOf(runs.slice(0, RUNS_PER_QUERY_MAX)),
+      depth: depthOf === undefined ? null : scheduler.queueDepth(depthOf.namespace),
+    };
+  }
+
+  /** Resolves to null if there is no leader, or if it may run a version that does not know the request. */
+  async #query(query: QueueQuery): Promise<QueueQueryResult | null> {
+    const { core, leadership, leaderClient, nextRpcId } = this.#options;
+    if (leadership.mayDecide) return this.queryLocally(query);
+    if (leadership.remoteLeader === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.waits) return null;
+    const result = await leaderClient.call(nextRpcId(), { type: 'queued', query }, QUERY_TIMEOUT_MS);
+    return result.kind === 'answered' && result.response.type === 'queued' ? result.response.result : null;
+  }
+}
+
+/** Returns when the task's next occurrence or the run's current attempt is due. Null if nothing is to be sent. */
+function dueSinceMs(subject: Task | Execution): number | null {
+  if (!('run' in subject)) return subject.state === 'scheduled' ? nextPollAtMs(subject) : null;
+  const { state, nextAttemptAtMs, scheduledAtMs, trigger, attempts, createdAtMs } = subject;
+  if (state === 'waiting') return nextAttemptAtMs;
+  if (!hasOpenAttempt(subject)) return null;
+  const last = attempts.at(-1);
+  if (last !== undefined && last.number > 1) return Math.max(last.claimedAtMs, scheduledAtMs);
+  return trigger === 'schedule' ? scheduledAtMs : createdAtMs;
+}
