@@ -214,6 +214,8 @@ export interface TaskView {
   /** The retained runs, newest first. */
   readonly runs: readonly Execution[];
   readonly health: TaskHealth;
+  /** Why the next occurrence is queued, if it is due. */
+  readonly queued?: QueuedStatus | null;
 }
 
 export interface HealthReport extends HealthSummary {

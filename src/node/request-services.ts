@@ -197,7 +197,12 @@ export class RequestServices {
 
   readTaskViews: SchedulerNode['readTaskViews'] = async (...args) => {
     const read = await this.queries.readTaskViews(...args);
-    return read.ok ? ok(await this.taskHealth.addHealth(read.value)) : read;
+    if (!read.ok) return read;
+    const [views, queued] = await Promise.all([
+      this.taskHealth.addHealth(read.value),
+      this.queueStatus.statusOf(read.value.map(({ task }) => task)),
+    ]);
+    return ok(views.map((view, index) => ({ ...view, queued: queued[index] ?? null })));
   };
 
   /** Resolves to null if the leader is unknown or slow, because a stale read must work without it. */

@@ -202,7 +202,7 @@ test('a graceful shutdown returns claimed runs as unsent if they are still waiti
     );
     sending.stop();
     await sending.idle();
-    assert.deepEqual(reports[0]?.outcome, { kind: 'withheld', changed: true });
+    assert.deepEqual(reports[0]?.outcome, { kind: 'withheld', changed: true, cause: 'shutdown' });
     lease.resolve(true);
     await new Promise(setImmediate);
     assert.deepEqual(sends, [], 'the claim no longer belongs to this node');

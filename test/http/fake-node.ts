@@ -348,6 +348,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     feed: UNAVAILABLE_FEED,
     watchTask: () => () => {},
     overview,
+    queueStatus: { statusOf: async (subjects) => subjects.map(() => null), depth: async () => 0 },
     resources: createResourceStatsService({
       overview,
       meta: () => state.meta(),

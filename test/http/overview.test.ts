@@ -146,5 +146,5 @@ test('the forecast and running endpoints return responses that match their schem
   await seedTasks(server);
   const { minutes } = await read<{ minutes: readonly number[] }>(server, '/v1/schedule/forecast');
   assert.equal(minutes[100], 3);
-  assert.deepEqual(await read(server, '/v1/running'), { items: [], more: false });
+  assert.deepEqual(await read(server, '/v1/running'), { items: [], more: false, running_count: 0, queued_count: 0 });
 });

@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { QUEUE_LIMITS } from '../../../src/scheduler/limits.ts';
 import { SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
 import { RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
+import { WaitTracker } from '../../../src/scheduler/waits/wait-tracker.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 function usedBytes(): number {
@@ -26,6 +27,8 @@ export function measureQueueMemory(runs: number, origins: number): number {
     hasPreclaimSlot: () => false,
     isLoaded: () => true,
     load: () => {},
+    causeOf: () => ({ reason: 'target_concurrency', name: null }) as const,
+    waits: new WaitTracker(),
   };
   const queues = new RunQueues(gates, QUEUE_LIMITS.queuesMax);
   for (let index = 0; index < runs; index += 1) {

@@ -16,6 +16,7 @@ import {
   type TaskView,
 } from '../client/task-responses.ts';
 import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
+import { describeQueued, describeRunDelays } from './run-delays.ts';
 
 export interface ShowOptions extends ServerOptions {
   readonly json?: true;
@@ -206,6 +207,10 @@ export async function showHistory(
   );
   if (page.items.length === 0) terminal.err('no runs yet');
   else for (const line of lines) terminal.out(line);
+  for (const line of page.items.flatMap(describeRunDelays)) terminal.err(line);
+  const task = await client.send({ method: 'GET', path: buildTaskPath(id) });
+  const queued = task.ok ? describeQueued(task.json) : '';
+  if (queued !== '') terminal.err(`The next run is queued ${escapeControlCharacters(queued)}`);
   if (page.nextCursor !== null) terminal.err('there are older runs; for more, give --limit N');
   const reason = describeLatestFailure(page.items);
   if (reason !== null) terminal.err(reason);

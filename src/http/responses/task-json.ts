@@ -22,7 +22,12 @@ import { serializeHealthFields } from './health-json.ts';
 const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
 const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
 
-export function serializeTask(task: Task, newestRun: Execution | undefined, health: TaskHealth): string {
+export function serializeTask(
+  task: Task,
+  newestRun: Execution | undefined,
+  health: TaskHealth,
+  queued: QueuedStatus | null = null,
+): string {
   const { definition } = task;
   const { schedule, retry } = definition;
   return (
@@ -34,7 +39,7 @@ export function serializeTask(task: Task, newestRun: Execution | undefined, heal
     `,"state":"${task.state}"${serializeHealthFields(health)},"version":${task.version}` +
     `,"next_at":${instantOrNull(nextAtMs(task))},"last_scheduled_at":${instantOrNull(task.lastScheduledAtMs)}` +
     `,"run_count":${task.runCount},"open_executions":${task.openRuns.length}` +
-    `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)}` +
+    `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)},"queued":${JSON.stringify(toQueuedJson(queued))}` +
     `,"created_at":${instant(task.createdAtMs)},"updated_at":${instant(task.updatedAtMs)}` +
     `,"finished_at":${instantOrNull(task.finishedAtMs)}${task.isOver === true ? ',"over":true' : ''}}`
   );
@@ -157,10 +162,10 @@ function sentJson(execution: Execution, task: Task): string {
   return `{"task_version":${version},${callbackJson(overrideCallbackBody(sentCallback, execution.own)).slice(1)}`;
 }
 
-export const toQueuedJson = (queued: QueuedStatus | null) =>
+const toQueuedJson = (queued: QueuedStatus | null) =>
   queued && { reason: queued.reason, name: queued.name, since: toTimestamp(queued.sinceMs) };
 
-/** `queued` is the live status of the run, from `readQueuedExecutions`. A run that has ended has none. */
+/** `queued` is the live status of the run, from `QueueService`. A run that has ended has none. */
 export function serializeExecution(execution: Execution, queued: QueuedStatus | null = null): string {
   const json = JSON.stringify({
     id: execution.executionId,

@@ -292,7 +292,7 @@ async function serializeTasks(
   const views = await node.readTaskViews(tasks, 1, 'stale');
   for (const one of views.ok ? views.value : []) {
     if (budget.chars <= 0) break;
-    const text = serializeTask(one.task, getLastRun(one), one.health);
+    const text = serializeTask(one.task, getLastRun(one), one.health, one.queued);
     budget.chars -= text.length;
     jsonById.set(one.task.taskId, text);
   }

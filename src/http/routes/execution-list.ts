@@ -4,6 +4,7 @@ import { ok, type Result, refused } from '../../result.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import { parseTargetKeys } from '../../tasks/outage.ts';
 import { parseTaskId } from '../../tasks/task.ts';
+import type { QueuedStatus } from '../../tasks/waits.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
 import {
@@ -74,13 +75,15 @@ export const listAllExecutionsRoute: ApiRoute = {
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
-    return { status: 200, body: serializePage(rows.map(serializeItem), through && encodeExecutionListCursor(through)) };
+    const queued = await node.queueStatus.statusOf(rows.map(({ execution }) => execution));
+    const items = rows.map((row, index) => serializeItem(row, queued[index] ?? null));
+    return { status: 200, body: serializePage(items, through && encodeExecutionListCursor(through)) };
   },
 };
 
-function serializeItem({ task, execution }: ExecutionWithTask): string {
+function serializeItem({ task, execution }: ExecutionWithTask, queued: QueuedStatus | null): string {
   const members = JSON.stringify({ task: toTaskReference(task), target: getCallbackOrigin(task) });
-  return `${serializeExecution(execution).slice(0, -1)},${members.slice(1)}`;
+  return `${serializeExecution(execution, queued).slice(0, -1)},${members.slice(1)}`;
 }
 
 function parseFilter(query: ApiRequest['query'], nowMs: number): Result<ExecutionFilter, ApiError> {

@@ -44,11 +44,12 @@ const listExecutions: ApiRoute = {
     const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFoundError(request);
+    const queued = await node.queueStatus.statusOf(read.value);
     return buildPageResponse(
-      read.value,
+      [...read.value.entries()],
       limit,
-      (execution) => serializeExecution(execution),
-      ({ run }) => encodeExecutionCursor(run),
+      ([index, execution]) => serializeExecution(execution, queued[index]),
+      ([, { run }]) => encodeExecutionCursor(run),
     );
   },
 };
@@ -131,7 +132,8 @@ async function buildExecutionResponse(
   });
   if ('failed' in execution) return execution;
   const task = await context.node.readTask(taskId, 'stale');
-  return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined, null) };
+  const [queued = null] = await context.node.queueStatus.statusOf([execution]);
+  return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined, queued) };
 }
 
 const listEvents: ApiRoute = {

@@ -58,7 +58,7 @@ const listDeadLetters: ApiRoute = {
     return buildPageResponse(
       rows,
       limit,
-      serializeRunWithTask,
+      (run) => serializeRunWithTask(run),
       encodeRowCursor,
       through && encodeDeadLetterCursor(through),
     );

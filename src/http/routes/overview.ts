@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../node/api.ts';
+import type { QueuedStatus } from '../../tasks/waits.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
 import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { unavailableError } from '../responses/api-error.ts';
@@ -23,6 +24,9 @@ const listRunning: ApiRoute = {
         EXECUTION_PAGE_LIMITS.max,
         `the maximum number of runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
       ),
+      namespace: Type.Optional(
+        Type.String({ minLength: 1, maxLength: 64, description: 'Only the runs of this namespace.' }),
+      ),
       ...CONSISTENCY_PARAMETER,
     },
     noAdditionalProperties,
@@ -34,6 +38,13 @@ const listRunning: ApiRoute = {
       {
         items: Type.Array(deadLetterSchema),
         more: Type.Boolean({ description: 'Whether more runs than these are in progress.' }),
+        running_count: count('How many runs are in flight or executing at their target. Covers all scanned runs.'),
+        queued_count: Type.Unsafe<number | null>({
+          type: ['integer', 'null'],
+          minimum: 0,
+          description:
+            'How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader cannot be reached, and for a token that is restricted to tags.',
+        }),
       },
       noAdditionalProperties,
     ),
@@ -41,15 +52,32 @@ const listRunning: ApiRoute = {
   errors: [],
   async handle({ query }, { node }) {
     const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
-    const read = await node.overview.running(limit, parseConsistency(query));
+    const read = await node.overview.running(Number.MAX_SAFE_INTEGER, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    const { runs, isTruncated } = read.value;
-    return { status: 200, body: `{"items":[${runs.map(serializeRunWithTask).join(',')}],"more":${isTruncated}}` };
+    const { namespace } = query;
+    const runs = read.value.runs.filter(
+      ({ task }) => namespace === undefined || task.definition.namespace === namespace,
+    );
+    const [queued, depth] = await Promise.all([
+      node.queueStatus.statusOf(runs.map(({ execution }) => execution)),
+      node.queueStatus.depth(namespace),
+    ]);
+    const running = queued.filter((status) => status === null).length;
+    const items = runs.slice(0, limit).map((run, index) => serializeRunWithTask(run, queued[index]));
+    const summary = JSON.stringify({
+      more: read.value.isTruncated || runs.length > limit,
+      running_count: running,
+      queued_count: depth === null ? null : depth + runs.length - running,
+    });
+    return { status: 200, body: `{"items":[${items.join(',')}],${summary.slice(1)}` };
   },
 };
 
-export function serializeRunWithTask({ task, execution }: ExecutionWithTask): string {
-  return `{"task":${JSON.stringify(toTaskReference(task))},"execution":${serializeExecution(execution)}}`;
+export function serializeRunWithTask(
+  { task, execution }: ExecutionWithTask,
+  queued: QueuedStatus | null = null,
+): string {
+  return `{"task":${JSON.stringify(toTaskReference(task))},"execution":${serializeExecution(execution, queued)}}`;
 }
 
 const readForecast: ApiRoute = {

@@ -117,7 +117,7 @@ const toNewTaskView = (task: Task): TaskView =>
 const toFallbackView = (task: Task): TaskView => ({ task, runs: [], health: assessTaskAlone(task) });
 
 function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
-  const body = serializeTask(view.task, getLastRun(view), view.health);
+  const body = serializeTask(view.task, getLastRun(view), view.health, view.queued);
   return { status, body, headers: { etag: computeTaskEtag(view.task, body), ...headers } };
 }
 
@@ -587,7 +587,11 @@ async function listInBatches<Position>(
 }
 
 /** Serializes a task as a list item, with its recent runs if they were requested. */
-function listedTaskJson({ task, runs: newest, health }: TaskView, runs: number, failingSinceMs?: number): string {
+function listedTaskJson(
+  { task, runs: newest, health, queued }: TaskView,
+  runs: number,
+  failingSinceMs?: number,
+): string {
   const more = {
     ...(runs === 0
       ? {}
@@ -597,7 +601,7 @@ function listedTaskJson({ task, runs: newest, health }: TaskView, runs: number, 
         }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
-  const text = serializeTask(task, getLastRun({ task, runs: newest }), health);
+  const text = serializeTask(task, getLastRun({ task, runs: newest }), health, queued);
   return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
 }
 

@@ -6,6 +6,13 @@ export interface ActiveRunsResponse {
   readonly items: readonly RunOfTask[];
   /** Whether more runs than these are in progress. */
   readonly more: boolean;
+  /** How many runs are in flight or executing at their target. Covers all scanned runs. */
+  readonly running_count: number;
+  /**
+   * How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader
+   * cannot be reached, and for a token that is restricted to tags.
+   */
+  readonly queued_count: number | null;
 }
 
 export interface BackfillResponse {
