@@ -77,7 +77,9 @@ test('the dispatcher returns runs claimed in advance unsent after a task change,
     ({ sending }) => sending.onSnapshotInstalled(),
     ({ sending }) => sending.returnUnsentClaims(false),
   ];
-  for (const trigger of triggers) {
+  const causes = ['paused', 'task_changed', 'paused', undefined, 'shutdown'];
+  for (const [index, trigger] of triggers.entries()) {
+    const expected = causes[index] === undefined ? withheld : { ...withheld, cause: causes[index] };
     const fixture = createNodeWithTwoPreclaims();
     trigger(fixture);
     fixture.applyNewEntries();
@@ -88,7 +90,7 @@ test('the dispatcher returns runs claimed in advance unsent after a task change,
     );
     assert.deepEqual(
       fixture.reports.map(({ outcome }) => outcome),
-      [withheld, withheld],
+      [expected, expected],
     );
     assert.equal(fixture.scenario.run(2).nextAttemptAtMs, START_MS + 2_000);
     fixture.clock.pass(10_000);

@@ -62,6 +62,7 @@ test('POST /v1/tasks returns the full task with its defaults', async () => {
     open_executions: 0,
     backfills: [],
     last_run: null,
+    queued: null,
     created_at: '2027-01-01T00:00:00.000Z',
     updated_at: '2027-01-01T00:00:00.000Z',
     finished_at: null,

@@ -32,6 +32,7 @@ import type { AttemptOutcome } from '../../src/tasks/outcome.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { IndexedEntities } from '../scheduler/indexed-entities.ts';
 import { LocalQueues } from '../scheduler/local-queues.ts';
+import { WaitChecker } from '../sim/nodes/wait-checker.ts';
 import { draft, START_MS } from '../tasks/scenario.ts';
 
 /**
@@ -136,6 +137,7 @@ export class SchedulerSimulator {
   readonly nodes: SimulatedNode[];
   readonly random;
   readonly #options: SchedulerSimulatorOptions;
+  readonly #waits = new WaitChecker(this.state, 2 * TURN_MS);
   readonly #queue = createEventQueue();
   readonly #reads: Pick<IndexedEntities, 'scanDue'> = this.state;
   readonly #localQueues: LocalQueues | null;
@@ -400,6 +402,7 @@ export class SchedulerSimulator {
       }
       for (const event of events) {
         this.events.push({ event, atMs: this.passedMs, wallMs: this.wallMs });
+        this.#waits.onEvent(event, atMs);
         const isClaim = event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed';
         // Some runs are claimed only to end them.
         if (isClaim && hasOpenAttempt(this.state.execution(event.taskId, event.run)))

@@ -34,6 +34,7 @@ export type SimulationRule =
   | 'Renewed Lease Holds'
   | 'Attempt Count'
   | 'Slot Limit'
+  | 'True Waits'
   | 'Cancellation Stops The Job'
   | 'Audit As Told'
   | 'Nothing Left At Rest'

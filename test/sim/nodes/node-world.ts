@@ -29,6 +29,7 @@ import { type ClusterShape, clusterShapeOf } from './node-shape.ts';
 import { SimulatedTarget } from './simulated-target.ts';
 import { SimulatedWorkers } from './simulated-workers.ts';
 import { assignVersions, createBootstrapEntry, hostFeatureLevel, toHostVersion } from './versions.ts';
+import { WaitChecker } from './wait-checker.ts';
 
 /** Options for a simulation of production nodes, which includes the network, a callback target and the checkers. */
 
@@ -58,6 +59,7 @@ export class NodeWorld implements FaultyWorld {
   readonly dueTimes = new DueTimeChecker();
   readonly executedOnce = new ExecutedOnceChecker();
   readonly deliveries: DeliveryChecker;
+  readonly #waits: WaitChecker;
   removing: FaultyWorld['removing'] = null;
   keptDown: NodeHost | null = null;
   isHealed = false;
@@ -94,6 +96,7 @@ export class NodeWorld implements FaultyWorld {
       onDecision: (by) => this.executedOnce.recordCommit(by),
       onEvent: (event, atMs, by) => this.#onCommittedEvent(event, atMs, by),
     });
+    this.#waits = new WaitChecker(this.committed, 5_000);
     this.deliveries = new DeliveryChecker(this.committed);
     this.target = new SimulatedTarget(createRandom(seed, 'target'), (nodeId, incarnation, request, status) =>
       this.#onRequestArrived(nodeId, incarnation, request, status),
@@ -331,6 +334,7 @@ export class NodeWorld implements FaultyWorld {
   #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
     this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
     this.deliveries.attach(event);
+    this.#waits.onEvent(event, atMs);
     this.onCommitted(event);
     if (!this.isStable) return;
     const isLoss = event.type === 'AttemptLost' || (event.type === 'ExecutionDoubted' && event.error === 'node_lost');

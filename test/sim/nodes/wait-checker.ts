@@ -1,0 +1,127 @@
+import { resolveTaskTarget } from '../../../src/scheduler/queues/queue-key.ts';
+import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { Execution } from '../../../src/tasks/execution.ts';
+import type { Task, TaskId } from '../../../src/tasks/task.ts';
+import { type StoredWait, totalWaitMs } from '../../../src/tasks/waits.ts';
+import { assertRule } from '../checks/rule.ts';
+
+interface CommittedState {
+  task(taskId: TaskId): Task | undefined;
+  execution(taskId: TaskId, run: number): Execution | undefined;
+}
+
+interface Period {
+  readonly fromMs: number;
+  toMs: number;
+}
+
+/**
+ * Checks invariant Q8 on the committed log. The waits of a claim must fit between the due time and the claim. For each
+ * reason that the log can confirm, its precondition must have held for at least as long: a run cannot have waited for
+ * a limit while no run of that limit was open, or for a pause while nothing was paused.
+ */
+export class WaitChecker {
+  readonly #state: CommittedState;
+  /** The leader frees a slot when it applies a result, which is up to this long after the entry's timestamp. */
+  readonly #commitLagMs: number;
+  readonly #periods = new Map<string, Period[]>();
+  readonly #open = new Map<string, readonly Period[]>();
+  readonly #ratedLimits = new Set<string>();
+  readonly #targets = new Map<TaskId, Set<string>>();
+  #hasClockStepped = false;
+
+  constructor(state: CommittedState, commitLagMs: number) {
+    this.#state = state;
+    this.#commitLagMs = commitLagMs;
+  }
+
+  /** Must be called after the event's entry has been applied. */
+  onEvent(event: TaskEvent, atMs: number): void {
+    if (event.type === 'ClockJumped') this.#hasClockStepped = true;
+    if (event.type === 'LimitSet' && event.limit.rate !== undefined) this.#ratedLimits.add(event.name);
+    if (event.type === 'SchedulingPaused') this.#begin('cluster', ['paused'], atMs);
+    if (event.type === 'SchedulingResumed') this.#end('cluster', atMs);
+    if (event.type === 'TaskPaused') this.#begin(event.taskId, [`paused ${event.taskId}`], atMs);
+    if (event.type === 'TaskResumed') this.#end(event.taskId, atMs);
+    if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') {
+      const targets = this.#targets.get(event.taskId) ?? new Set();
+      this.#targets.set(event.taskId, targets.add(resolveTaskTarget(event.definition)));
+    }
+    if (!('attempt' in event)) return;
+    const { taskId, run, attempt } = event;
+    const [task, execution] = [this.#state.task(taskId), this.#state.execution(taskId, run)];
+    if (task === undefined || execution === undefined) return;
+    if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
+      if (event.waits !== undefined && !this.#hasClockStepped) this.#check(execution, attempt, event.waits, atMs);
+      const { definition } = task;
+      this.#begin(`${taskId}/${run}`, [`task ${taskId}`], atMs);
+      this.#begin(`${taskId}/${run}/claim`, [`limit ${definition.limit}`, resolveTaskTarget(definition)], atMs);
+    } else if (execution.state === 'waiting' || execution.endedAtMs !== null) {
+      this.#end(`${taskId}/${run}/claim`, atMs);
+      if (execution.endedAtMs !== null) this.#end(`${taskId}/${run}`, atMs);
+    }
+  }
+
+  #check(execution: Execution, attempt: number, waits: readonly StoredWait[], atMs: number): void {
+    const { taskId, run, trigger, scheduledAtMs, createdAtMs, attempts } = execution;
+    const previous = attempts.find(({ number }) => number === attempt - 1);
+    const fromMs = previous?.endedAtMs ?? (trigger === 'schedule' ? scheduledAtMs : createdAtMs);
+    const describe = () => `${taskId}/${run}/${attempt} records ${JSON.stringify(waits)} from ${fromMs} to ${atMs}`;
+    assertRule(totalWaitMs(waits) <= atMs - fromMs, 'True Waits', describe);
+    const heldMs = (...facts: string[]): number => this.#heldMs(facts, fromMs, atMs);
+    for (const [reason, ms, name = ''] of waits) {
+      const isOwnTarget = this.#targets.get(taskId)?.has(name) === true;
+      const isTrue = {
+        backoff: () => previous?.result === 'failed',
+        paused: () => ms <= heldMs('paused', `paused ${taskId}`),
+        overlap: () => trigger === 'backfill' || ms <= heldMs(`task ${taskId}`) || this.#hasRequestedRun(taskId),
+        limit_concurrency: () => ms <= heldMs(`limit ${name}`),
+        rate_limit: () => this.#ratedLimits.has(name),
+        // A worker can be busy with jobs that have ended in the log.
+        target_concurrency: () => isOwnTarget && (name.startsWith('xcron:') || ms <= heldMs(name)),
+        task_concurrency: () => isOwnTarget && ms <= heldMs(`task ${taskId}`),
+        circuit_breaker: () => isOwnTarget,
+        retry_budget: () => isOwnTarget && previous?.result === 'failed',
+        no_worker: () => isOwnTarget && name.startsWith('xcron:'),
+        // The log does not show these.
+        node_concurrency: () => true,
+        no_sender: () => true,
+        no_leader: () => true,
+      }[reason]();
+      assertRule(ms > 0 && isTrue, 'True Waits', () => `${describe()}, but ${reason} did not hold that long`);
+    }
+  }
+
+  /** A manual run is open before its first claim. */
+  #hasRequestedRun(taskId: TaskId): boolean {
+    const runs = Array.from({ length: this.#state.task(taskId)?.runCount ?? 0 }, (_, index) => index + 1);
+    return runs.some((run) => (this.#state.execution(taskId, run)?.trigger ?? 'schedule') !== 'schedule');
+  }
+
+  #begin(owner: string, facts: readonly string[], atMs: number): void {
+    if (this.#open.has(owner)) return;
+    const periods = facts.map((fact) => {
+      const period = { fromMs: atMs - this.#commitLagMs, toMs: Number.POSITIVE_INFINITY };
+      if (this.#periods.get(fact)?.push(period) === undefined) this.#periods.set(fact, [period]);
+      return period;
+    });
+    this.#open.set(owner, periods);
+  }
+
+  #end(owner: string, atMs: number): void {
+    for (const period of this.#open.get(owner) ?? []) period.toMs = atMs + this.#commitLagMs;
+    this.#open.delete(owner);
+  }
+
+  /** Returns for how long within the interval any of the facts held. */
+  #heldMs(facts: readonly string[], fromMs: number, toMs: number): number {
+    const periods = facts.flatMap((fact) => (this.#periods.get(fact) ?? []).filter((period) => period.toMs > fromMs));
+    let [heldMs, throughMs] = [0, fromMs];
+    for (const period of periods.sort((a, b) => a.fromMs - b.fromMs)) {
+      const endMs = Math.min(period.toMs, toMs);
+      heldMs += Math.max(0, endMs - Math.max(period.fromMs, throughMs));
+      throughMs = Math.max(throughMs, endMs);
+    }
+    return heldMs;
+  }
+}
