@@ -54,7 +54,7 @@ import {
 } from './queues/queue-key.ts';
 import type { QueuedRun, QueuePlacement, QueuePolicy, RunQueues } from './queues/run-queues.ts';
 import type { SenderPool } from './sender-pool.ts';
-import type { WaitTracker } from './waits/wait-tracker.ts';
+import type { WaitTracker } from './wait-tracker.ts';
 
 /**
  * The claimer evaluates the run at the head of a queue with the pure functions of `src/tasks`. It proposes a claim or

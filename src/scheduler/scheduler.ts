@@ -45,10 +45,10 @@ import { isTargetQueueKey, type QueueKey, QueueRouter } from './queues/queue-key
 import type { WaitReason } from './queues/queue-kinds.ts';
 import { collectQueueStats, type QueueStats, type QueueView, type RunLocation } from './queues/queue-stats.ts';
 import { type QueuePriority, RunQueues } from './queues/run-queues.ts';
+import type { WaitCause } from './queues/wait-timeline.ts';
 import { FormerClaimHolderTracker, type SenderPool } from './sender-pool.ts';
-import { knownLeaderlessMs, toWaitCause } from './waits/wait-causes.ts';
-import type { WaitCause } from './waits/wait-timeline.ts';
-import { WaitTracker } from './waits/wait-tracker.ts';
+import { knownLeaderlessMs, toWaitCause } from './wait-causes.ts';
+import { WaitTracker } from './wait-tracker.ts';
 
 /**
  * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
 import { RESULT_BATCH_WINDOW_MS } from '../../src/delivery/limits.ts';
 import type { ClaimHolder } from '../../src/tasks/event.ts';
+import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { until } from '../e2e/node-process.ts';
 import { createDispatcherHarness, OK_RESPONSE } from '../support/dispatcher-harness.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -28,6 +29,30 @@ test('the dispatcher sends a run exactly once if it learns of the claim from a s
     sends.map(({ request }) => request.attempt),
     [1],
   );
+});
+
+test('an attempt that times out waiting for a slot records the wait and the cause', async () => {
+  const scenario = createClaimedScenario();
+  const { sending, sends, reports } = createDispatcherHarness(scenario);
+  sending.onSnapshotInstalled();
+  await until(
+    () => sends.length > 0,
+    () => 'the claim is never sent',
+  );
+  const wait = ['target_concurrency', 30_000, 'https://example.com'] as const;
+  sends[0]?.waited(wait);
+  sends[0]?.settled({ kind: 'withheld', reason: 'waited_too_long' });
+  await until(
+    () => reports.length > 0,
+    () => 'nothing is reported',
+  );
+  sending.stop();
+  const context = { nowMs: scenario.run(1).scheduledAtMs + 30_000, random: 0, level: 10 };
+  scenario.at(context.nowMs);
+  for (const decision of decideOutcome(scenario.task, scenario.run(1), reports[0]?.outcome as AttemptOutcome, context))
+    scenario.apply(decision);
+  const { result, waits, withheldCause } = scenario.run(1).attempts[0] ?? {};
+  assert.deepEqual([result, waits, withheldCause], ['withheld', [wait], 'slot_timeout']);
 });
 
 test('the dispatcher marks at_most_once requests for the sender', async () => {

@@ -173,3 +173,23 @@ test('the rate pacer returns queued callbacks unsent when another node takes ove
   await new Promise(setImmediate);
   assert.deepEqual([written.length, withheld], [1, ['b']]);
 });
+
+test('the pacer reports how long a callback has waited for its rate limit', () => {
+  const clock = createSteppedClock(START_MS);
+  const { sender } = createPacer(clock, {
+    firstAtMs: (
+      (atMs) => () =>
+        atMs
+    )(clock.monotonicMs() + 2_000),
+  });
+  const waits: unknown[] = [];
+  const request = { key: 'a', limit: 'mail' } as CallbackRequest;
+  sender.send(
+    request,
+    () => true,
+    () => {},
+    (wait) => waits.push(wait),
+  );
+  clock.pass(3_000);
+  assert.deepEqual(waits, [['rate_limit', 2_000, 'mail']]);
+});

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { WAIT_SEGMENTS_MAX } from '../../src/scheduler/limits.ts';
-import { WaitTimeline } from '../../src/scheduler/waits/wait-timeline.ts';
+import { WaitTimeline } from '../../src/scheduler/queues/wait-timeline.ts';
 import { encodeExecution } from '../../src/store/state/rows.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { encodeDecision } from '../../src/tasks/entry-codec.ts';

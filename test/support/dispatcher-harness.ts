@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type Clock, systemClock } from '../../src/clock.ts';
 import { Dispatcher, type Lease } from '../../src/delivery/dispatcher.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
-import type { Sender } from '../../src/delivery/http/sender.ts';
+import type { Sender, WaitListener } from '../../src/delivery/http/sender.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import type { AttemptReport } from '../../src/rpc/messages.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
@@ -14,6 +14,7 @@ export interface RecordedSend {
   readonly request: CallbackRequest;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
+  readonly waited: WaitListener;
 }
 
 export interface DispatcherHarness {
@@ -65,8 +66,12 @@ export function createDispatcherHarness(
       wake: () => setImmediate(() => sending.afterTurn()),
     } as unknown as Replica,
     sender: {
-      send: (request: CallbackRequest, mayStillSend: () => boolean, settled: RecordedSend['settled']) =>
-        sends.push({ request, mayStillSend, settled }),
+      send: (
+        request: CallbackRequest,
+        mayStillSend: () => boolean,
+        settled: RecordedSend['settled'],
+        waited: WaitListener,
+      ) => sends.push({ request, mayStillSend, settled, waited }),
       withhold: (key: string) => withheld.push(key),
       cancel() {},
     } as unknown as Sender,

@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { QUEUE_LIMITS } from '../../../src/scheduler/limits.ts';
 import { SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
 import { RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
-import { WaitTracker } from '../../../src/scheduler/waits/wait-tracker.ts';
+import { WaitTracker } from '../../../src/scheduler/wait-tracker.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 function usedBytes(): number {

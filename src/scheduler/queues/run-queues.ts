@@ -8,14 +8,13 @@ import {
   PREFETCH_ROWS,
   ROW_LOADS_IN_FLIGHT_MAX,
 } from '../limits.ts';
-import { QueueWaits } from '../waits/queue-waits.ts';
-import { type WaitCause, WaitTimeline } from '../waits/wait-timeline.ts';
-import type { WaitTracker } from '../waits/wait-tracker.ts';
 import { PositionHeap } from './position-heap.ts';
 import { NO_ENTRY, type PositionEntry, PositionStore } from './position-store.ts';
 import { formatQueueId, formatSlotPoolId, isTargetQueueKey, type QueueKey, SHARED_QUEUE_KEY } from './queue-key.ts';
 import type { WaitReason } from './queue-kinds.ts';
 import type { QueueView } from './queue-stats.ts';
+import { QueueWaits } from './queue-waits.ts';
+import { type WaitCause, type WaitSegment, WaitTimeline } from './wait-timeline.ts';
 
 /**
  * The leader's run queues, and the fair order in which they are served. See `scheduler.ts` for the design and
@@ -58,7 +57,11 @@ export interface QueuePolicy {
   isLoaded(position: DuePosition): boolean;
   load(positions: readonly DuePosition[], done: () => void): void;
   causeOf(key: QueueKey, blocker: WaitReason): WaitCause;
-  readonly waits: Pick<WaitTracker, 'onQueued' | 'onDequeued'>;
+  readonly waits: {
+    onQueued(position: DuePosition, nowMs: number): void;
+    /** Called when a run leaves a queue that was blocked after its due time. */
+    onDequeued(position: DuePosition, segments: readonly WaitSegment[]): void;
+  };
 }
 
 /** Determines whether a run may open a new queue when the number of queues is near its limit. */

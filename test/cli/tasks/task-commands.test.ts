@@ -412,6 +412,24 @@ describe('task list, get, history', () => {
     assert.equal(err, 'Run 7, tls_failed: certificate has expired');
   });
 
+  test('task history explains waits, withheld attempts and delays without a recorded reason', async (t) => {
+    const at = (seconds: number) => new Date(Date.UTC(2027, 0, 1, 0, 0, seconds)).toISOString();
+    const waits = [{ reason: 'limit_concurrency', name: 'warehouse-db', duration_ms: 45_000 }];
+    const attempts = [
+      { number: 1, result: 'withheld', ended_at: at(45), waits, withheld_reason: 'slot_timeout' },
+      { number: 2, result: 'withheld', ended_at: at(50) },
+    ];
+    const queued = { reason: 'no_worker', name: 'xcron://shop', since: at(50) };
+    const run = { id: '1-2', run: 7, trigger: 'schedule', scheduled_at: at(0), attempts, queued };
+    const node = await startFakeNode(t, () => page([JSON.stringify(run)]));
+    const { err } = await runCliInProcess(['task', 'history', '1', '--server', node.url]);
+    assert.deepEqual(err.split('\n'), [
+      'Run 7, attempt 1: queued 45 s behind limit `warehouse-db`; not sent: the wait for a slot timed out',
+      'Run 7, attempt 2: delayed 5 s with no recorded reason; not sent: the reason was not recorded',
+      `Run 7 is queued with no worker connected to \`xcron://shop\`, due since ${at(50)}`,
+    ]);
+  });
+
   test('task history suggests a longer timeout if an attempt timed out', async (t) => {
     const attempts = [{ number: 1, result: 'failed', status: null, error: 'headers_timeout' }];
     const node = await startFakeNode(t, () => page([JSON.stringify({ id: '1-2', run: 7, attempts })]));

@@ -1,8 +1,8 @@
-import type { DuePosition } from '../../store/state/projection.ts';
-import type { Execution } from '../../tasks/execution.ts';
-import { lastPausedAtMs } from '../../tasks/preclaim.ts';
-import { isAwaitingRetry } from '../../tasks/retry-policy.ts';
-import type { Task } from '../../tasks/task.ts';
+import type { DuePosition } from '../store/state/projection.ts';
+import type { Execution } from '../tasks/execution.ts';
+import { lastPausedAtMs } from '../tasks/preclaim.ts';
+import { isAwaitingRetry } from '../tasks/retry-policy.ts';
+import type { Task } from '../tasks/task.ts';
 import {
   capWaits,
   RECORDED_WAIT_MIN_MS,
@@ -10,10 +10,10 @@ import {
   sumWaits,
   totalWaitMs,
   type WaitReason,
-} from '../../tasks/waits.ts';
-import { TRACKED_WAITS_MAX } from '../limits.ts';
-import { formatPositionKey } from '../queues/queue-key.ts';
-import { toSegment, type WaitSegment, WaitTimeline } from './wait-timeline.ts';
+} from '../tasks/waits.ts';
+import { TRACKED_WAITS_MAX } from './limits.ts';
+import { formatPositionKey } from './queues/queue-key.ts';
+import { toSegment, type WaitSegment, WaitTimeline } from './queues/wait-timeline.ts';
 
 interface RunWaits {
   readonly timeline: WaitTimeline;
