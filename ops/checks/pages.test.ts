@@ -35,6 +35,14 @@ describe('the dashboard, full checks', () => {
       ...failing,
       name: 'a name that is as long as names get '.repeat(5).replaceAll(' ', ''),
     }));
+    const configure = (method: string, path: string, body: unknown) =>
+      fetch(`${node.url}/v1/${path}`, {
+        method,
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+      });
+    await configure('POST', 'cluster/set-limit', { name: 'database', concurrency: 2 });
+    await configure('PUT', 'calendars/holidays', [`${new Date().getUTCFullYear() + 1}-05-01`]);
     await createTask(node.url, { ...YEARLY_TASK, name: 'paused', tags: ['one', 'two', 'three'] });
     await until(
       () => sink.taskIds.has(taskId),
@@ -51,7 +59,7 @@ describe('the dashboard, full checks', () => {
   test('every dashboard page and dialog fits each viewport and is accessible in both themes', async (t) => {
     // This time zone's name is as long as any.
     const { page, pageErrors } = await openPage(t, browser, node.url, { timezoneId: 'Asia/Kolkata' });
-    for (const [name, { path, heading, open }] of Object.entries(listViews(taskId)))
+    for (const [name, { path, heading, open }] of Object.entries(listViews(taskId, sink.url)))
       await t.test(name, async () => {
         const address = `${node.url}${path}`;
         // Navigating to the current URL would leave the previous dialog open, so reload instead.
@@ -280,7 +288,7 @@ interface View {
   readonly open?: (page: Page) => Promise<void>;
 }
 
-function listViews(taskId: string): Readonly<Record<string, View>> {
+function listViews(taskId: string, target: string): Readonly<Record<string, View>> {
   const task = `/#/tasks/${taskId}`;
   const press = async (page: Page, name: string | RegExp): Promise<void> => {
     await page.getByRole('button', { name }).first().click();
@@ -345,6 +353,13 @@ function listViews(taskId: string): Readonly<Record<string, View>> {
     cluster: { path: '/#/cluster', heading: 'Members' },
     'add a node': { path: '/#/cluster', heading: 'Members', open: openDialog('Add a node') },
     'pause all scheduling': { path: '/#/cluster', heading: 'Members', open: openDialog('Pause all scheduling') },
+    targets: { path: '/#/targets', heading: 'All targets' },
+    target: { path: `/#/targets/${encodeURIComponent(target)}`, heading: 'Latency by path' },
+    workers: { path: '/#/workers', heading: 'No workers' },
+    limits: { path: '/#/limits', heading: 'Limits' },
+    limit: { path: '/#/limits/database', heading: 'Slot holders' },
+    calendars: { path: '/#/calendars', heading: 'Calendars' },
+    calendar: { path: '/#/calendars/holidays', heading: /^Excluded days/ },
     nowhere: { path: '/#/nowhere', heading: 'Page not found' },
     inspector: { path: '/debug', heading: 'Context' },
     debugger: { path: '/debug#trace', heading: 'No trace is open' },

@@ -7,13 +7,14 @@ const SINCE = '2027-01-04T21:50:00.000Z';
 
 test('a target is shown as up only if there is evidence for it', () => {
   const target = 'https://api.example';
-  const up = { target, state: 'up', outages: [], queued: 0, requests: 1, connected_since: null } as const;
+  const up = { target, state: 'up', outages: [], queued: 0, in_flight: 0, requests: 1, connected_since: null } as const;
   const outage = { target, state: 'down', since: SINCE, reason: '502' } as const;
   const worker = { ...up, target: 'xcron://mail' };
   assert.deepEqual(
     [
       up,
       { ...up, requests: 0 },
+      { ...up, requests: 0, in_flight: 2 },
       { ...up, state: null },
       { ...up, state: 'down' as const, outages: [outage] },
       { ...up, outages: [{ ...outage, target: `${target}/users/*` }] },
@@ -23,7 +24,8 @@ test('a target is shown as up only if there is evidence for it', () => {
     ].map((usage) => Object.values(describeCondition(usage))),
     [
       ['up', 'good', null],
-      ['idle', 'idle', null],
+      ['no requests', 'idle', null],
+      ['no response yet', 'idle', null],
       ['unknown', 'idle', null],
       ['down', 'bad', SINCE],
       ['1 path down', 'bad', SINCE],

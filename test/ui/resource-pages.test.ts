@@ -81,6 +81,19 @@ describe('the resource pages in a browser', () => {
     await page.getByText('of 7 slots').waitFor();
   });
 
+  test('a path that is down is shown with its cause, and Retry now is accepted', async (t) => {
+    const gateway = await openSink(() => ({ status: 502, delayMs: 0 }));
+    t.after(() => gateway.close());
+    for (let customer = 0; customer < 12; customer += 1) await runTask('Sync', `${gateway.url}/sync/${customer}`);
+    const page = await signIn(t, `#/targets/${encodeURIComponent(`${gateway.url}/sync/*`)}`);
+    await page
+      .getByRole('alert')
+      .getByText(/\/sync\/\* since .+ \(HTTP 502\)/)
+      .waitFor();
+    await page.getByRole('button', { name: 'Retry now' }).click();
+    await page.getByText(/^Retried /).waitFor();
+  });
+
   test('a limit shows the run that holds its slot, and a calendar its days and tasks', async (t) => {
     const page = await signIn(t, '#/limits');
     await row(page, 'Limits', /full\s*Vacuum/).waitFor();

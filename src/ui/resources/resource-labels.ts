@@ -23,7 +23,7 @@ export interface TargetCondition {
   readonly since: string | null;
 }
 
-type ConditionFields = 'target' | 'state' | 'outages' | 'queued' | 'requests' | 'connected_since';
+type ConditionFields = 'target' | 'state' | 'outages' | 'queued' | 'in_flight' | 'requests' | 'connected_since';
 
 /** Summarizes a target's state. A target counts as up only if it has had requests, or a worker is connected. */
 export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFields>): TargetCondition {
@@ -44,7 +44,8 @@ export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFiel
     return { label: pluralize(downPaths.length, 'path down', 'paths down'), tone: 'bad', since: earliest };
   }
   if (isWorker) return { label: 'connected', tone: 'good', since: connectedSince };
-  return { ...(requests === 0 ? { label: 'idle', tone: 'idle' } : { label: 'up', tone: 'good' }), since: null };
+  if (requests > 0) return { label: 'up', tone: 'good', since: null };
+  return { label: usage.in_flight ? 'no response yet' : 'no requests', tone: 'idle', since: null };
 }
 
 const BLOCKER_LABELS: Readonly<Record<NonNullable<QueueResponse['blocked_by']>, string>> = {

@@ -1,4 +1,4 @@
-import { ListChecks } from 'lucide-preact';
+import { CalendarClock } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { QueryParams } from '../api/client.ts';
 import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
@@ -73,7 +73,7 @@ export function ResourceTasks({ page, namespace, filter, isUser = () => true }: 
   const tasks = current ? value?.items.filter(isUser) : undefined;
   const next = value?.next_cursor ?? null;
   return (
-    <Panel title="Tasks" icon={ListChecks} actions={stateButtons}>
+    <Panel title="Tasks" icon={CalendarClock} actions={stateButtons}>
       {problem === null ? null : <ProblemAlert problem={problem} />}
       {tasks === undefined && problem === null ? <SkeletonLines lines={3} /> : null}
       {tasks === undefined ? null : tasks.length === 0 ? (

@@ -88,7 +88,7 @@ function Outages({ usage }: { readonly usage: TargetUsageResponse }) {
       {down.map(({ target, since, reason }) => (
         <div key={target} class="resource-name">
           <code>{target}</code> <Since at={since} />
-          {reason === null ? null : `: ${describeFailureReason(reason)}`}
+          {reason === null ? null : ` (${/^\d+$/.test(reason) ? `HTTP ${reason}` : describeFailureReason(reason)})`}
         </div>
       ))}
     </Alert>
@@ -102,7 +102,7 @@ function listFigures(usage: TargetUsageResponse): readonly KeyFigure[] {
     {
       label: 'In flight',
       value: inFlight === null ? null : formatCount(inFlight),
-      detail: concurrency === null ? undefined : `of ${pluralize(concurrency, 'slot', 'slots')}`,
+      detail: concurrency ? `of ${pluralize(concurrency, 'slot', 'slots')}` : undefined,
     },
     { label: 'Requests', value: formatCount(requests) },
     { label: 'Failed', value: formatCount(failures), tone: failures > 0 ? 'bad' : undefined },
