@@ -20,7 +20,7 @@ const WINDOWS: Readonly<Record<StatisticsWindow, { readonly intervalMs: number; 
 
 /** Per interval: further paths of a target share one series, and further series are not recorded. */
 export const PATHS_PER_TARGET_MAX = 50;
-export const SERIES_MAX = 1_000;
+const SERIES_MAX = 1_000;
 const PATH_CHARS_MAX = 200;
 const URL_CACHE_SIZE = 1_000;
 

@@ -144,7 +144,7 @@ function toBacklog(queues: readonly QueueStats[] = []): Backlog {
   };
 }
 
-export function buildLimitStats(snapshot: ResourceSnapshot, scope: UsageScope): LimitStatsList {
+function buildLimitStats(snapshot: ResourceSnapshot, scope: UsageScope): LimitStatsList {
   const { meta, inventory, running, leader } = snapshot;
   const runsByLimit = Map.groupBy(running.runs, ({ task }) => task.definition.limit);
   const queuesByLimit = Map.groupBy(leader?.usage?.queues ?? [], ({ limit }) => limit);
@@ -170,11 +170,7 @@ const summarize = (series: readonly PathSeries[]): RequestSummary =>
   RequestHistogram.summarize(series.map(({ histogram }) => histogram));
 const slowestFirst = (one: RequestSummary, other: RequestSummary): number => (other.p99Ms ?? -1) - (one.p99Ms ?? -1);
 
-export function buildTargetStats(
-  snapshot: ResourceSnapshot,
-  latency: PathLatencyReport,
-  scope: UsageScope,
-): TargetStatsList {
+function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport, scope: UsageScope): TargetStatsList {
   const { meta, inventory, running, leader } = snapshot;
   const usage = leader?.usage;
   const seriesByTarget = Map.groupBy(

@@ -2,7 +2,7 @@
 
 const DAY_MS = 86_400_000;
 /** A calendar is marked as expiring when its last day is at most this many days away. */
-export const EXPIRY_WARNING_DAYS = 60;
+const EXPIRY_WARNING_DAYS = 60;
 
 export interface DayRange {
   readonly from: string;
@@ -14,7 +14,7 @@ export function parseDayRange(text: string): DayRange {
   return { from, through };
 }
 
-export const daysBetween = (from: string, to: string): number => (Date.parse(to) - Date.parse(from)) / DAY_MS;
+const daysBetween = (from: string, to: string): number => (Date.parse(to) - Date.parse(from)) / DAY_MS;
 export const countDays = ({ from, through }: DayRange): number => daysBetween(from, through) + 1;
 
 /** Returns the first excluded day from today on, or null if there is none. The ranges must be sorted. */

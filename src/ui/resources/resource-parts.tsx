@@ -19,7 +19,7 @@ export const REFRESH_INTERVAL_MS = 5_000;
 export const Missing = () => <span class="quiet">–</span>;
 
 /** Shows a count. Null means that it is not known. */
-export function Count({ value, tone }: { readonly value: number | null; readonly tone?: 'warn' | 'bad' }) {
+function Count({ value, tone }: { readonly value: number | null; readonly tone?: 'warn' | 'bad' }) {
   if (value === null) return <Missing />;
   return <span class={value === 0 ? 'quiet' : tone && `strong tone-${tone}`}>{formatCount(value)}</span>;
 }
