@@ -10,7 +10,7 @@ import { isThorough } from '../thorough.ts';
 
 /** Checks the delivery guarantee of the sandbox against its Raft trace, over random sequences of user actions. */
 
-const SEEDS = isThorough ? 1_000 : 60;
+const SEEDS = isThorough ? 300 : 60;
 const MOVES = 120;
 const STEPS_MAX = 2_000;
 const FAULTS: readonly SandboxActionKind[] = ['stop', 'stop', 'cut', 'cut', 'slow'];

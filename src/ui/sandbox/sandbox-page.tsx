@@ -46,21 +46,23 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
       />
       <nav class="ready" aria-label="Example scenarios">
         <span class="quiet">Watch what happens when</span>
-        {PRESET_SCENARIOS.map(({ name, title }) => (
-          <a
-            key={name}
-            class="button button-chip"
-            href={`#${name}`}
-            aria-current={player.preset?.name === name}
-            // Clicking the link of the current scenario fires no hashchange event.
-            onClick={() => (location.hash === `#${name}` ? openFromUrl() : undefined)}
-          >
-            {title}
+        <div class="ready-links">
+          {PRESET_SCENARIOS.map(({ name, title }) => (
+            <a
+              key={name}
+              class="button button-chip"
+              href={`#${name}`}
+              aria-current={player.preset?.name === name}
+              // Clicking the link of the current scenario fires no hashchange event.
+              onClick={() => (location.hash === `#${name}` ? openFromUrl() : undefined)}
+            >
+              {title}
+            </a>
+          ))}
+          <a class="button button-chip" href={encodeScenarioLink(emptyScenario, version)}>
+            a new cluster starts
           </a>
-        ))}
-        <a class="button button-chip" href={encodeScenarioLink(emptyScenario, version)}>
-          a new cluster starts
-        </a>
+        </div>
       </nav>
       {player.problem === null ? null : (
         <Alert kind="warn" title={player.problem.title}>
