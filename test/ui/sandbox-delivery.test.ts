@@ -14,7 +14,7 @@ const SEEDS = isThorough ? 300 : 60;
 const MOVES = 120;
 const STEPS_MAX = 2_000;
 const FAULTS: readonly SandboxActionKind[] = ['stop', 'stop', 'cut', 'cut', 'slow'];
-const REPAIRS = ['start', 'mend', 'quicken'] as const;
+const REPAIRS = ['start', 'reconnect', 'restoreDisk'] as const;
 
 /** Plays random actions, then repairs only two of the three nodes and runs until the cluster is idle. */
 function playRandomScenario(seed: number): Sandbox {

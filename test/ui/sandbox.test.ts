@@ -17,9 +17,9 @@ const ACTION_KINDS: readonly SandboxActionKind[] = [
   'stop',
   'start',
   'cut',
-  'mend',
+  'reconnect',
   'slow',
-  'quicken',
+  'restoreDisk',
   'task',
   'schedule',
 ];
@@ -85,7 +85,7 @@ describe('sandbox scenarios', () => {
     for (const what of new Set(ACTION_KINDS)) {
       const player = new ScenarioPlayer(`#v=${VERSION}&seed=1`, VERSION);
       if (what === 'start') player.act('stop', 1);
-      if (what === 'mend') player.act('cut', 1);
+      if (what === 'reconnect') player.act('cut', 1);
       const before = player.sandbox.moments.length;
       player.act(what, 1);
       assert.ok(player.sandbox.moments.length > before, what);

@@ -272,14 +272,14 @@ const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: N
   'cut off': (node) => `The network of ${node} is cut. It can neither send nor receive messages.`,
   connected: (node) => `The network of ${node} works again.`,
   'disk is slow': (node) => `The disk of ${node} is slow now: it takes a hundred times as long to write.`,
-  'disk is quick': (node) => `The disk of ${node} is fast again.`,
-  'asked for a task': (node, says) =>
+  'disk is fast': (node) => `The disk of ${node} is fast again.`,
+  'task requested': (node, says) =>
     `A client sends ${node} a request to create ${says?.task}, due in ${Number(says?.dueInMs) / 1_000} s.`,
-  'is off': (node) => `There is no response: ${node} is down.`,
-  'passes on': (node, says) => `${node} is not the leader, so it forwards the request to ${says?.to}.`,
+  'is down': (node) => `There is no response: ${node} is down.`,
+  'forwards request': (node, says) => `${node} is not the leader, so it forwards the request to ${says?.to}.`,
   'knows no leader': (node, says) => `${node} responds that it cannot create ${says?.task} now: it has no leader.`,
-  'leaves unanswered': (_, says) => `The client that requested ${says?.task} gets no response and must retry.`,
-  'gets no answer': (node, says) =>
+  'request abandoned': (_, says) => `The client that requested ${says?.task} gets no response and must retry.`,
+  'gets no response': (node, says) =>
     `${node} gets no response from ${says?.to}, so it cannot confirm that ${says?.task} is created.`,
   'task is created': (node, says) => `${node} responds to the client: ${says?.task} is created.`,
   'task is refused': (node, says) => `${node} responds to the client: ${says?.task} is not created, please retry.`,

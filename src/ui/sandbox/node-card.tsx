@@ -16,9 +16,9 @@ const ACTION_ICONS: Readonly<Record<SandboxActionKind, LucideIcon>> = {
   stop: Power,
   start: Power,
   cut: Unplug,
-  mend: Plug,
+  reconnect: Plug,
   slow: Snail,
-  quicken: Gauge,
+  restoreDisk: Gauge,
   task: CalendarPlus,
   schedule: CalendarPlus,
 };
@@ -54,10 +54,10 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
           ? button('start', 'Start this node', `Start this node, ${node}`)
           : button('stop', 'Stop this node', `Stop this node, ${node}`)}
         {isCutOff
-          ? button('mend', 'Reconnect', `Reconnect, ${node}`)
+          ? button('reconnect', 'Reconnect', `Reconnect, ${node}`)
           : button('cut', 'Cut its network', `Cut its network, ${node}`)}
         {isSlow
-          ? button('quicken', 'Restore its disk', `Restore its disk, ${node}`)
+          ? button('restoreDisk', 'Restore its disk', `Restore its disk, ${node}`)
           : button('slow', 'Slow its disk', `Slow its disk, ${node}`)}
         {button('schedule', 'Create a task', `Create a task on ${node}`, isOff)}
       </div>

@@ -42,7 +42,7 @@ export const PRESET_SCENARIOS: readonly PresetScenario[] = [
     name: 'network-cut',
     title: 'the network is cut in two',
     setup: [CREATE_TASK],
-    actions: [{ what: 'cut', who: 'leader', after: 'task is due' }, { what: 'mend' }],
+    actions: [{ what: 'cut', who: 'leader', after: 'task is due' }, { what: 'reconnect' }],
   },
   {
     name: 'slow-disk',

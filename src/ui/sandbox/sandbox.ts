@@ -280,13 +280,13 @@ export class Sandbox {
       case 'cut':
         world.cutOff(host);
         break;
-      case 'mend':
+      case 'reconnect':
         world.connect(host);
         break;
       case 'slow':
-      case 'quicken':
+      case 'restoreDisk':
         host.disk.slowness = what === 'slow' ? SLOW_DISK_FACTOR : 1;
-        world.note(host, what === 'slow' ? 'disk is slow' : 'disk is quick', 0, 0);
+        world.note(host, what === 'slow' ? 'disk is slow' : 'disk is fast', 0, 0);
         break;
       case 'task':
       case 'schedule':

@@ -24,9 +24,9 @@ const ACTION_CODES = {
   stop: 'x',
   start: 's',
   cut: 'c',
-  mend: 'm',
+  reconnect: 'm',
   slow: 'd',
-  quicken: 'q',
+  restoreDisk: 'q',
   task: 't',
   schedule: 'n',
 } as const;

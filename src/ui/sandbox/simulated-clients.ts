@@ -36,20 +36,20 @@ export class SimulatedClients {
   createTask(entryNode: Host, dueInMs: number): void {
     this.#count += 1;
     const task = `task ${this.#count}`;
-    this.#recordNote(entryNode, 'asked for a task', { task, dueInMs });
+    this.#recordNote(entryNode, 'task requested', { task, dueInMs });
     const leaderId = entryNode.process?.core.role.context.leader ?? null;
     const leader = this.#world.hosts.find(
       ({ nodeId }) => leaderId !== null && nodeId === extractMemberNodeId(leaderId),
     );
     if (leader === undefined) {
-      this.#recordNote(entryNode, entryNode.process === null ? 'is off' : 'knows no leader', { task });
+      this.#recordNote(entryNode, entryNode.process === null ? 'is down' : 'knows no leader', { task });
       return;
     }
     const request: Request = { task, dueAtMs: Math.round(this.#world.queue.nowMs) + dueInMs, entryNode, leader };
     this.#inFlight.add(request);
     if (entryNode === leader) this.#propose(request);
     else {
-      this.#recordNote(entryNode, 'passes on', { task, to: leader.nodeId });
+      this.#recordNote(entryNode, 'forwards request', { task, to: leader.nodeId });
       this.#world.queue.after(FORWARD_DELAY_MS, () => this.#propose(request));
     }
   }
@@ -57,15 +57,15 @@ export class SimulatedClients {
   /** Fails the in-flight requests of a stopped node. Their outcome is unknown to the clients. */
   onNodeStopped(host: Host): void {
     for (const request of this.#inFlight) {
-      if (request.entryNode === host) this.#respond(request, 'leaves unanswered');
-      else if (request.leader === host) this.#respond(request, 'gets no answer');
+      if (request.entryNode === host) this.#respond(request, 'request abandoned');
+      else if (request.leader === host) this.#respond(request, 'gets no response');
     }
   }
 
   #propose(request: Request): void {
     const { leader } = request;
     if (!this.#inFlight.has(request)) return;
-    if (!this.#canReachLeader(request)) this.#respond(request, 'gets no answer');
+    if (!this.#canReachLeader(request)) this.#respond(request, 'gets no response');
     else
       leader.process?.propose(this.#encodeTaskEntry(request), ({ kind }) =>
         this.#respond(request, kind === 'committed' ? 'task is created' : 'task is refused'),
@@ -79,7 +79,7 @@ export class SimulatedClients {
   #respond(request: Request, kind: string): void {
     const { task, entryNode, leader } = request;
     if (!this.#inFlight.delete(request)) return;
-    this.#recordNote(entryNode, this.#canReachLeader(request) ? kind : 'gets no answer', { task, to: leader.nodeId });
+    this.#recordNote(entryNode, this.#canReachLeader(request) ? kind : 'gets no response', { task, to: leader.nodeId });
   }
 
   #recordNote(host: Host, kind: string, says: object): void {
