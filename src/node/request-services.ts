@@ -170,7 +170,9 @@ export class RequestServices {
       onClosed: options.writeUnavailableReason,
     });
     this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
+    this.queueStatus = new QueueQueries(options);
     this.taskHealth = new TaskHealthReader({
+      queues: this.queueStatus,
       projection,
       clock,
       planner,
@@ -180,7 +182,6 @@ export class RequestServices {
       },
       readOutages: () => this.#queryLeaderBriefly(() => this.targets.listOutages()),
     });
-    this.queueStatus = new QueueQueries(options);
     this.rpcServer = new LeaderRpcServer({
       leadership,
       clock,

@@ -1,15 +1,15 @@
 import { type Clock, resolveWithin } from '../clock.ts';
-import type { Consistency, HealthReport, ReadOutcome, TaskHealthService, TaskView } from '../node/api.ts';
+import type { Consistency, HealthReport, QueueService, ReadOutcome, TaskHealthService, TaskView } from '../node/api.ts';
 import { compareTaskIds, type Projection, type TaskFilter } from '../store/state/projection.ts';
 import { createTaskPredicate, getTaskComparator } from '../store/state/projection-reads.ts';
 import type { AccessScope } from '../tasks/command.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { EntityRef } from '../tasks/entry.ts';
 import type { Execution } from '../tasks/execution.ts';
-import { assessHealth, type HealthFacts, type TaskHealth } from '../tasks/health.ts';
+import { assessHealth, type HealthFacts, listLateRuns, type TaskHealth } from '../tasks/health.ts';
 import type { HealthState } from '../tasks/health-states.ts';
 import { type AssessedTask, type HealthCounts, summarizeHealth, type TaskTotals } from '../tasks/incidents.ts';
-import { BLOCKED_AFTER_MS } from '../tasks/limits.ts';
+import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../tasks/limits.ts';
 import { NOTIFICATION_TAG } from '../tasks/notification.ts';
 import type { Outage } from '../tasks/outage.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
@@ -19,6 +19,7 @@ interface TaskHealthOptions {
   readonly projection: Projection;
   readonly clock: Clock;
   readonly planner: SchedulePlanner;
+  readonly queues: Pick<QueueService, 'statusOf'>;
   /** Runs a read after the read barrier. */
   readonly read: <T>(read: () => Promise<T>, consistency?: Consistency) => Promise<ReadOutcome<T>>;
   /** Returns the targets that the leader sees as down, or null if no leader responds. */
@@ -153,7 +154,12 @@ export class TaskHealthReader implements TaskHealthService {
       projection.newestFailing(null, HEALTH_CANDIDATES_MAX).then(toTaskIds),
       projection.scanDue(null, clock.nowMs() - BLOCKED_AFTER_MS, HEALTH_CANDIDATES_MAX).then(toTaskIds),
     ]);
-    const ids = [...new Set(sources.flat())].sort(compareTaskIds);
+    // A claimed run may wait for a slot on its node, which returns the claim from time to time.
+    const claims = await Promise.all([
+      projection.openClaims(null, HEALTH_CANDIDATES_MAX).then(toTaskIds),
+      projection.scanDue(null, clock.nowMs() + NO_FREE_SLOT_RETRY_MS, HEALTH_CANDIDATES_MAX, 'runs').then(toTaskIds),
+    ]);
+    const ids = [...new Set([...sources, ...claims].flat())].sort(compareTaskIds);
     const tasks: AssessedTask[] = [];
     let outages: ReturnType<typeof readOutages> | undefined;
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
@@ -162,7 +168,9 @@ export class TaskHealthReader implements TaskHealthService {
       for (const [index, health] of healths.entries())
         if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
     }
-    return { tasks, isTruncated: sources.some(({ length }) => length === HEALTH_CANDIDATES_MAX), scanned: ids.length };
+    const isFull = ({ length }: readonly TaskId[]): boolean => length === HEALTH_CANDIDATES_MAX;
+    const lacksSlots = tasks.some(({ health }) => health.problems[0]?.cause.kind === 'target_concurrency');
+    return { tasks, isTruncated: sources.some(isFull) || (lacksSlots && claims.some(isFull)), scanned: ids.length };
   }
 
   async #readTasks(taskIds: readonly TaskId[]): Promise<readonly Task[]> {
@@ -186,18 +194,17 @@ export class TaskHealthReader implements TaskHealthService {
       checkedPrefixes: Object.keys(healthChecks),
       isSchedulingPaused: schedulingPaused === true,
     };
-    const assessAll = (outages: readonly Outage[] | null): readonly TaskHealth[] =>
-      tasks.map((task, at) =>
-        assessHealth(task, {
-          ...common,
-          ...(stored[at] as StoredFacts),
-          outages: outages ?? recorded,
-          hasLeader: outages !== null,
-        }),
-      );
-    const local = assessAll(null);
-    const needsLeader = local.some(({ problems }) => problems.some(({ state }) => state !== 'overdue'));
-    return needsLeader ? assessAll(await readOutages()) : local;
+    const assessAll = (live: Pick<HealthFacts, 'queued' | 'outages' | 'hasLeader'>): readonly TaskHealth[] =>
+      tasks.map((task, at) => assessHealth(task, { ...common, ...(stored[at] as StoredFacts), ...live }));
+    const local = assessAll({ queued: new Map(), outages: recorded, hasLeader: false });
+    const late = tasks
+      .flatMap((task, at) => listLateRuns(task, { nowMs: common.nowMs, runs: stored[at]?.runs ?? [] }))
+      .map(({ subject }) => subject);
+    if (late.length === 0 && local.every(({ problems }) => problems.every(({ state }) => state === 'overdue')))
+      return local;
+    const [outages, statuses] = await Promise.all([readOutages(), this.#options.queues.statusOf(late)]);
+    const queued = new Map(late.map((subject, at) => [subject, statuses[at] ?? null]));
+    return assessAll({ queued, outages: outages ?? recorded, hasLeader: outages !== null });
   }
 }
 

@@ -1,12 +1,13 @@
 import { nextPollAtMs, type SchedulePlanner } from './due-times.ts';
-import type { Execution } from './execution.ts';
+import { type Execution, hasOpenAttempt } from './execution.ts';
 import { failingSinceMs } from './failing-run.ts';
 import type { CauseKind, HealthState } from './health-states.ts';
-import { BLOCKED_AFTER_MS, TASK_HISTORY_RECORDS_MAX } from './limits.ts';
+import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS, TASK_HISTORY_RECORDS_MAX } from './limits.ts';
 import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from './outage.ts';
 import { NOT_CONNECTED_REASON, resolveCallbackUrl } from './receiver.ts';
 import { nextDeadlineWatch } from './success-deadline.ts';
 import type { Task } from './task.ts';
+import type { QueuedStatus, WaitReason } from './waits.ts';
 
 /** Computes the health state of a task. The API, the CLI, the dashboard and the metrics all show this result. */
 
@@ -33,7 +34,7 @@ export interface TaskHealth {
   readonly sinceMs: number | null;
   /** The first problem determines the state. An overdue task has a second one if it is also failing or blocked. */
   readonly problems: readonly HealthProblem[];
-  /** The number of runs that have been due for longer than the grace period. */
+  /** The number of runs that have been held back for longer than the grace period, among those that were read. */
   readonly queued: number;
 }
 
@@ -44,6 +45,8 @@ export interface HealthFacts {
   readonly runs: readonly Execution[];
   /** The start of the task's failures according to the `failing` table, which can lag behind `runs`. */
   readonly failingSinceMs: number | undefined;
+  /** Why the subjects of `listLateRuns` are queued, according to the leader. */
+  readonly queued: ReadonlyMap<Task | Execution, QueuedStatus | null>;
   /** The targets that are down. */
   readonly outages: readonly Outage[];
   /** The URL prefixes that have a health check. */
@@ -56,13 +59,13 @@ export const HEALTHY: TaskHealth = { state: 'healthy', sinceMs: null, problems: 
 
 export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
   if (task.state === 'cancelled') return HEALTHY;
-  const late = listLateRuns(task, facts);
-  const blocked = late.length === 0 ? null : describeBlocked(task, Math.min(...late), facts);
+  const held = listHeldRuns(task, facts);
+  const blocked = findBlocked(task, held, facts);
   const problems = [findOverdue(task, facts), findFailing(task, blocked, facts) ?? blocked].filter(
     (problem) => problem !== null,
   );
   const [worst] = problems;
-  if (worst !== undefined) return { state: worst.state, sinceMs: worst.sinceMs, problems, queued: late.length };
+  if (worst !== undefined) return { state: worst.state, sinceMs: worst.sinceMs, problems, queued: held.length };
   if (task.state !== 'paused') return HEALTHY;
   const pause = task.records.findLast(({ type }) => type.startsWith('TaskPaused'));
   return { ...HEALTHY, state: 'paused', sinceMs: pause?.atMs ?? task.updatedAtMs };
@@ -75,6 +78,7 @@ export const assessTaskAlone = (task: Task): TaskHealth =>
     planner: null,
     runs: [],
     failingSinceMs: undefined,
+    queued: new Map(),
     outages: [],
     checkedPrefixes: [],
     isSchedulingPaused: false,
@@ -126,24 +130,82 @@ function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFac
   return { state: 'failing', sinceMs, cause: createCause('failed_runs', { target: originOf(task), detail }) };
 }
 
-/** Returns the due times of the runs that should have been sent more than the grace period ago. */
-function listLateRuns(task: Task, { runs, nowMs }: Pick<HealthFacts, 'runs' | 'nowMs'>): readonly number[] {
+/** A task's next due time, or one of its runs, that may have been held back for longer than the grace period. */
+interface LateRun {
+  readonly subject: Task | Execution;
+  readonly sinceMs: number;
+}
+
+export function listLateRuns(task: Task, { runs, nowMs }: Pick<HealthFacts, 'runs' | 'nowMs'>): readonly LateRun[] {
   if (task.state !== 'scheduled') return [];
   // With `overlap: queue`, a run waits for the previous one by design.
-  const isSerial = task.definition.overlap === 'queue';
-  const waiting = runs.filter(({ state, run }) => state === 'waiting' && (!isSerial || run === task.openRuns[0]));
-  const nextMs = isSerial && task.openRuns.length > 0 ? null : nextPollAtMs(task);
-  return [nextMs, ...waiting.map(({ nextAttemptAtMs }) => nextAttemptAtMs)].filter(
-    (dueAtMs): dueAtMs is number => dueAtMs !== null && dueAtMs <= nowMs - BLOCKED_AFTER_MS,
+  const isSerial = task.definition.overlap === 'queue' && task.openRuns.length > 0;
+  const due = runs
+    .filter(({ run }) => !isSerial || run === task.openRuns[0])
+    .map((run) => ({ subject: run, sinceMs: unsentSinceMs(run, nowMs) }));
+  return [{ subject: task, sinceMs: (isSerial ? null : nextPollAtMs(task)) ?? Infinity }, ...due].filter(
+    ({ sinceMs }) => sinceMs <= nowMs - BLOCKED_AFTER_MS,
   );
 }
 
-function describeBlocked(task: Task, sinceMs: number, facts: HealthFacts): HealthProblem {
+/** Returns since when the run's current attempt has been due. Infinity if no attempt is due or claimed. */
+function unsentSinceMs(execution: Execution, nowMs: number): number {
+  const { state, attempts, nextAttemptAtMs, scheduledAtMs, createdAtMs } = execution;
+  const claimedAtMs = attempts.at(-1)?.claimedAtMs ?? Infinity;
+  const dueAtMs =
+    state === 'waiting' ? (nextAttemptAtMs ?? Infinity) : hasOpenAttempt(execution) ? claimedAtMs : Infinity;
+  // A node that finds no slot returns its claim, and the run is claimed again a moment later. The wait continues.
+  const isUnsent = attempts.length > 0 && attempts.every(({ result }) => result === 'withheld' || result === 'open');
+  if (!isUnsent || dueAtMs > nowMs + NO_FREE_SLOT_RETRY_MS) return Math.max(dueAtMs, scheduledAtMs);
+  return execution.trigger === 'schedule' ? scheduledAtMs : Math.max(createdAtMs, attempts[0]?.claimedAtMs ?? 0);
+}
+
+type HeldRun = Pick<LateRun, 'sinceMs'> & Pick<QueuedStatus, 'reason' | 'name'>;
+
+/** Lists the late runs that are not in flight and do not wait for an earlier run, oldest first. */
+function listHeldRuns(task: Task, facts: HealthFacts): readonly HeldRun[] {
+  const held = listLateRuns(task, facts).flatMap(({ subject, sinceMs }): readonly HeldRun[] => {
+    const { reason = null, name = null } = facts.queued.get(subject) ?? {};
+    if (reason === 'overlap') return [];
+    if (reason !== null || !('run' in subject)) return [{ sinceMs, reason, name }];
+    // Only the leader knows that a claimed run waits for a slot on its node.
+    if (subject.state !== 'waiting') return [];
+    const cause = subject.attempts.at(-1)?.withheldCause;
+    const hadNoSlot = cause === 'slot_timeout' || cause === 'queue_full';
+    return [{ sinceMs, reason: hadNoSlot ? 'target_concurrency' : null, name }];
+  });
+  return held.sort((a, b) => a.sinceMs - b.sinceMs);
+}
+
+const CAUSE_BY_WAIT_REASON: Readonly<Record<WaitReason, CauseKind>> = {
+  target_concurrency: 'target_concurrency',
+  task_concurrency: 'target_concurrency',
+  limit_concurrency: 'limit',
+  rate_limit: 'limit',
+  node_concurrency: 'node_concurrency',
+  circuit_breaker: 'target_down',
+  retry_budget: 'target_down',
+  no_worker: 'no_worker',
+  paused: 'scheduling_paused',
+  no_leader: 'no_leader',
+  no_sender: 'no_sender',
+  overlap: 'queued',
+  backoff: 'queued',
+};
+
+function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): HealthProblem | null {
+  const sinceMs = held[0]?.sinceMs;
+  if (sinceMs === undefined) return null;
   const blockedBy = (cause: HealthCause): HealthProblem => ({ state: 'blocked', sinceMs, cause });
   if (facts.isSchedulingPaused) return blockedBy(createCause('scheduling_paused'));
+  if (!facts.hasLeader) return blockedBy(createCause('no_leader'));
+  const { reason = null, name = null } = held.find((run) => run.reason !== null) ?? {};
+  const kind = reason === null ? 'queued' : CAUSE_BY_WAIT_REASON[reason];
+  if (kind === 'limit') return blockedBy(createCause(kind, { limit: name ?? task.definition.limit ?? null }));
+  if (kind === 'no_sender' || kind === 'node_concurrency') return blockedBy(createCause(kind));
   const outage = findOutage(task, facts);
   if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
-  return blockedBy(createCause(facts.hasLeader ? 'queued' : 'no_leader'));
+  return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task) }));
 }
 
 /** Returns the widest outage that covers the task's URL. */

@@ -171,7 +171,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     ...Object.fromEntries(
       Object.entries(reads).map(([name, fn]) => [
         name,
-        async (...args: never[]) => (fn as (...args: never[]) => unknown)(...args),
+        async (...args: never[]) => (fn as (...args: never[]) => unknown).apply(reads, args),
       ]),
     ),
     entities: state,
@@ -182,6 +182,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     readKey: async (key: string) => state.key(key),
   } as unknown as Projection;
   const taskHealth = new TaskHealthReader({
+    queues: { statusOf: async (subjects) => subjects.map(() => null) },
     projection,
     clock,
     planner,

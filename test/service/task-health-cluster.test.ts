@@ -82,3 +82,34 @@ for (const [age, downForMs] of [
     }
     assert.deepEqual(cluster.failures, []);
   });
+
+test('every node reports the same blocked tasks and causes, and reports the lack of a leader', async (t) => {
+  const { cluster, pass, settle, create, listIncidents } = await setUp(t);
+  const { node } = leaderOf(cluster);
+  for (const operation of [
+    { type: 'set-limit', name: 'db', limit: { concurrency: 1 } },
+    { type: 'set-target', target: 'https://narrow.example', concurrency: 6 },
+  ] as const)
+    assert.equal((await settle(node.operate(operation, by, null))).outcome, 'done');
+  cluster.setTargetStatus(null);
+  const schedule = '2027-01-01T00:00:05Z';
+  for (let count = 0; count < 3; count += 1) await create('https://db.example/', { schedule, limit: 'db' });
+  for (let count = 0; count < 10; count += 1) await create('https://narrow.example/', { schedule });
+  await create('xcron://billing/run', { schedule });
+  await create('https://slow.example/', { overlap: 'queue' });
+  await pass(12_000);
+  for (const one of cluster.nodes())
+    assert.deepEqual(await listIncidents(one.node), [
+      ['target_concurrency', 'https://narrow.example', 'blocked', 4],
+      ['limit', 'db', 'blocked', 2],
+      ['no_worker', 'xcron://billing', 'blocked', 1],
+    ]);
+
+  const survivor = followerOf(cluster);
+  for (const one of cluster.nodes()) if (one !== survivor) one.kill();
+  await pass(3_000);
+  assert.deepEqual(
+    (await listIncidents(survivor.node)).map(([kind]) => kind),
+    ['no_leader'],
+  );
+});

@@ -24,7 +24,7 @@ export const incidentSchema = Type.Object(
     cause: textOrNull('The status or the error, such as `HTTP 503` or `timeout`.'),
     since: Type.String({ format: 'date-time', description: 'When the outage began, or the first task was affected.' }),
     task_count: count('The number of affected tasks.'),
-    queued: count('The number of their runs that are held back.'),
+    queued: count('The number of their runs that are held back. At most 11 are counted for one task.'),
     tasks: Type.Array(taskReferenceSchema, { description: `The first ${INCIDENT_TASKS_MAX} affected tasks.` }),
   },
   noAdditionalProperties,

@@ -182,8 +182,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
     },
     failingOf(taskIds) {
       const executionsOf = byTask();
-      return createMemoryQueries({ tasks, executions, keys })
-        .newestFailing(null, tasks.size)
+      return this.newestFailing(null, tasks.size)
         .filter(({ taskId }) => taskIds.includes(taskId))
         .map((row) => ({
           ...row,

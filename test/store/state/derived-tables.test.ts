@@ -213,6 +213,24 @@ test('deleting a task and its runs also removes the task from the table of faili
   assert.equal((await listFailing(given, false)).found.length, length - 1);
 });
 
+test('the table of missed deadlines is rebuilt for a state file of an older xcron, and omits cancelled tasks', async () => {
+  const given = new Scenario().create({ name: '"SuccessMissed"' }).create({});
+  const { taskId } = given;
+  given.apply({ requires: [], events: [{ type: 'SuccessMissed', taskId, run: 1, attempt: 0 }], by: 'schedule' });
+  const listMissedDeadlines = async () => {
+    await write(given);
+    const projection = await openManualFlushProjection(directory);
+    const found = await projection.missedDeadlines(10);
+    await projection.close();
+    return found;
+  };
+  assert.deepEqual(await listMissedDeadlines(), [taskId]);
+  execSql("DROP TABLE missed_deadlines; DELETE FROM meta WHERE name = 'missed_deadlines_index'");
+  assert.deepEqual(await listMissedDeadlines(), [taskId]);
+  given.when({ type: 'CancelTask', version: null });
+  assert.deepEqual(await listMissedDeadlines(), []);
+});
+
 test('the forecast counts every fire time over a day, but only each task’s next run when there are too many tasks', async () => {
   const given = new Scenario().at(START_MS + 1);
   given.create({ schedule: '* * * * *' }).create({ schedule: '*/10 * * * * *' }).create({ schedule: '@every 20s' });
