@@ -48,7 +48,7 @@ const METRIC_CACHE_MS = 5_000;
 const METRIC_WAIT_MS = 2_000;
 
 /**
- * Reads the facts that determine task health. Indexes supply the tasks that may be unhealthy, so healthy tasks are
+ * Reads the facts that determine task health. Indexes supply the tasks that may be unhealthy, and the others are
  * only counted. All work happens on request: there is no timer.
  */
 export class TaskHealthReader implements TaskHealthService {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { ReadOutcome, SchedulerNode } from '../../src/node/api.ts';
+import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
+import { EMPTY_META } from '../../src/tasks/entities.ts';
 import { by, followerOf, leaderOf } from '../support/cluster-actions.ts';
 import { startSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
@@ -82,6 +84,18 @@ for (const [age, downForMs] of [
     }
     assert.deepEqual(cluster.failures, []);
   });
+
+test('a new leader that noticed an outage late reports the stored start', () => {
+  const tracker = new TargetHealthTracker();
+  const callback = { url: 'xcron://billing/run', method: 'POST', headers: {}, body: null } as const;
+  tracker.onNoWorker({ callback, tags: [], delivery: 'at_least_once' }, 900_000);
+  const outages = [{ target: 'xcron://billing', sinceMs: 1_000, reason: 'not_connected' }];
+  tracker.start({ wakeGate() {}, wakeRetries() {} }, { ...EMPTY_META, outages }, 901_000);
+  assert.deepEqual(
+    tracker.outages.map(({ sinceMs }) => sinceMs),
+    [1_000],
+  );
+});
 
 test('every node reports the same blocked tasks and causes, and reports the lack of a leader', async (t) => {
   const { cluster, pass, settle, create, listIncidents } = await setUp(t);
