@@ -677,7 +677,7 @@ export interface Incident {
   readonly since: string;
   /** The number of affected tasks. */
   readonly task_count: number;
-  /** The number of their runs that are held back. */
+  /** The number of their runs that are held back. At most 11 are counted for one task. */
   readonly queued: number;
   /** The first 5 affected tasks. */
   readonly tasks: readonly NamedTask[];
