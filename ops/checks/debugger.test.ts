@@ -175,7 +175,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByText('Details: state machines').click();
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
     while (await nextButton.isEnabled()) await nextButton.press('Enter');
-    await last.getByText(`At the end, ${next} is the leader.`).waitFor();
+    await page.getByText(`At the end, ${next} is the leader.`).waitFor();
     await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
     assert.equal(await page.locator('.arrow-lost').count(), 0);
     await lane(page, killed).locator('.span-no-data').waitFor();
