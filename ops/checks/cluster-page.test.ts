@@ -125,9 +125,9 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   // The page's statistics come from the same log.
   await dialog.getByRole('button', { name: 'Close' }).click();
   await page.getByText('succeeded: 200').first().waitFor();
-  await page.getByRole('link', { name: 'Now' }).click();
-  await page.getByText('Show as a table').click();
-  await page.getByRole('table', { name: 'Statistics over time' }).waitFor();
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await page.getByRole('button', { name: 'Table: Throughput' }).click();
+  await page.getByRole('table', { name: 'Throughput' }).waitFor();
   await assertAccessible(page, 'figures');
   assert.deepEqual(pageErrors, []);
 });

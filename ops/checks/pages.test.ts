@@ -302,11 +302,11 @@ function listViews(taskId: string, target: string): Readonly<Record<string, View
   return {
     now: {
       path: '/',
-      heading: /failing$/,
-      open: (page) => page.getByText('Show as a table').click(),
+      heading: 'Incidents',
+      open: (page) => press(page, 'Table: Errors'),
     },
-    shortcuts: { path: '/', heading: 'Now', open: openDialog('Keyboard shortcuts') },
-    search: { path: '/', heading: 'Now', open: openDialog('Search') },
+    shortcuts: { path: '/', heading: 'Overview', open: openDialog('Keyboard shortcuts') },
+    search: { path: '/', heading: 'Overview', open: openDialog('Search') },
     tasks: {
       path: '/#/tasks',
       heading: 'Tasks',

@@ -43,7 +43,7 @@ const CHECKS: readonly Check[] = [
   { name: 'tools', command: node, args: tests(...globSync('test/{ops,faults}/*.test.ts')) },
   { name: 'manual', command: node, args: opsTests('manual') },
   { name: 'monitoring', command: node, args: opsTests('monitoring') },
-  { name: 'pages', command: node, args: opsTests('pages', 'cluster-page') },
+  { name: 'pages', command: node, args: opsTests('pages', 'cluster-page', 'overview-page') },
   { name: 'package', command: node, args: opsTests('package', 'client-package', 'programs') },
   // Half a minute with a seed that covers many kinds of fault. `npm run faults` uses other seeds and any duration.
   {

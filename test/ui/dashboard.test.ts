@@ -46,12 +46,12 @@ describe('the dashboard in a browser', () => {
     const { taskId } = await createTask(open.url, { ...YEARLY_TASK, key: 'doomed', callback, retry: { attempts: 1 } });
     await fetch(`${open.url}/v1/tasks/${taskId}/run`, { method: 'POST' });
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/`, { timezoneId: 'Asia/Kolkata' });
-    await page.getByRole('heading', { name: '1 task is failing' }).waitFor();
-    await page.getByText(/^failed .+: 503$/).waitFor();
-    await page.getByText('The next 24 hours').waitFor();
+    await page.getByRole('link', { name: /^Runs failing: .+ \(HTTP 503\)$/ }).waitFor();
+    await page.getByRole('figure', { name: 'Forecast' }).waitFor();
     await assertAccessible(page, 'now');
-    assert.equal(await page.title(), 'Now · xcron');
+    assert.equal(await page.title(), 'Overview · xcron');
     await page.getByRole('link', { name: 'Failures since yesterday' }).click();
+    await page.getByRole('heading', { name: 'Dead letters by cause' }).waitFor();
     // A single cause is expanded automatically.
     await page.getByRole('link', { name: 'doomed' }).waitFor();
     await page.getByText('1 task, 1 run').waitFor();
@@ -89,11 +89,8 @@ describe('the dashboard in a browser', () => {
     const reminder = { schedule: new Date().toISOString(), callback: { url: `${sink.url}/reminders` } };
     const [first] = await Promise.all(Array.from({ length: 12 }, () => createTask(open.url, reminder)));
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/`);
-    await page.getByRole('heading', { name: '1 target down' }).waitFor();
-    await page.getByText(/has been down since \d\d:\d\d \(502\)/).waitFor();
-    await page.getByText(/^1[12] runs waiting$/).waitFor();
+    await page.getByRole('link', { name: /^Target down: .+ \(HTTP 502\)$/ }).waitFor();
     await assertAccessible(page, 'a target that is down');
-    await page.getByText('waiting for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks`);
     await page.getByText('waiting for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks/${first?.taskId}`);

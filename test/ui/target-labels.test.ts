@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Target } from '../../src/ui/api/responses.ts';
-import { describeOutage, formatDownTargetsTitle, formatTargetName } from '../../src/ui/cluster/target-labels.ts';
+import { describeOutage, formatTargetName } from '../../src/ui/cluster/target-labels.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 
 const DOWN: Target = {
@@ -22,10 +22,4 @@ test('a down target’s label gives the start and the reason of the outage', (t)
   const refused = { ...DOWN, reason: 'connect_refused' };
   assert.equal(describeOutage(refused, nowMs), 'has been down since 00:48 (the connection was refused)');
   assert.equal(describeOutage(RECOVERING, nowMs), 'is recovering');
-});
-
-test('the title of the down targets card counts only the targets that are still down', () => {
-  assert.equal(formatDownTargetsTitle([DOWN, RECOVERING], false), '1 target down');
-  assert.equal(formatDownTargetsTitle([DOWN, DOWN], true), 'More than 2 targets down');
-  assert.equal(formatDownTargetsTitle([RECOVERING], false), '1 target recovering');
 });

@@ -83,7 +83,7 @@ export function computeFullRange({ timesMs, bucketMs = 0 }: Pick<ChartData, 'tim
   const firstMs = timesMs[0] ?? 0;
   const lastMs = timesMs.at(-1) ?? 0;
   if (bucketMs > 0) return { fromMs: firstMs, toMs: lastMs + bucketMs };
-  const marginMs = Math.max(SECOND_MS, (lastMs - firstMs) / Math.max(1, timesMs.length));
+  const marginMs = Math.max(SECOND_MS, Math.ceil((lastMs - firstMs) / Math.max(1, timesMs.length)));
   return { fromMs: firstMs - marginMs, toMs: lastMs + marginMs };
 }
 

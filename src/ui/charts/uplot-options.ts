@@ -74,11 +74,11 @@ export function buildPlotOptions(
         size: 24,
         space: 64,
         grid: { show: false },
-        values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((atMs) => formatTimeTick(atMs, stepMs)),
+        values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((atMs) => formatTimeTick(Math.round(atMs), stepMs)),
       },
       {
         ...axis,
-        size: 54,
+        size: unit === 'count' ? 42 : 54,
         grid: { stroke: token('--line'), width: 1 },
         splits: (_plot, _axis, _min, max) => [...computeValueTicks(max, unit)],
         values: (_plot, ticks) => ticks.map((value) => formatValueTick(value, unit)),

@@ -148,7 +148,7 @@ type MemberChangeResponse = Pick<MemberChange, 'change'> & { readonly node_id: s
 const describeMemberChanges = ({ changes = [] }: LiveEvent): string =>
   `members: ${(changes as readonly MemberChangeResponse[]).map(({ node_id, change }) => `${node_id} ${MEMBER_CHANGE_LABELS[change]}`).join(', ')}`;
 
-/** Names only the first target of each group. The overview page lists all targets that are down. */
+/** Names only the first target of each group. The Targets page lists all targets that are down. */
 function describeTargetChanges({ down = [], back = [] }: LiveEvent): EventLabel {
   const summarize = (targets: unknown, one: string, many: string): readonly string[] => {
     const [first, ...others] = targets as readonly Target[];
@@ -223,3 +223,15 @@ const ELECTION_RETENTION_MS = 24 * 3_600_000;
  */
 export const canReplay = ({ kind, at }: ClusterHistoryResponse['items'][number], nowMs: number): boolean =>
   kind !== 'operation' && kind !== 'member_known' && nowMs - Date.parse(at) < ELECTION_RETENTION_MS;
+
+const RECENT_ELECTION_MS = 3_600_000;
+
+/** Returns the leader changes of the last hour, newest first. The first election after a start is not a change. */
+export const findRecentElections = (
+  items: ClusterHistoryResponse['items'],
+  nowMs: number,
+): ClusterHistoryResponse['items'] =>
+  items.filter(
+    ({ kind, cause, at }) =>
+      kind === 'leader_elected' && cause !== 'none_known' && nowMs - Date.parse(at) < RECENT_ELECTION_MS,
+  );

@@ -7,12 +7,11 @@ import type { Target, TargetList, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
-import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { describeOutage, formatDownTargetsTitle, formatTargetName } from './target-labels.ts';
+import { describeOutage, formatTargetName } from './target-labels.ts';
 
 const REFRESH_INTERVAL_MS = 10_000;
 const RELOAD_THROTTLE_MS = 2_000;
@@ -20,7 +19,6 @@ const RELOAD_THROTTLE_MS = 2_000;
 export interface DownTargetList {
   /** The targets that are down or recovering, largest backlog first. Empty if the token may not read targets. */
   readonly targets: readonly Target[];
-  readonly isTruncated: boolean;
   readonly reload: () => void;
 }
 
@@ -28,8 +26,7 @@ export function useDownTargets({ client, events }: PageContext): DownTargetList 
   const { value, reload } = useFetch<TargetList>(client, 'v1/targets', {}, REFRESH_INTERVAL_MS);
   useReloadOnEvent(events, affectsTargets, reload, RELOAD_THROTTLE_MS);
   const targets = value?.items.filter(({ state }) => state !== 'up') ?? [];
-  // Healthy targets are sorted last. If the list contains one, the truncation dropped only healthy targets.
-  return { targets, isTruncated: value?.more === true && targets.length === value.items.length, reload };
+  return { targets, reload };
 }
 
 const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
@@ -44,46 +41,6 @@ export function findDownTarget({ namespace, callback }: TaskCallback, { targets 
 
 export const isTargetDown = (task: TaskCallback, downTargets: DownTargetList): boolean =>
   findDownTarget(task, downTargets) !== undefined;
-
-const COLLAPSED_ROWS = 5;
-
-/** Lists the down and recovering targets on the overview page. Renders nothing if the list is empty. */
-export function DownTargetsCard({
-  page,
-  downTargets,
-}: {
-  readonly page: PageContext;
-  readonly downTargets: DownTargetList;
-}) {
-  const { isTruncated, reload } = downTargets;
-  // A disconnected worker is not a problem while no runs are waiting for it.
-  const targets = downTargets.targets.filter(({ reason, waiting }) => reason !== NOT_CONNECTED_REASON || waiting > 0);
-  const [isExpanded, setExpanded] = useState(false);
-  const nowMs = useNow();
-  if (targets.length === 0) return null;
-  return (
-    <section class="card" aria-labelledby="targets">
-      <div class="card-head">
-        <h2 id="targets">{formatDownTargetsTitle(targets, isTruncated)}</h2>
-      </div>
-      <ul class="rows" aria-labelledby="targets">
-        {targets.slice(0, isExpanded ? targets.length : COLLAPSED_ROWS).map((target) => (
-          <li key={target.target} class="row-target">
-            <span class="strong">{formatTargetName(target)}</span>
-            <span class="small quiet">{describeOutage(target, nowMs)}</span>
-            <span class="number">{pluralize(target.waiting, 'run waiting', 'runs waiting')}</span>
-            <RetryTargetButton client={page.client} target={target} onDone={reload} />
-          </li>
-        ))}
-      </ul>
-      {isExpanded || targets.length <= COLLAPSED_ROWS ? null : (
-        <div class="card-foot">
-          <Button onClick={() => setExpanded(true)}>Show all {targets.length}</Button>
-        </div>
-      )}
-    </section>
-  );
-}
 
 /** Explains on a task's page that its runs are waiting for a target that is down or recovering. */
 export function TargetDownAlert({

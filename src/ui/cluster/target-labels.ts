@@ -1,13 +1,6 @@
 import type { Target } from '../api/responses.ts';
-import { pluralize } from '../components/numbers.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
-
-export function formatDownTargetsTitle(targets: readonly Target[], isTruncated: boolean): string {
-  const down = targets.filter(({ state }) => state === 'down').length;
-  if (down === 0) return `${pluralize(targets.length, 'target', 'targets')} recovering`;
-  return `${isTruncated ? 'More than ' : ''}${pluralize(down, 'target', 'targets')} down`;
-}
 
 export const formatTargetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
 

@@ -187,7 +187,7 @@ function Cause({ page, cause, isOpen, toggle, apiFilter, onRetry }: CauseProps) 
             {pluralize(tasks, 'task', 'tasks')}, {pluralize(runs, 'run', 'runs')}
           </span>
           <span class="quiet">
-            since <Timestamp at={first_at} format={formatStartTime} />, last <Timestamp at={last_at} />
+            since <Timestamp at={first_at} format={formatStartTime} />, latest <Timestamp at={last_at} />
           </span>
         </button>
         <a class="button button-plain" href={targetUrl(cause.target)} aria-label={`Target: ${description}`}>

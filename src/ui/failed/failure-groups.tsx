@@ -85,7 +85,7 @@ function Group({ group, filter, onRetry }: GroupProps) {
     <li class="execution">
       <div class="title-row">
         <div class="execution-head">
-          <a class="strong" href={`#/tasks/${task.id}`}>
+          <a class="row-link" href={`#/tasks/${task.id}`}>
             <TaskName task={task} />
           </a>
           <span class="small quiet">

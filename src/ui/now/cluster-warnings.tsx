@@ -1,23 +1,61 @@
-import { listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
+import { Crown } from 'lucide-preact';
+import type { ClusterHistoryResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { findRecentElections, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
 import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
 import { Alert } from '../components/alert.tsx';
-import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
+import { useLastKnownStatus } from '../components/last-known-status.ts';
+import { Timestamp, useNow } from '../components/timestamp.tsx';
+import { replayUrl } from '../debug/replay-link.ts';
+import { useReloadOnEvent } from '../live/live-events.ts';
+import type { PageContext } from '../page.ts';
 
 /** Shows each cluster problem in one line, with a link to the cluster page for details. */
 export function ClusterWarnings() {
   const status = useLastKnownStatus();
   if (status === null) return null;
   const { members, leader_id, scheduling } = status.cluster;
-  const unresponsive = listUnresponsiveNodeIds(members);
+  // Only the leader tracks which members are alive.
+  const unresponsive = leader_id === null ? [] : listUnresponsiveNodeIds(members);
   return (
     <>
-      {!isLeaderless(status) && unresponsive.length > 0 ? (
+      {unresponsive.length > 0 ? (
         <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'is' : 'are'} unreachable`}>
-          {leader_id === null ? '' : 'The other nodes send its callbacks. '}
-          <a href="#/cluster">Cluster page</a>
+          The other nodes send the callbacks. <a href="#/cluster">Cluster page</a>
         </Alert>
       ) : null}
       {scheduling === 'paused' ? <SchedulingPausedAlert /> : null}
     </>
+  );
+}
+
+/** The history is reloaded on each election. Polling covers tokens whose event stream has no cluster events. */
+const HISTORY_REFRESH_INTERVAL_MS = 60_000;
+
+/** Shows the latest leader change of the last hour, with its cause. */
+export function RecentElection({ page: { client, events } }: { readonly page: PageContext }) {
+  const { value, reload } = useFetch<ClusterHistoryResponse>(
+    client,
+    'v1/cluster/history',
+    {},
+    HISTORY_REFRESH_INTERVAL_MS,
+  );
+  useReloadOnEvent(events, ({ kind }) => kind === 'LeaderElected', reload);
+  const elections = findRecentElections(value?.items ?? [], useNow());
+  const [latest] = elections;
+  if (latest === undefined) return null;
+  const count = elections.reduce((sum, { times }) => sum + times, 0);
+  return (
+    <section class="card recent-election" aria-label="Leader election">
+      <Crown size={15} aria-hidden="true" />
+      <p>
+        <strong>{latest.what}</strong> <Timestamp at={latest.at} />
+        {latest.why === null ? '' : `: ${latest.why}`}.{' '}
+        {count === 1 ? null : <a href="#/cluster">{count} recent elections</a>}
+      </p>
+      <a class="button" href={replayUrl(Date.parse(latest.at))} aria-label={`Replay: ${latest.what}`}>
+        Replay
+      </a>
+    </section>
   );
 }

@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type {
+  ClusterHistoryResponse,
+  CountsResponse,
+  Incident,
+  StatisticsResponse,
+} from '../../src/ui/api/responses.ts';
+import { findRecentElections } from '../../src/ui/cluster/cluster-labels.ts';
+import { describeIncident } from '../../src/ui/now/incident-labels.ts';
+import { formatStatisticsPeriod, formatSuccessRate, selectSeries } from '../../src/ui/now/statistics-series.ts';
+
+const toIso = (atMs: number): string => new Date(atMs).toISOString();
+
+test('an incident names its cause and links to the page that explains it', () => {
+  const tasks = [{ id: '7', namespace: null, key: 'report', name: null, state: 'scheduled' }] as const;
+  const base = {
+    health: 'failing',
+    target: null,
+    limit: null,
+    cause: null,
+    since: '',
+    task_count: 1,
+    queued: 0,
+    tasks,
+  } as const;
+  const describe = (fields: Partial<Incident> & Pick<Incident, 'kind'>): string => {
+    const { title, href } = describeIncident({ ...base, ...fields });
+    return `${title} -> ${decodeURIComponent(href)}`;
+  };
+  const target = 'https://api.example';
+  assert.deepEqual(
+    [
+      describe({ kind: 'missed_deadline', health: 'overdue' }),
+      describe({ kind: 'missed_deadline', health: 'overdue', task_count: 3 }),
+      describe({ kind: 'target_down', target, cause: 'HTTP 503' }),
+      describe({ kind: 'failed_runs', target, cause: 'timeout', task_count: 2 }),
+      describe({ kind: 'no_worker', target: 'xcron://mailer' }),
+      describe({ kind: 'limit', limit: 'warehouse-db' }),
+      describe({ kind: 'notification_failed', target, cause: 'HTTP 404' }),
+    ],
+    [
+      'Success deadline missed: report -> #/tasks/7',
+      'Success deadline missed: 3 tasks -> #/tasks?health=overdue',
+      'Target down: api.example (HTTP 503) -> #/targets/https://api.example',
+      'Runs failing: api.example (timeout) -> #/tasks?health=failing&target=https://api.example',
+      'No worker connected: mailer -> #/targets/xcron://mailer',
+      'Queued behind limit warehouse-db -> #/limits/warehouse-db',
+      'Notification not delivered: api.example (HTTP 404) -> #/tasks/7',
+    ],
+  );
+});
+
+test('statistics from before the node started, and from after it lost its leader, are gaps and not zeros', () => {
+  const buckets = [0, 1, 2, 3, 4].map((index) => ({ at: toIso(index * 30_000), fires: index }));
+  const stats = { window: 'hour', since: toIso(75_000), buckets } as unknown as StatisticsResponse;
+  const { timesMs, counts } = selectSeries(stats, 120_000, 100_000);
+  assert.deepEqual(timesMs, [30_000, 60_000, 90_000, 120_000]);
+  assert.deepEqual(
+    counts.map((bucket) => bucket?.fires ?? null),
+    [null, 2, 3, null],
+  );
+  assert.match(formatStatisticsPeriod(stats, 130_000), /^since \d\d:\d\d$/);
+  assert.equal(formatStatisticsPeriod({ ...stats, since: toIso(0) }, 130_000), 'last hour');
+});
+
+test('the success rate is 100 % only if no run has failed', () => {
+  const rateOf = (succeeded: number, dead_letters: number): string | null =>
+    formatSuccessRate({ succeeded, dead_letters, unknown: 0 } as CountsResponse);
+  assert.deepEqual([rateOf(0, 0), rateOf(5, 0), rateOf(99_999, 1)], [null, '100 %', '99.9 %']);
+});
+
+test('recent elections exclude old ones and the first election after a start', () => {
+  const items = [
+    { kind: 'node_started', cause: null, at: toIso(9_000_000) },
+    { kind: 'leader_elected', cause: 'process_ended', at: toIso(8_000_000) },
+    { kind: 'leader_elected', cause: 'none_known', at: toIso(7_000_000) },
+    { kind: 'leader_elected', cause: 'silent', at: toIso(1_000_000) },
+  ] as unknown as ClusterHistoryResponse['items'];
+  assert.deepEqual(findRecentElections(items, 9_000_000), [items[1]]);
+});
