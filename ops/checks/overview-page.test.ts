@@ -45,6 +45,8 @@ before(async () => {
     await runOnce(name, '/hanging', { limit: 'warehouse-db', timeout: '10m' });
   await runOnce('invoices', '/slow');
   await runOnce('prices', '/bad', { retry: { attempts: 1 }, on_failure: { url: `${sink.url}/bad` } });
+  // This notification stays in flight, and must not be listed as running.
+  await runOnce('stock', '/bad', { retry: { attempts: 1 }, on_failure: { url: `${sink.url}/hanging` } });
   await runOnce('newsletter', '/', {}, 'namespaces/mail/tasks');
   const backup = await request('tasks', {
     name: 'backup',

@@ -58,7 +58,6 @@ const DASHBOARD_TYPES = {
   ClusterHistoryResponse: 'historyCluster',
   CountsResponse: 'readStatistics.total',
   StatisticsBucketResponse: 'readStatistics.buckets[]',
-  SlowTargetResponse: 'readStatistics.slow_targets[]',
   StatisticsResponse: 'readStatistics',
   QueueResponse: 'listLimits.items[].queues[]',
   PathLatencyResponse: 'readTargetStats.items[].paths[]',

@@ -64,7 +64,7 @@ export async function openSink(
         response.end();
       };
       if (delayMs === 0) end();
-      else setTimeout(end, delayMs);
+      else setTimeout(end, delayMs).unref();
     });
   });
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));

@@ -1,8 +1,10 @@
 import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../node/api.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
 import type { QueuedStatus } from '../../tasks/waits.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
 import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
+import { enumSchema } from '../requests/task-schema.ts';
 import { unavailableError } from '../responses/api-error.ts';
 import { deadLetterSchema } from '../responses/schemas.ts';
 import { serializeExecution, toTaskReference } from '../responses/task-json.ts';
@@ -26,6 +28,12 @@ const listRunning: ApiRoute = {
       ),
       namespace: Type.Optional(
         Type.String({ minLength: 1, maxLength: 64, description: 'Only the runs of this namespace.' }),
+      ),
+      notifications: Type.Optional(
+        enumSchema(
+          ['true', 'false'],
+          '`false` omits the runs of notification tasks, except from the count of runs that are queued on the leader.',
+        ),
       ),
       ...CONSISTENCY_PARAMETER,
     },
@@ -54,9 +62,11 @@ const listRunning: ApiRoute = {
     const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
     const read = await node.overview.running(Number.MAX_SAFE_INTEGER, parseConsistency(query));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    const { namespace } = query;
+    const { namespace, notifications } = query;
     const runs = read.value.runs.filter(
-      ({ task }) => namespace === undefined || task.definition.namespace === namespace,
+      ({ task: { definition } }) =>
+        (namespace === undefined || definition.namespace === namespace) &&
+        !(notifications === 'false' && definition.tags.includes(NOTIFICATION_TAG)),
     );
     const [queued, depth] = await Promise.all([
       node.queueStatus.statusOf(runs.map(({ execution }) => execution)),

@@ -240,17 +240,6 @@ export interface StatisticsBucketResponse extends CountsResponse {
   readonly at: string;
 }
 
-export interface SlowTargetResponse {
-  /** The origin of the callback URLs. */
-  readonly target: string;
-  /** The number of attempts that took a second or more, or timed out. */
-  readonly answers: number;
-  /** The mean duration of these slow attempts. */
-  readonly mean_ms: number;
-  /** The duration of the slowest attempt. */
-  readonly max_ms: number;
-}
-
 export interface StatisticsResponse {
   readonly window: 'hour' | 'day';
   /** The length of a bucket. */
@@ -264,7 +253,16 @@ export interface StatisticsResponse {
    * The targets with slow responses, sorted by total duration, longest first. Tasks with completion `report` are not
    * counted.
    */
-  readonly slow_targets: readonly SlowTargetResponse[];
+  readonly slow_targets: readonly {
+    /** The origin of the callback URLs. */
+    readonly target: string;
+    /** The number of attempts that took a second or more, or timed out. */
+    readonly answers: number;
+    /** The mean duration of these slow attempts. */
+    readonly mean_ms: number;
+    /** The duration of the slowest attempt. */
+    readonly max_ms: number;
+  }[];
 }
 
 export interface QueueResponse {
