@@ -32,8 +32,7 @@ test('the dispatcher sends a run exactly once if it learns of the claim from a s
 });
 
 test('an attempt that times out waiting for a slot records the wait and the cause', async () => {
-  const scenario = createClaimedScenario();
-  const { sending, sends, reports } = createDispatcherHarness(scenario);
+  const { sending, sends, reports } = createDispatcherHarness(createClaimedScenario());
   sending.onSnapshotInstalled();
   await until(
     () => sends.length > 0,
@@ -47,6 +46,7 @@ test('an attempt that times out waiting for a slot records the wait and the caus
     () => 'nothing is reported',
   );
   sending.stop();
+  const scenario = createClaimedScenario();
   const context = { nowMs: scenario.run(1).scheduledAtMs + 30_000, random: 0, level: 10 };
   scenario.at(context.nowMs);
   for (const decision of decideOutcome(scenario.task, scenario.run(1), reports[0]?.outcome as AttemptOutcome, context))

@@ -54,9 +54,11 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
     self: idOf('n1'),
     monotonicMs: 0,
     responsiveSinceMs: 0,
+    timings: { heartbeatMs: 100, electionTimeoutMinMs: 1_000 },
     transfer: null,
     configuration: { members, featureLevel },
     leading: {
+      predecessor: { silentMs: 0, isGone: false },
       peers: new Map(
         ['n2', 'n3'].map((nodeId) => [idOf(nodeId), { lastContactAtMs: 0, hasResponded: true, matchIndex: 0 }]),
       ),

@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import type { RaftCore } from '../../src/raft/core.ts';
+import { IDLE_HEARTBEAT_FACTOR } from '../../src/raft/limits.ts';
 import { WAIT_SEGMENTS_MAX } from '../../src/scheduler/limits.ts';
 import { WaitTimeline } from '../../src/scheduler/queues/wait-timeline.ts';
+import { knownLeaderlessMs } from '../../src/scheduler/wait-causes.ts';
+import { WaitTracker } from '../../src/scheduler/wait-tracker.ts';
 import { encodeExecution } from '../../src/store/state/rows.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { encodeDecision } from '../../src/tasks/entry-codec.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import type { TaskId } from '../../src/tasks/task.ts';
+import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { describeWait, sumWaits, toWait } from '../../src/tasks/waits.ts';
 import { SchedulerSimulator, type SchedulerSimulatorOptions } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
@@ -157,4 +161,21 @@ test('a timeline is bounded, never overstates a cause, and is exact from its sta
       }
     }),
   );
+});
+
+test('only the time that is known to have had no leader counts as no_leader', () => {
+  const leaderlessMs = (silentMs: number, isGone: boolean) =>
+    knownLeaderlessMs({
+      leading: { predecessor: { silentMs, isGone } },
+      timings: { heartbeatMs: 100, electionTimeoutMinMs: 1_000 },
+    } as RaftCore);
+  assert.equal(leaderlessMs(60_000, true), 60_000 - IDLE_HEARTBEAT_FACTOR * 100);
+  assert.equal(leaderlessMs(60_000, false), 1_000);
+  assert.equal(leaderlessMs(50, true), 0);
+
+  const world = createWorld();
+  const task = world.state.task(world.create(dueAt(1))) as Task;
+  const tracker = new WaitTracker();
+  tracker.recordNoLeader(START_MS + 3_000, START_MS + 5_000);
+  assert.deepEqual(tracker.collect(task, undefined, START_MS + 1_000, START_MS + 6_000), [['no_leader', 2_000]]);
 });

@@ -32,7 +32,11 @@ const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TS
 const waitName = toSchema({ ...orNull(Type.String()), description: 'The limit or the target, if the reason has one.' });
 
 export const waitSchema = Type.Object(
-  { reason: enumSchema(RUN_WAIT_REASONS), name: waitName, duration_ms: count('How long the run waited.') },
+  {
+    reason: enumSchema(RUN_WAIT_REASONS, 'What the run waited for.'),
+    name: waitName,
+    duration_ms: count('How long the run waited.'),
+  },
   noAdditionalProperties,
 );
 

@@ -23,6 +23,8 @@ function createQueues(gates: Partial<QueuePolicy> = {}, queuesMax = 100) {
     hasPreclaimSlot: () => true,
     isLoaded: () => true,
     load: () => assert.fail('all rows are loaded'),
+    causeOf: (_, reason) => ({ reason: reason === 'target_down' ? 'circuit_breaker' : reason, name: null }),
+    waits: { onQueued() {}, onDequeued() {} },
   };
   return new RunQueues({ ...open, ...gates }, queuesMax);
 }
