@@ -221,6 +221,7 @@ export interface ListedTask extends Task {
 }
 
 export interface Wait {
+  /** What the run waited for. */
   readonly reason:
     | 'target_concurrency'
     | 'task_concurrency'
