@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict';
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
-import { until } from '../../test/e2e/node-process.ts';
+import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { assertAccessible } from '../../test/ui/accessibility.ts';
 import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { reservePort } from '../scripts/ports.ts';
+import { removeOwn } from '../scripts/remove-own.mjs';
 
 /** Tests the inspector in a browser, on a three-node cluster. */
 
@@ -120,8 +124,21 @@ describe('the inspector', () => {
     assert.deepEqual(pageErrors, []);
   });
 
+  test('the shutdown of another member is shown after it has stopped', async (t) => {
+    const member = MEMBERS.find((node) => cluster.node(node).url !== url) ?? '';
+    const { page, pageErrors } = await open(t, `#actor=node:${member}&machine=shutdown`);
+    await statusOf(page, /^no actor/).waitFor();
+    await cluster.kill(member, 'SIGTERM');
+    await statusOf(page, /^unreachable/).waitFor();
+    await page.locator('[data-state="drainingCallbacks"][data-visited="true"]').waitFor();
+    await cluster.start(member);
+    await statusOf(page, /^no actor/).waitFor();
+    assert.deepEqual(pageErrors, []);
+  });
+
   test('the machines of another member are shown, and a dead member is unreachable', async (t) => {
     const leader = await cluster.leader();
+    url = cluster.node(MEMBERS.find((node) => node !== leader) ?? '').url;
     const { page, pageErrors } = await open(t, `#actor=node:${leader}`);
     await waitForState(page, 'leader');
     await page
@@ -153,4 +170,41 @@ describe('the inspector', () => {
     await assertAccessible(page, 'on a phone, in dark mode');
     assert.deepEqual(pageErrors, []);
   });
+});
+
+test('a namespace token inspects only its own tasks and targets, and a lost node leaves no state lit', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'xcron-inspector-'));
+  const rootToken = 'correct-horse-battery-staple';
+  const node = await startNodeProcess(folder, { environment: { XCRON_API_TOKEN: rootToken } });
+  t.after(async () => {
+    await node.kill('SIGKILL');
+    removeOwn(folder);
+  });
+  const post = async (path: string, body: object) => {
+    const headers = { authorization: `Bearer ${rootToken}`, 'content-type': 'application/json' };
+    const response = await fetch(node.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+    assert.equal(response.status, 201);
+    return (await response.json()) as { readonly id: string; readonly token: string };
+  };
+  const callback = { url: `http://127.0.0.1:${await reservePort()}/hook` };
+  await post('/v1/namespaces/mail/tasks', { name: 'Newsletter', schedule: '@every 1s', callback });
+  const other = await post('/v1/tasks', { name: 'Payroll', schedule: YEARLY, callback });
+  const { token } = await post('/v1/tokens', { name: 'mail', role: 'viewer', namespace: 'mail' });
+
+  const browser = await openBrowser();
+  t.after(() => browser.close());
+  const { page, pageErrors } = await openPage(t, browser, `${node.url}/debug#actor=task:${other.id}`);
+  await page.getByLabel('API token').fill(token);
+  await page.getByRole('button', { name: 'Sign in' }).click();
+  await page.getByText('This task does not exist').waitFor();
+  await listed(page, 'Tasks', /^mail\/Newsletter/).waitFor();
+  assert.equal(await page.getByText('Payroll').count(), 0);
+  await listed(page, 'Targets', /down$/).click();
+  await waitForState(page, 'down');
+  await listed(page, 'Nodes', 'n1 leader').click();
+  await waitForState(page, 'leader');
+  await node.kill('SIGKILL');
+  await statusOf(page, /^no data/).waitFor();
+  assert.equal(await page.locator('[data-highlighted="true"]').count(), 0);
+  assert.deepEqual(pageErrors, []);
 });

@@ -100,6 +100,12 @@ export class PeerMessenger {
     });
   }
 
+  /** Sends an RPC message without waiting for the end of the turn, by which the transport may be closed. */
+  sendRpcNow(to: MemberId, rpcMessage: SizedRpcMessage): void {
+    this.sendRpc(to, rpcMessage);
+    this.#send(to, []);
+  }
+
   lookFor(peer: MemberId): void {
     const { transport, clock } = this.#options;
     transport.probe(peer, { raft: [], notes: [], clockMs: clock.ownMs(), clusterMs: clock.nowMs() });

@@ -94,6 +94,7 @@ export function createSubsystems(deps: NodeDeps) {
     clock: toActorClock(clock),
     onTransition(machine, event, state, actor) {
       actorRegistry.record(machine, event, state, actor);
+      if (machine === 'shutdown' && !lifecycle.hasFailed) actorReader.reportShutdown(state);
       tracer.recordLifecycle(machine, event, state);
     },
   };
@@ -387,7 +388,14 @@ export function createSubsystems(deps: NodeDeps) {
     unavailableReason: writeUnavailableReason,
   });
   const attemptStateOf = (key: string) => deps.sender.stateOf?.(key) ?? null;
-  const actorReader = new MemberActorReader({ core, clock, registry: actorRegistry, attemptStateOf, send });
+  const actorReader = new MemberActorReader({
+    core,
+    clock,
+    registry: actorRegistry,
+    attemptStateOf,
+    send,
+    sendNow: (to, message) => peers.sendRpcNow(to, message),
+  });
   const targetTracer = new TargetTracer({ health, tracer, monotonicMs: () => clock.monotonicMs() });
   const observability = new Observability({ identity, core, clock, log, projection, replica, health, tracer, send });
 

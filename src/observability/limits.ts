@@ -52,6 +52,8 @@ export const ACTOR_TRANSITIONS_MAX = 30;
 export const ACTOR_CONTEXT_CHARS_MAX = 500;
 /** A member that does not report its actors within this time is shown as unreachable. */
 export const ACTOR_RPC_TIMEOUT_MS = 600;
+/** A node that shuts down reports its steps to the members that have read its actors within this time. */
+export const ACTOR_READER_TTL_MS = 5_000;
 /** How often the states of targets are compared while tracing is enabled, and how many healthy ones are traced. */
 export const TARGET_TRACE_INTERVAL_MS = 100;
 export const TRACED_HEALTHY_TARGETS_MAX = 50;

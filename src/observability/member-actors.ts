@@ -6,7 +6,7 @@ import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { ActorSnapshot, MemberActors } from '../trace/actor-snapshot.ts';
 import type { ActorRegistry } from './actor-registry.ts';
-import { ACTOR_RPC_TIMEOUT_MS } from './limits.ts';
+import { ACTOR_READER_TTL_MS, ACTOR_RPC_TIMEOUT_MS } from './limits.ts';
 
 interface MemberActorReaderOptions {
   readonly core: RaftCore;
@@ -15,14 +15,22 @@ interface MemberActorReaderOptions {
   /** Returns the state of an attempt that this node is sending, or null. */
   readonly attemptStateOf: (key: string) => string | null;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
+  readonly sendNow: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
 type ActorMessage = Extract<RpcMessage, { readonly kind: 'actors-request' | 'actors-response' }>;
+
+/** The request ID of a report that a member sends unrequested. */
+const SHUTDOWN_REPORT_ID = 0;
 
 /** Reads the live actors of any member. It needs no leader, and does not enable tracing. */
 export class MemberActorReader {
   readonly #options: MemberActorReaderOptions;
   readonly #pending = new Map<number, { readonly member: MemberId; resolve(result: MemberActors): void }>();
+  /** When each member last requested this node's actors. */
+  readonly #readAtMs = new Map<MemberId, number>();
+  /** The last report of each member that is shutting down or has stopped. */
+  readonly #shutdownReports = new Map<MemberId, readonly ActorSnapshot[]>();
   #requestCount = 0;
 
   constructor(options: MemberActorReaderOptions) {
@@ -39,7 +47,10 @@ export class MemberActorReader {
     if (featureLevelOf(core.configuration) < FEATURE_LEVELS.actors) return { status: 'unsupported' };
     const requestId = ++this.#requestCount;
     return new Promise((resolvePromise) => {
-      const timer = clock.setTimer(ACTOR_RPC_TIMEOUT_MS, () => resolve({ status: 'unreachable' }));
+      const timer = clock.setTimer(ACTOR_RPC_TIMEOUT_MS, () => {
+        const actors = attemptKey === null ? this.#shutdownReports.get(member) : undefined;
+        resolve({ status: 'unreachable', ...(actors === undefined ? {} : { actors }) });
+      });
       const resolve = (result: MemberActors): void => {
         timer.cancel();
         this.#pending.delete(requestId);
@@ -50,13 +61,29 @@ export class MemberActorReader {
     });
   }
 
+  /** Reports a shutdown step to the members that are reading this node's actors. A shutdown can end between two polls. */
+  reportShutdown(state: string): void {
+    const { clock, sendNow } = this.#options;
+    for (const [member, atMs] of this.#readAtMs) {
+      if (clock.monotonicMs() - atMs > ACTOR_READER_TTL_MS) continue;
+      const actors = this.#readLocal(null);
+      sendNow(member, toSizedRpcMessage({ kind: 'actors-response', requestId: SHUTDOWN_REPORT_ID, actors }));
+    }
+    // This step closes the transport.
+    if (state === 'disconnecting') this.#readAtMs.clear();
+  }
+
   handleMessage(from: MemberId, message: ActorMessage): void {
     const { requestId } = message;
     if (message.kind === 'actors-request') {
+      this.#readAtMs.set(from, this.#options.clock.monotonicMs());
       const actors = this.#readLocal(message.attemptKey);
       this.#options.send(from, toSizedRpcMessage({ kind: 'actors-response', requestId, actors }));
       return;
     }
+    const machines = new Set(message.actors.map(({ machine }) => machine));
+    if (machines.has('shutdown')) this.#shutdownReports.set(from, message.actors);
+    else if (machines.has('node')) this.#shutdownReports.delete(from);
     const pending = this.#pending.get(requestId);
     if (pending?.member === from) pending.resolve({ status: 'ok', actors: message.actors });
   }

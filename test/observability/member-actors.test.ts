@@ -43,6 +43,17 @@ test('a node reports its own shutdown', () =>
     assert.match(await readStates(follower, follower), /shutdown=stopped/);
   }));
 
+test('the shutdown of another member is reported even if it ends between two reads', () =>
+  withCluster(async (cluster) => {
+    const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+    await readStates(leader, follower);
+    await follower.node.stop();
+    const { status, actors } = await leader.node.readActors(follower.nodeId, null);
+    assert.equal(status, 'unreachable');
+    const steps = actors?.find(({ machine }) => machine === 'shutdown')?.transitions.map(({ to }) => to);
+    assert.ok(steps?.includes('drainingCallbacks'), JSON.stringify(steps));
+  }));
+
 test('members are not queried while the cluster has an older version', async (t) => {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, undefined, FEATURE_LEVELS.actors - 1);
   t.after(() => cluster.stop());

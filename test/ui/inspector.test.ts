@@ -7,7 +7,7 @@ import { formatActorLink, MACHINES_BY_KIND, parseActorLink } from '../../src/ui/
 import { type ActorView, formatStatus, toPath } from '../../src/ui/inspector/actor-view.ts';
 import { buildNodeViews } from '../../src/ui/inspector/node-views.ts';
 import type { MemberActors } from '../../src/ui/inspector/responses.ts';
-import { buildTargetView, findTargetState } from '../../src/ui/inspector/target-view.ts';
+import { buildTargetView, findTargetState, toScopedTargetStates } from '../../src/ui/inspector/target-view.ts';
 import { buildAttemptView, buildExecutionView, buildTaskView } from '../../src/ui/inspector/task-views.ts';
 import { inspectorUrl } from '../../src/ui/route.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
@@ -73,7 +73,7 @@ test('an open attempt has a state only if its sender reports one', () => {
   ];
   assert.deepEqual(
     senders.map((sender) => formatStatus(buildAttemptView(attempt, sender))),
-    ['no actor', 'no actor', 'reading', 'unreachable'],
+    ['no data', 'no actor', 'reading', 'unreachable'],
   );
 });
 
@@ -95,6 +95,16 @@ test('an unlisted target is up, unless the list is truncated among the outages',
   assert.equal(findTargetState('b', targetList({ a: 'down' })), 'up');
   assert.equal(findTargetState('b', targetList({ a: 'down', c: 'up' }, true)), 'up');
   assert.equal(findTargetState('b', targetList({ a: 'down' }, true)), null);
+});
+
+test('a target outside the namespace of a token has no state', () => {
+  const outages = [{ target: 'https://a.example/x', state: 'down', since: null, reason: '502' }];
+  const states = toScopedTargetStates({ items: [{ target: 'https://a.example', state: 'up', outages }] as never });
+  const names = ['https://a.example', 'https://a.example/x', 'https://a.example/y', 'https://b.example'];
+  assert.deepEqual(
+    names.map((name) => findTargetState(name, states)),
+    ['up', 'down', 'up', null],
+  );
 });
 
 test('links select their actor, and malformed links are rejected', () => {

@@ -42,7 +42,8 @@ const memberListSchema = Type.Object({
           '`unreachable`: the member did not respond in time. `unsupported`: it was not queried, because the cluster has a member of an older version.',
       }),
       actors: Type.Array(actorSchema, {
-        description: 'The newest actor of each machine that has run in this process. Empty unless `status` is `ok`.',
+        description:
+          'The newest actor of each machine that has run in this process. For an unreachable member, this is its last report if it was shutting down, and otherwise empty.',
       }),
     }),
     { description: 'One entry per queried member.' },
@@ -52,7 +53,7 @@ const memberListSchema = Type.Object({
 const toMemberJson = (nodeId: string, member: MemberActors) => ({
   node_id: nodeId,
   status: member.status,
-  actors: (member.status === 'ok' ? member.actors : []).map(({ machine, state, isActive, context, transitions }) => ({
+  actors: (member.actors ?? []).map(({ machine, state, isActive, context, transitions }) => ({
     machine,
     state,
     active: isActive,

@@ -1,7 +1,7 @@
 import { CalendarClock, Globe, type LucideIcon, Play, Server } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { RequestProblem } from '../api/problem.ts';
-import type { Execution, NamedTask, PaginatedResponse, TargetList, Task, TaskWithRuns } from '../api/responses.ts';
+import type { Execution, NamedTask, PaginatedResponse, Task, TaskWithRuns } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { escapeBidiOverrides, formatTaskLabel } from '../components/names.ts';
 import { useNamespacedPath } from '../components/namespace.tsx';
@@ -13,7 +13,7 @@ import { type ActorRef, formatActorLink } from './actor-link.ts';
 import { formatStatus } from './actor-view.ts';
 import { buildNodeViews } from './node-views.ts';
 import type { MemberActorsResponse } from './responses.ts';
-import { findTargetState } from './target-view.ts';
+import { findTargetState, type TargetStates } from './target-view.ts';
 import { findTargetName } from './task-views.ts';
 
 const DEBOUNCE_MS = 200;
@@ -36,7 +36,7 @@ interface ActorListProps {
   readonly page: PageContext;
   readonly selected: ActorRef | null;
   readonly members: FetchState<MemberActorsResponse>;
-  readonly targets: FetchState<TargetList>;
+  readonly targets: FetchState<TargetStates>;
 }
 
 /** The searchable list of actors. The node searches the tasks, so the page never loads more than a few of them. */

@@ -17,7 +17,7 @@ interface ActorPanelProps {
   /** The machine that the URL selects. */
   readonly machine: string | null;
   /** The latest request failed, so the views may be outdated. */
-  readonly isOutdated: boolean;
+  readonly isOutdated?: boolean;
   /** Links to related pages. */
   readonly children?: ComponentChildren;
 }
@@ -38,7 +38,7 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
           <div class="buttons">
             {children}
             <Button kind="plain" pressed={isFullSize} onClick={() => setFullSize(!isFullSize)}>
-              100%
+              Full size
             </Button>
           </div>
         </div>
@@ -61,7 +61,7 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
           <Statechart
             machine={view.machine}
             current={state}
-            path={status.kind === 'unreachable' ? [] : toPath(events)}
+            path={status.kind !== 'state' && ['raft-role', 'node'].includes(view.machine) ? [] : toPath(events)}
             animationKey={`${events.length} ${events.at(-1)?.at}`}
             isFullSize={isFullSize}
           />
@@ -120,7 +120,7 @@ function EventRow({ event: { at, event, from, to, detail = '', href } }: { reado
       <span class="quiet">
         {to === null ? '' : from === to ? to : `${from ?? ''} → ${to}`.trim()}
         {to === null || detail === '' ? '' : ' · '}
-        {href === undefined ? detail : <a href={href}>{detail}</a>}
+        <span>{href === undefined ? detail : <a href={href}>{detail}</a>}</span>
       </span>
     </li>
   );

@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import type { TraceRecord } from '../../trace/format.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { Execution, PaginatedResponse, Target, TargetList, Task, TaskRecord } from '../api/responses.ts';
+import type { Execution, PaginatedResponse, Target, Task, TaskRecord } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { EmptyState, SkeletonLines } from '../components/placeholders.tsx';
@@ -14,7 +14,13 @@ import { ActorPanel } from './actor-panel.tsx';
 import type { ActorEvent } from './actor-view.ts';
 import { buildNodeViews, extractRoleEvents } from './node-views.ts';
 import type { MemberActors, MemberActorsResponse } from './responses.ts';
-import { buildTargetView, deriveOutageEvents, findTargetState, toObservedEvent } from './target-view.ts';
+import {
+  buildTargetView,
+  deriveOutageEvents,
+  findTargetState,
+  type TargetStates,
+  toObservedEvent,
+} from './target-view.ts';
 import { buildAttemptView, buildExecutionView, buildTaskView } from './task-views.ts';
 
 /** One component per kind of actor. Each loads the actor's state and keeps it current. */
@@ -23,6 +29,7 @@ import { buildAttemptView, buildExecutionView, buildTaskView } from './task-view
 const FALLBACK_INTERVAL_MS = 3_000;
 const RELOAD_THROTTLE_MS = 250;
 const ATTEMPT_INTERVAL_MS = 500;
+const ROLE_EVENTS_INTERVAL_MS = 15_000;
 const LISTED_RUNS_MAX = 10;
 const EVENTS_MAX = 50;
 
@@ -72,15 +79,7 @@ export function NodeActor({
   const views = buildNodeViews(member, lastSeen.current, role.events).map((view) =>
     view.machine === 'raft-role' && member.status === 'ok' ? { ...view, eventsNote: role.note } : view,
   );
-  return (
-    <ActorPanel
-      actor={actor}
-      title={`Node ${actor.id}`}
-      views={views}
-      machine={link.machine}
-      isOutdated={members.problem !== null}
-    />
-  );
+  return <ActorPanel actor={actor} title={`Node ${actor.id}`} views={views} machine={link.machine} />;
 }
 
 /** Reads the transitions of a role machine from the trace history, again whenever its state or context changes. */
@@ -92,7 +91,7 @@ function useRoleEvents({ client }: PageContext, nodeId: string, member: MemberAc
     client,
     role === undefined ? null : 'v1/debug/trace',
     query,
-    0,
+    ROLE_EVENTS_INTERVAL_MS,
   );
   useEffect(reload, [version]);
   const events = useMemo(() => extractRoleEvents(value?.items ?? [], nodeId).slice(-EVENTS_MAX), [value, nodeId]);
@@ -165,7 +164,7 @@ function useReloadOnTaskEvent({ events }: PageContext, taskId: string, requests:
   useReloadOnEvent(events, ({ task_id }) => task_id === taskId, reload, RELOAD_THROTTLE_MS);
 }
 
-export function TargetActor({ actor, link, targets }: ActorProps & { readonly targets: FetchState<TargetList> }) {
+export function TargetActor({ actor, link, targets }: ActorProps & { readonly targets: FetchState<TargetStates> }) {
   const history = useRef<{ readonly state: Target['state']; readonly events: readonly ActorEvent[] } | null>(null);
   if (targets.value === null) return <ActorPlaceholder problem={targets.problem} />;
   const state = findTargetState(actor.id, targets.value);

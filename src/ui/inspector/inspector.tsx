@@ -1,6 +1,6 @@
 import { useRef } from 'preact/hooks';
-import type { TargetList } from '../api/responses.ts';
-import { useFetch } from '../api/use-fetch.ts';
+import { type FetchState, useFetch } from '../api/use-fetch.ts';
+import { useUser } from '../components/permission.tsx';
 import { useDisplayZone } from '../components/time-zone.ts';
 import { useHash } from '../debug/use-hash.ts';
 import type { PageContext } from '../page.ts';
@@ -9,6 +9,7 @@ import { ActorList } from './actor-list.tsx';
 import { ActorPlaceholder, NodeActor, RunActor, TargetActor, TaskActor } from './actors.tsx';
 import './inspector.css';
 import type { MemberActorsResponse } from './responses.ts';
+import { type TargetStates, toScopedTargetStates } from './target-view.ts';
 
 /** Nodes and targets have no events in the log for most transitions, so they are polled: faster while one is selected. */
 const SELECTED_INTERVAL_MS = 500;
@@ -20,8 +21,8 @@ export function Inspector({ page }: { readonly page: PageContext }) {
   useDisplayZone();
   const kind = link.actor === null ? 'node' : link.actor === 'invalid' ? null : link.actor.kind;
   const intervalOf = (own: ActorRef['kind']): number => (own === kind ? SELECTED_INTERVAL_MS : LISTED_INTERVAL_MS);
-  const members = useFetch<MemberActorsResponse>(page.client, 'v1/debug/actors', {}, intervalOf('node'));
-  const targets = useFetch<TargetList>(page.client, 'v1/targets', {}, intervalOf('target'));
+  const members = useMembers(page, intervalOf('node'));
+  const targets = useTargets(page, intervalOf('target'));
   // The default is chosen once, so that the selection does not move during a failover.
   const defaultActor = useRef<ActorRef | null>(null);
   defaultActor.current ??= findDefaultActor(members.value);
@@ -48,6 +49,24 @@ export function Inspector({ page }: { readonly page: PageContext }) {
       {renderActor()}
     </div>
   );
+}
+
+/** While the request fails, the members stay listed without a state, because the last one may be wrong by now. */
+function useMembers({ client }: PageContext, intervalMs: number): FetchState<MemberActorsResponse> {
+  const request = useFetch<MemberActorsResponse>(client, 'v1/debug/actors', {}, intervalMs);
+  if (request.problem === null || request.value === null) return request;
+  const items = request.value.items.map(({ node_id }) => ({ node_id, status: 'disconnected' as const, actors: [] }));
+  return { ...request, value: { items } };
+}
+
+const parseScopedTargets = (text: string): TargetStates => toScopedTargetStates(JSON.parse(text));
+
+/** A token that belongs to a namespace may not list all targets, but the statistics have the states of its own. */
+function useTargets({ client }: PageContext, intervalMs: number): FetchState<TargetStates> {
+  const isScoped = (useUser()?.namespace ?? null) !== null;
+  const all = useFetch<TargetStates>(client, isScoped ? null : 'v1/targets', {}, intervalMs);
+  const scoped = useFetch(client, isScoped ? 'v1/targets/stats' : null, {}, LISTED_INTERVAL_MS, parseScopedTargets);
+  return isScoped ? scoped : all;
 }
 
 function findDefaultActor(members: MemberActorsResponse | null): ActorRef | null {

@@ -17,16 +17,18 @@ const NO_ACTOR_EXPLANATIONS: Readonly<Record<(typeof MACHINES_BY_KIND.node)[numb
 };
 
 /** Why a member has reported no actors. */
-export const describeMissingMember = ({ node_id, status }: MemberActors): ActorView['status'] =>
-  status === 'unsupported'
-    ? {
-        kind: 'no data',
-        explanation: `Members report their actors to each other once all of them are upgraded. Until then, open the debugger on ${node_id} itself.`,
-      }
-    : {
-        kind: 'unreachable',
-        explanation: `${node_id} does not respond. It may be down, or partitioned from this node.`,
-      };
+export function describeMissingMember({ node_id, status }: MemberActors): ActorView['status'] {
+  if (status === 'unreachable')
+    return {
+      kind: 'unreachable',
+      explanation: `${node_id} does not respond. It may be down, or partitioned from this node.`,
+    };
+  const explanation =
+    status === 'unsupported'
+      ? `Members report their actors to each other once all of them are upgraded. Until then, open the debugger on ${node_id} itself.`
+      : 'The node that serves this page does not report the members at the moment.';
+  return { kind: 'no data', explanation };
+}
 
 /** `lastSeen` is the member's last successful report. Its events remain listed while the member is unreachable. */
 export function buildNodeViews(
@@ -36,13 +38,15 @@ export function buildNodeViews(
 ): readonly ActorView[] {
   const isReported = member.status === 'ok';
   return MACHINES_BY_KIND.node.map((machine): ActorView => {
-    const actor = (isReported ? member : lastSeen)?.actors.find((one) => one.machine === machine);
+    const actor = (isReported || member.actors.length > 0 ? member : lastSeen)?.actors.find(
+      (one) => one.machine === machine,
+    );
     const events =
       machine === 'raft-role'
         ? roleEvents
         : (actor?.transitions ?? []).map((one) => (one.from === null ? { ...one, event: 'start' } : one));
     if (!isReported) {
-      const note = events.length === 0 ? {} : { eventsNote: 'Up to the last response of this node.' };
+      const note = events.length === 0 ? {} : { eventsNote: 'Up to the last report of this node.' };
       return { machine, status: describeMissingMember(member), events, ...note, context: [] };
     }
     if (actor?.active === true)

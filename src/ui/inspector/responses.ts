@@ -5,7 +5,8 @@ export interface MemberActorsResponse {
 
 export interface MemberActors {
   readonly node_id: string;
-  readonly status: 'ok' | 'unreachable' | 'unsupported';
+  /** The page sets `disconnected` while its own request fails. */
+  readonly status: 'ok' | 'unreachable' | 'unsupported' | 'disconnected';
   readonly actors: readonly {
     readonly machine: string;
     readonly state: string;

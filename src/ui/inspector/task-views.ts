@@ -165,8 +165,9 @@ export function buildAttemptView(attempt: Attempt | undefined, sender: MemberAct
 function getLiveAttemptStatus({ result, node_id }: Attempt, sender: MemberActors | null): ActorView['status'] {
   if (result !== 'open')
     return { kind: 'no data', explanation: 'No result of an HTTP request is stored for this attempt.' };
-  if (sender !== null && sender.status !== 'ok') return describeMissingMember(sender);
-  const state = sender?.actors[0]?.state;
+  if (sender === null) return { kind: 'no data', explanation: `${node_id} has not reported this attempt yet.` };
+  if (sender.status !== 'ok') return describeMissingMember(sender);
+  const state = sender.actors[0]?.state;
   if (state !== undefined) return inState(state);
   const explanation = `${node_id} reports no request in flight. The attempt is waiting to be sent, or a worker has leased it.`;
   return { kind: 'no actor', explanation };
