@@ -1,6 +1,7 @@
 import type { TargetRequestStats } from '../delivery/http/busiest-targets.ts';
 import type { Histogram } from '../histogram.ts';
 import type { EventFeed, FeedCounters } from '../observability/events/event-feed.ts';
+import type { RequestSummary } from '../observability/request-histogram.ts';
 import type { StatisticsReport, StatisticsWindow } from '../observability/statistics.ts';
 import type { Tracer } from '../observability/tracer.ts';
 import type { RaftRole } from '../raft/role.ts';
@@ -10,7 +11,6 @@ import type { Result } from '../result.ts';
 import type { WorkerPoll } from '../rpc/poll-messages.ts';
 import type { Calendars } from '../schedule/types.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
-import type { ResourceStatsService } from '../service/resource-stats.ts';
 import type { InventoryScope, TaskInventory } from '../service/task-inventory.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { ExecutionFilter, ExecutionPosition } from '../store/state/execution-filter.ts';
@@ -40,8 +40,8 @@ import type { TaskDraftKey } from '../tasks/put.ts';
 import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
-import type { MemberActors } from '../trace/actor-snapshot.ts';
 import type { QueuedStatus } from '../tasks/waits.ts';
+import type { MemberActors } from '../trace/actor-snapshot.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';
 import type { TransportCounts } from '../transport/counts.ts';
@@ -391,6 +391,60 @@ export interface QueueUsage {
   /** By origin: the claimed runs that wait in the local queue of a sender. */
   readonly queuedAtSenders: Readonly<Record<string, number>>;
   readonly isCut: boolean;
+}
+
+/** Statistics of targets and named limits. Whatever only the leader knows is null without a leader. */
+export interface ResourceStatsService {
+  targets(scope: UsageScope, window: StatisticsWindow): Promise<ReadOutcome<TargetStatsList>>;
+  limits(scope: UsageScope): Promise<ReadOutcome<LimitStatsList>>;
+}
+
+export interface ResourceBacklog {
+  readonly queued: number;
+  readonly oldestDueAtMs: number | null;
+  /** The largest queues, largest first. */
+  readonly queues: readonly QueueStats[];
+}
+
+export interface PathStats extends RequestSummary {
+  readonly path: string | null;
+}
+
+export interface TargetStats {
+  readonly target: string;
+  readonly state: TargetStatus['state'] | null;
+  /** The origin itself and those of its paths that are not up. */
+  readonly outages: readonly TargetStatus[];
+  readonly tasks: number;
+  readonly backlog: ResourceBacklog | null;
+  readonly inFlight: number | null;
+  readonly concurrency: number | null;
+  readonly connectedSinceMs: number | null;
+  readonly total: RequestSummary;
+  /** Slowest first. */
+  readonly paths: readonly PathStats[];
+}
+
+export interface TargetStatsList {
+  readonly targets: readonly TargetStats[];
+  readonly slowPaths: readonly (PathStats & { readonly target: string })[];
+  readonly sinceMs: number;
+  readonly isComplete: boolean;
+}
+
+export interface LimitStats {
+  readonly name: string;
+  readonly limit: NamedLimit;
+  readonly tasks: number;
+  /** The open runs of all namespaces, because they share the limit. */
+  readonly inUse: number;
+  readonly backlog: ResourceBacklog | null;
+  readonly holders: readonly ExecutionWithTask[];
+}
+
+export interface LimitStatsList {
+  readonly limits: readonly LimitStats[];
+  readonly isComplete: boolean;
 }
 
 export interface RequestContext {

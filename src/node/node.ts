@@ -6,7 +6,7 @@ import type { Tracer } from '../observability/tracer.ts';
 import { selectWorkerMetrics, sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import type { NodeId } from '../raft/types.ts';
-import { createResourceStatsService, type ResourceStatsService } from '../service/resource-stats.ts';
+import { createResourceStatsService } from '../service/resource-stats.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type {
@@ -129,7 +129,7 @@ export class Node implements SchedulerNode {
   get taskHealth(): TaskHealthService {
     return this.#node.requests.taskHealth;
   }
-  get resources(): ResourceStatsService {
+  get resources(): SchedulerNode['resources'] {
     const { requests, observability, clock, meta } = this.#node;
     return createResourceStatsService({
       overview: requests.overview,

@@ -1,7 +1,13 @@
 import type {
   ExecutionWithTask,
+  LimitStats,
+  LimitStatsList,
   OverviewService,
   ReadOutcome,
+  ResourceBacklog,
+  ResourceStatsService,
+  TargetStats,
+  TargetStatsList,
   TargetStatus,
   TargetStatusList,
   UsageScope,
@@ -14,7 +20,6 @@ import { DEFAULT_TARGET_CONCURRENCY } from '../scheduler/limits.ts';
 import { resolveTaskTarget } from '../scheduler/queues/queue-key.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import type { NamedLimit } from '../tasks/operation.ts';
 import { isReceiverUrl } from '../tasks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../tasks/target-filter.ts';
 import { QUEUES_LISTED_MAX } from './target-queries.ts';
@@ -22,12 +27,8 @@ import type { TaskInventory } from './task-inventory.ts';
 
 /**
  * Statistics of targets and named limits. They combine the tasks and open runs in this node's state, the latencies
- * from the log, and the leader's queues and circuit breakers. Whatever only the leader knows is null without a leader.
+ * from the log, and the leader's queues and circuit breakers.
  */
-export interface ResourceStatsService {
-  targets(scope: UsageScope, window: StatisticsWindow): Promise<ReadOutcome<TargetStatsList>>;
-  limits(scope: UsageScope): Promise<ReadOutcome<LimitStatsList>>;
-}
 
 export const TARGET_STATS_MAX = 200;
 export const PATHS_LISTED_MAX = 50;
@@ -35,54 +36,6 @@ export const SLOW_PATHS_MAX = 10;
 export const HOLDERS_LISTED_MAX = 50;
 /** A list of all limits or targets has only this many holders or paths for each. */
 export const DETAILS_IN_LIST_MAX = 3;
-
-export interface Backlog {
-  readonly queued: number;
-  readonly oldestDueAtMs: number | null;
-  /** The largest queues, largest first. */
-  readonly queues: readonly QueueStats[];
-}
-
-export interface PathStats extends RequestSummary {
-  readonly path: string | null;
-}
-
-export interface TargetStats {
-  readonly target: string;
-  readonly state: TargetStatus['state'] | null;
-  /** The origin itself and those of its paths that are not up. */
-  readonly outages: readonly TargetStatus[];
-  readonly tasks: number;
-  readonly backlog: Backlog | null;
-  readonly inFlight: number | null;
-  readonly concurrency: number | null;
-  readonly connectedSinceMs: number | null;
-  readonly total: RequestSummary;
-  /** Slowest first. */
-  readonly paths: readonly PathStats[];
-}
-
-export interface TargetStatsList {
-  readonly targets: readonly TargetStats[];
-  readonly slowPaths: readonly (PathStats & { readonly target: string })[];
-  readonly sinceMs: number;
-  readonly isComplete: boolean;
-}
-
-export interface LimitStats {
-  readonly name: string;
-  readonly limit: NamedLimit;
-  readonly tasks: number;
-  /** The open runs of all namespaces, because they share the limit. */
-  readonly inUse: number;
-  readonly backlog: Backlog | null;
-  readonly holders: readonly ExecutionWithTask[];
-}
-
-export interface LimitStatsList {
-  readonly limits: readonly LimitStats[];
-  readonly isComplete: boolean;
-}
 
 /** The data from which the statistics are computed. `inventory` and the leader's queues are limited to the scope. */
 export interface ResourceSnapshot {
@@ -136,7 +89,7 @@ const isInNamespace = ({ namespace }: UsageScope, actual: string | null | undefi
 const isSnapshotComplete = ({ inventory, running, leader }: ResourceSnapshot): boolean =>
   inventory.isComplete && !running.isTruncated && leader?.isCut !== true && leader?.usage?.isCut !== true;
 
-function toBacklog(queues: readonly QueueStats[] = []): Backlog {
+function toBacklog(queues: readonly QueueStats[] = []): ResourceBacklog {
   return {
     queued: queues.reduce((sum, { depth }) => sum + depth, 0),
     oldestDueAtMs: queues.length === 0 ? null : Math.min(...queues.map(({ oldestDueAtMs }) => oldestDueAtMs)),

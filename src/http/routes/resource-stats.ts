@@ -1,19 +1,22 @@
 import { Type } from 'typebox';
-import type { ExecutionWithTask, UsageScope } from '../../node/api.ts';
+import type {
+  ExecutionWithTask,
+  LimitStats,
+  PathStats,
+  ResourceBacklog,
+  TargetStats,
+  UsageScope,
+} from '../../node/api.ts';
 import { PATHS_PER_TARGET_MAX } from '../../observability/path-latency.ts';
 import type { RequestSummary } from '../../observability/request-histogram.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { WAIT_REASONS } from '../../scheduler/queues/queue-kinds.ts';
 import {
-  type Backlog,
   DETAILS_IN_LIST_MAX,
   HOLDERS_LISTED_MAX,
-  type LimitStats,
   PATHS_LISTED_MAX,
-  type PathStats,
   SLOW_PATHS_MAX,
   TARGET_STATS_MAX,
-  type TargetStats,
 } from '../../service/resource-stats.ts';
 import { toLimitJson } from '../../tasks/named-limits.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../limits.ts';
@@ -67,7 +70,7 @@ const backlogFields = {
   ),
 };
 
-const toBacklogJson = (backlog: Backlog | null) => ({
+const toBacklogJson = (backlog: ResourceBacklog | null) => ({
   queued: backlog?.queued ?? null,
   oldest_scheduled_at: toIsoOrNull(backlog?.oldestDueAtMs ?? null),
   queues: (backlog?.queues ?? []).map(({ namespace, target, limit, depth, oldestDueAtMs, blockedBy }) => ({
