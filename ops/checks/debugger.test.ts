@@ -184,7 +184,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByRole('listbox').press('End');
     await page.getByLabel('Kind').selectOption('heartbeat');
     await page
-      .locator('.row', { hasText: /heartbeat n\d$/ })
+      .locator('.row-words', { hasText: /^(← heartbeat n\d · → heartbeat-answer n\d|→ heartbeat n\d n\d)$/ })
       .first()
       .waitFor();
     await cluster.start(killed);

@@ -30,7 +30,7 @@ export interface TraceSelection {
 }
 
 /** The work limits of one query (I10). It runs on the event loop, where it delays heartbeats. */
-export const QUERY_DECODED_CHARS_MAX = 2 * 1_024 * 1_024;
+const QUERY_DECODED_CHARS_MAX = 2 * 1_024 * 1_024;
 export const QUERY_TASK_LOOKUPS_MAX = 2_000;
 
 /**
