@@ -9,7 +9,12 @@ import {
   matchesExecutionTask,
 } from './execution-filter.ts';
 import { SCHEDULED_AT_SQL } from './execution-index.ts';
-import { EXECUTION_SCAN_CHARS_MAX, EXECUTION_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
+import {
+  EXECUTION_SCAN_CHARS_MAX,
+  EXECUTION_SCAN_ROWS_MAX,
+  EXECUTION_SCAN_TASKS_MAX,
+  READ_RESPONSE_CHARS_MAX,
+} from './projection-limits.ts';
 import type { ScannedExecution, WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 import { toStateColumn } from './row-columns.ts';
 import { decodeExecution, formatRunKey } from './rows.ts';
@@ -19,7 +24,7 @@ type VerifyRow = (kind: 'definition' | 'execution', key: string, text: string, h
 
 /**
  * Prepares one step of the list of all executions, in the projection worker. A step ends when it has `limit` matches or
- * has used its budget of rows or text, so it may return no rows although the list continues.
+ * has used its budget of rows, tasks or text, so it may return no rows although the list continues.
  */
 export function prepareExecutionScan(
   database: Database.Database,
@@ -38,7 +43,7 @@ export function prepareExecutionScan(
     const stateColumns: readonly string[] | undefined = filter.states?.map((state) => toStateColumn({ state }));
     // The file has outdated definitions of the changed tasks, so the main thread filters their runs.
     const taskMatches = new Map(changedTasks.map((taskId) => [taskId, true]));
-    const used = { rows: 0, chars: 0, responseChars: 0 };
+    const used = { rows: 0, tasks: 0, chars: 0, responseChars: 0 };
 
     function verify(kind: 'definition' | 'execution', key: string, [text, hash]: readonly [string, bigint]): string {
       used.chars += text.length;
@@ -48,6 +53,7 @@ export function prepareExecutionScan(
     function matchesTask(taskId: TaskId): boolean {
       const cached = taskMatches.get(taskId);
       if (cached !== undefined) return cached;
+      used.tasks += 1;
       const row = definitionOf.get(BigInt(taskId));
       const task = row && (JSON.parse(verify('definition', taskId, row)) as Pick<Task, 'definition'>);
       const matches = task !== undefined && matchesExecutionTask(task, filter);
@@ -74,6 +80,7 @@ export function prepareExecutionScan(
       if (
         rows.length >= limit ||
         used.rows >= EXECUTION_SCAN_ROWS_MAX ||
+        used.tasks >= EXECUTION_SCAN_TASKS_MAX ||
         used.chars >= EXECUTION_SCAN_CHARS_MAX ||
         used.responseChars >= READ_RESPONSE_CHARS_MAX
       )

@@ -47,11 +47,9 @@ export const SEARCH_ROWS_MAX = 25_000;
  * The scan limit for a search through full definitions. Each definition takes a microsecond, or more with a large body.
  */
 export const SEARCH_DEFINITIONS_MAX = 2_500;
-/**
- * The runs and the text that one step of the list of all executions may read. A step takes about 10 ms, and up to 40 ms
- * if it has to read the definition of a different task for each run.
- */
+/** The runs, task definitions and text that one step of the list of all executions may read, in 10 to 20 ms. */
 export const EXECUTION_SCAN_ROWS_MAX = 2_500;
+export const EXECUTION_SCAN_TASKS_MAX = 1_000;
 export const EXECUTION_SCAN_CHARS_MAX = 2 * 2 ** 20;
 /**
  * The number of unflushed tasks that one step of a list query may materialize. That takes about 5 ms, including the

@@ -1,4 +1,4 @@
-import { CalendarClock, History, Workflow } from 'lucide-preact';
+import { CalendarClock, History } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
 import {
   type Execution,
@@ -86,10 +86,6 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
         }
         description={<ScheduleSummary task={task} description={isOneOff ? undefined : preview?.text} />}
       >
-        <a class="button" href={inspectorUrl('task', taskId)}>
-          <Workflow size={14} aria-hidden="true" />
-          Inspect
-        </a>
         <TaskActions client={client} task={task} onDone={reload} />
       </PageHeader>
       {problem === null ? null : <ProblemAlert problem={problem} />}
@@ -149,6 +145,7 @@ function ScheduleSummary({ task, description }: { readonly task: Task; readonly 
           Next run due <Timestamp at={task.next_at} />
         </span>
       )}
+      <a href={inspectorUrl('task', task.id)}>Open in the inspector</a>
     </span>
   );
 }
