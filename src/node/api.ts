@@ -13,10 +13,10 @@ import type { Calendars } from '../schedule/types.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { InventoryScope, TaskInventory } from '../service/task-inventory.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
-import type { ExecutionFilter, ExecutionPosition } from '../store/state/execution-filter.ts';
 import type {
   DeadLetter,
   DuePosition,
+  ExecutionPosition,
   FailingTask,
   MissedDueTimes,
   MissedRunsCursor,
@@ -29,6 +29,7 @@ import type { ClusterRecord } from '../tasks/cluster-history.ts';
 import type { AccessScope, Command, CommandId, CreateTask, PutTask, Refusal } from '../tasks/command.ts';
 import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { Execution } from '../tasks/execution.ts';
+import type { ExecutionFilter } from '../tasks/execution-filter.ts';
 import type { TaskHealth } from '../tasks/health.ts';
 import type { HealthState } from '../tasks/health-states.ts';
 import type { HealthCounts, HealthSummary } from '../tasks/incidents.ts';

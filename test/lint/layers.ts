@@ -140,6 +140,7 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/rpc/poll-messages.ts → src/delivery/http/callback.ts': 'the reply to a poll carries callback requests',
   'src/store/state/* → src/tasks/due-times.ts': 'the due index orders tasks by their next due time',
   'src/store/state/* → src/tasks/target-filter.ts': 'the file and the overlay match targets with one predicate',
+  'src/store/state/* → src/tasks/execution-filter.ts': 'the file and the overlay match runs with one predicate',
   'src/store/state/row-columns.ts → src/tasks/failing-run.ts': 'the table of failing tasks agrees with their health',
   'src/store/state/health-queries.ts → src/tasks/notification.ts': 'the counts omit tasks with the notification tag',
   'src/store/state/* → src/tasks/retention-policy.ts': 'rows store retention limits, and a query applies them',

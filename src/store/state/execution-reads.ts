@@ -1,16 +1,14 @@
 import type { Execution } from '../../tasks/execution.ts';
+import { dependsOnTask, matchesExecution, matchesExecutionTask } from '../../tasks/execution-filter.ts';
 import type { TaskId } from '../../tasks/task.ts';
+import type { Overlay } from './overlay.ts';
+import type { Projection, ProjectionPage } from './projection.ts';
 import {
-  dependsOnTask,
   type ExecutionPosition,
   type ExecutionQuery,
   getExecutionComparator,
-  matchesExecution,
-  matchesExecutionTask,
   toExecutionPosition,
-} from './execution-filter.ts';
-import type { Overlay } from './overlay.ts';
-import type { Projection, ProjectionPage } from './projection.ts';
+} from './projection.ts';
 import type { ProjectionClient } from './projection-client.ts';
 import type { WorkerResponse } from './projection-protocol.ts';
 import { decodeExecution, formatRunKey } from './rows.ts';

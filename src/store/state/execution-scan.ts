@@ -1,14 +1,8 @@
 import type Database from 'better-sqlite3';
+import { dependsOnTask, isInDueRange, matchesExecution, matchesExecutionTask } from '../../tasks/execution-filter.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import {
-  dependsOnTask,
-  type ExecutionPosition,
-  type ExecutionQuery,
-  isInDueRange,
-  matchesExecution,
-  matchesExecutionTask,
-} from './execution-filter.ts';
 import { SCHEDULED_AT_SQL } from './execution-index.ts';
+import type { ExecutionPosition, ExecutionQuery } from './projection.ts';
 import {
   EXECUTION_SCAN_CHARS_MAX,
   EXECUTION_SCAN_ROWS_MAX,

@@ -128,7 +128,7 @@ const TaskNotFound = () => (
   </>
 );
 
-/** Fetches the schedule in words and the next runs, with all policies of the task applied. */
+/** Fetches the description of the schedule and the next runs, with all policies of the task applied. */
 function usePreview({ client }: PageContext, task: Task | null): Preview | null {
   const { value, reload } = useFetch<Preview>(client, task && `v1/tasks/${task.id}/preview`, {}, 0);
   useEffect(reload, [reload, task?.next_at, task?.version, task?.open_executions]);

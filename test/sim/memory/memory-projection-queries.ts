@@ -1,10 +1,4 @@
 import {
-  getExecutionComparator,
-  matchesExecution,
-  matchesExecutionTask,
-  toExecutionPosition,
-} from '../../../src/store/state/execution-filter.ts';
-import {
   compareByCodePoint,
   compareDeadLetters,
   compareDuePositions,
@@ -14,7 +8,9 @@ import {
   compareTaskIds,
   type DeadLetter,
   type DuePosition,
+  getExecutionComparator,
   type Projection,
+  toExecutionPosition,
 } from '../../../src/store/state/projection.ts';
 import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
 import { createTaskPredicate, getTaskComparator, toRunFailure } from '../../../src/store/state/projection-reads.ts';
@@ -30,6 +26,7 @@ import { isInScope } from '../../../src/tasks/access-scope.ts';
 import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
+import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/execution-filter.ts';
 import { failingSinceMs } from '../../../src/tasks/failing-run.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
 import type { Task } from '../../../src/tasks/task.ts';

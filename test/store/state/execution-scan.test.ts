@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import type { ExecutionFilter, ExecutionPosition } from '../../../src/store/state/execution-filter.ts';
-import type { Projection } from '../../../src/store/state/projection.ts';
+import type { ExecutionPosition, Projection } from '../../../src/store/state/projection.ts';
 import { EXECUTION_SCAN_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
+import type { ExecutionFilter } from '../../../src/tasks/execution-filter.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';

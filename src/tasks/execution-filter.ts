@@ -1,14 +1,13 @@
-import { isInScope } from '../../tasks/access-scope.ts';
-import type { AccessScope } from '../../tasks/command.ts';
-import type { Execution, ExecutionState } from '../../tasks/execution.ts';
-import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notification.ts';
-import { parseTargetKeys } from '../../tasks/outage.ts';
-import { isVisibleToClients } from '../../tasks/preclaim.ts';
-import { resolveCallbackUrl } from '../../tasks/receiver.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
-import { compareRuns, type RunRef } from './projection.ts';
+import { isInScope } from './access-scope.ts';
+import type { AccessScope } from './command.ts';
+import type { Execution, ExecutionState } from './execution.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from './notification.ts';
+import { parseTargetKeys } from './outage.ts';
+import { isVisibleToClients } from './preclaim.ts';
+import { resolveCallbackUrl } from './receiver.ts';
+import type { Task, TaskId } from './task.ts';
 
-/** The filter and the order of the list of all executions. The file and the overlay use the same predicates. */
+/** The filter of the list of all executions. The state file and the overlay use the same predicates. */
 
 export interface ExecutionFilter {
   readonly states?: readonly ExecutionState[] | undefined;
@@ -24,31 +23,6 @@ export interface ExecutionFilter {
   /** The access scope of the caller, which applies in addition to the other fields. */
   readonly scope?: AccessScope | undefined;
 }
-
-export interface ExecutionPosition extends RunRef {
-  readonly scheduledAtMs: number;
-}
-
-export interface ExecutionQuery {
-  readonly filter: ExecutionFilter;
-  /** The position at which the previous page ended. */
-  readonly below: ExecutionPosition | null;
-  readonly limit: number;
-  /** Preclaimed runs that are due after this time are hidden. */
-  readonly nowMs: number;
-}
-
-export const toExecutionPosition = ({ scheduledAtMs, taskId, run }: ExecutionPosition): ExecutionPosition => ({
-  scheduledAtMs,
-  taskId,
-  run,
-});
-
-/** Orders executions by due time, newest first. The runs of one task are ordered by number, as in the primary key. */
-export const getExecutionComparator =
-  ({ taskId }: ExecutionFilter) =>
-  (a: ExecutionPosition, b: ExecutionPosition): number =>
-    (taskId === undefined ? b.scheduledAtMs - a.scheduledAtMs : 0) || compareRuns(b, a);
 
 export const isInDueRange = (scheduledAtMs: number, { fromMs, toMs }: ExecutionFilter): boolean =>
   (fromMs === undefined || scheduledAtMs >= fromMs) && (toMs === undefined || scheduledAtMs < toMs);

@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import type { Browser } from 'playwright-core';
+import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { connect, type Xcron } from '../../src/client/client.ts';
+import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
+import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
+import { assertAccessible } from './accessibility.ts';
+import { openBrowser, openPage } from './browser.ts';
+
+describe('the Runs page and the task page in a browser', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'xcron-runs-'));
+  let browser: Browser;
+  let node: NodeProcess;
+  let target: CallbackTarget;
+  let client: Xcron;
+  const slowResponse = Promise.withResolvers<number>();
+  const callback = (path: string) => ({ url: `${target.url}/${path}` });
+
+  before(async () => {
+    browser = await openBrowser();
+    target = await startCallbackTarget();
+    target.respond = ({ path }) => (path === '/slow' ? slowResponse.promise : path === '/bad' ? 404 : 200);
+    node = await startNodeProcess(join(folder, 'node'));
+    client = connect({ url: node.url });
+  });
+  after(async () => {
+    slowResponse.resolve(200);
+    await browser?.close();
+    await node?.kill('SIGTERM');
+    await target?.close();
+    removeOwn(folder);
+  });
+
+  test('the Runs page updates live, hides notifications, and keeps its filters in the URL', async (t) => {
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs`);
+    await page.getByRole('heading', { name: 'No runs' }).waitFor();
+    await client.put('good', { schedule: '@yearly', callback: callback('good') });
+    await client.put('bad', { schedule: '@yearly', callback: callback('bad'), on_failure: callback('alert') });
+    await Promise.all([client.run({ key: 'good' }), client.run({ key: 'bad' })]);
+    await page.getByLabel('Show notifications').check();
+    const rows = page.locator('tbody tr');
+    await rows.nth(2).waitFor();
+    await page.getByLabel('Show notifications').uncheck();
+    await rows.nth(2).waitFor({ state: 'detached' });
+    await assertAccessible(page, 'runs');
+
+    await page.getByLabel('State').selectOption('Failed');
+    await page.getByLabel('Due time').selectOption('Last hour');
+    await page.waitForURL(/#\/runs\?state=failed&from=1h$/);
+    await page.reload();
+    await rows.first().waitFor();
+    assert.match((await rows.allInnerTexts()).join('|'), /^bad[^|]*failed[^|]*HTTP 404[^|]*$/);
+
+    await page.getByRole('link', { name: 'Clear filters' }).click();
+    await page.getByLabel('Task', { exact: true }).fill('goo');
+    await page.locator('option[value^="good"]').waitFor({ state: 'attached' });
+    await page.keyboard.press('Enter');
+    await page.getByRole('button', { name: 'Remove the filter by good' }).waitFor();
+    await page.getByRole('cell', { name: 'HTTP 404' }).waitFor({ state: 'detached' });
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('the Runs page does not present an incomplete scan as an empty list', async (t) => {
+    const { page } = await openPage(t, browser, `${node.url}/#/cluster`);
+    await page.route('**/v1/executions?*', (route) => route.fulfill({ json: { items: [], next_cursor: 'next' } }));
+    await page.goto(`${node.url}/#/runs?state=unknown`);
+    await page.getByText('Partial result: 0 runs found so far').waitFor();
+    assert.equal(await page.getByText('No matching runs').count(), 0);
+    await page.getByRole('button', { name: /Older/ }).click();
+    await page.waitForURL(/cursor=next$/);
+  });
+
+  test('both pages show a queued run with the limit that it waits for', async (t) => {
+    await client.setLimit('warehouse-db', { concurrency: 1 });
+    const { task } = await client.put('vacuum', {
+      schedule: '@yearly',
+      limit: 'warehouse-db',
+      callback: callback('slow'),
+    });
+    await client.run(task.id);
+    await client.run(task.id);
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs?task=${task.id}`);
+    await page.getByRole('row', { name: /Run 1.* running/ }).waitFor();
+    await page.getByRole('row', { name: /Run 2.* queued .*behind limit warehouse-db/ }).waitFor();
+    await page.getByRole('link', { name: 'vacuum' }).first().click();
+    const link = page.getByRole('region', { name: 'Health' }).getByRole('link', { name: 'warehouse-db' }).first();
+    assert.equal(await link.getAttribute('href'), '#/limits/warehouse-db');
+    const settings = await page.getByRole('region', { name: 'Task details' }).locator('dt').allInnerTexts();
+    assert.deepEqual(settings, ['Target', 'Callback', 'Shared limit', 'Key', 'Id', 'Version']);
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('the heat map is operated by keyboard, and a day links to its runs', async (t) => {
+    const { task } = await client.put('tick', { schedule: '@every 1s', max_runs: 1, callback: callback('bad') });
+    await client.get(task.id, { wait: '10s' });
+    const url = `${node.url}/#/tasks/${task.id}`;
+    const { page, pageErrors } = await openPage(t, browser, url, { timezoneId: 'Asia/Kolkata' });
+    await page.getByRole('link', { name: /: 1 failed$/ }).focus();
+    await assertAccessible(page, 'heat map');
+    await page.keyboard.press('ArrowLeft');
+    assert.match(await page.getByRole('tooltip').innerText(), /the task did not exist yet/);
+    await page.keyboard.press('ArrowRight');
+    await page.getByRole('tooltip').getByText('1 failed').waitFor();
+    await page.keyboard.press('Enter');
+    await page.getByRole('row', { name: /tick Run 1 failed/ }).waitFor();
+    assert.match(await page.getByLabel(/^From/).inputValue(), /T00:00$/);
+    assert.deepEqual(pageErrors, []);
+  });
+});
