@@ -2,9 +2,8 @@ import { isInScope } from './access-scope.ts';
 import type { AccessScope } from './command.ts';
 import type { Execution, ExecutionState } from './execution.ts';
 import { matchesTagFilter, NOTIFICATION_TAG } from './notification.ts';
-import { parseTargetKeys } from './outage.ts';
 import { isVisibleToClients } from './preclaim.ts';
-import { resolveCallbackUrl } from './receiver.ts';
+import { matchesTarget } from './target-filter.ts';
 import type { Task, TaskId } from './task.ts';
 
 /** The filter of the list of all executions. The state file and the overlay use the same predicates. */
@@ -16,7 +15,7 @@ export interface ExecutionFilter {
   readonly fromMs?: number | undefined;
   readonly toMs?: number | undefined;
   readonly tag?: string | undefined;
-  /** The origin of the task's current callback. */
+  /** The origin, the route or a path prefix of the task's current callback. */
   readonly target?: string | undefined;
   readonly namespace?: string | undefined;
   readonly excludesNotifications?: boolean | undefined;
@@ -43,7 +42,7 @@ export function matchesExecutionTask(task: Pick<Task, 'definition'>, filter: Exe
     (namespace === undefined || definition.namespace === namespace) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     !(excludesNotifications === true && definition.tags.includes(NOTIFICATION_TAG)) &&
-    (target === undefined || parseTargetKeys(resolveCallbackUrl(definition)).origin === target)
+    (target === undefined || matchesTarget(target, definition))
   );
 }
 

@@ -39,7 +39,8 @@ test('/v1/executions lists the runs of all tasks, and applies each filter', asyn
   assert.deepEqual(await list({ namespace: 'mail' }), DIGESTS);
   assert.deepEqual(await list({}, 'mail'), DIGESTS);
   assert.deepEqual(await list({ namespace: 'other' }, 'mail'), []);
-  assert.deepEqual(await list({ target: `${target.url}/any/path`, notifications: false }), all);
+  assert.deepEqual(await list({ target: `${target.url}/`, notifications: false }), all);
+  assert.deepEqual(await list({ target: `${target.url}/sync` }), SYNCS);
   assert.deepEqual(await list({ target: 'xcron://reports' }), []);
   assert.deepEqual(await list({ from: '2027-03-01T01:05:00Z', to: '2027-03-01T02:05:00Z' }), [SYNCS[1], DIGESTS[2]]);
 });

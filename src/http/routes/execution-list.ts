@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import type { ExecutionFilter, ExecutionWithTask } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
+import { originOf } from '../../tasks/health.ts';
 import { parseTargetKeys } from '../../tasks/outage.ts';
 import { parseTaskId } from '../../tasks/task.ts';
 import type { QueuedStatus } from '../../tasks/waits.ts';
@@ -21,7 +22,6 @@ import { type ApiError, fieldError, unavailableError } from '../responses/api-er
 import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
 import { serializeExecution, serializePage, toTaskReference } from '../responses/task-json.ts';
 import type { ApiRequest, ApiRoute } from '../route.ts';
-import { getCallbackOrigin } from './failure-filter.ts';
 
 /** /v1/executions: the runs of all tasks. */
 
@@ -46,7 +46,7 @@ export const listAllExecutionsRoute: ApiRoute = {
     state: optionalText(100, 'Runs in one of these states, separated by commas, such as `failed,unknown`.'),
     task_id: optionalText(19, 'Runs of this task. They are ordered by run number instead of due time.'),
     tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
-    target: optionalText(300, 'Runs of tasks whose callback has the scheme, host and port of this URL.'),
+    target: optionalText(300, 'Runs of tasks that call this target: an origin, a worker, a route or a URL prefix.'),
     namespace: optionalText(64, 'Runs of tasks in this namespace.'),
     from: optionalText(
       TIME_BOUND_CHARS_MAX,
@@ -82,7 +82,10 @@ export const listAllExecutionsRoute: ApiRoute = {
 };
 
 function serializeItem({ task, execution }: ExecutionWithTask, queued: QueuedStatus | null): string {
-  const members = JSON.stringify({ task: toTaskReference(task), target: getCallbackOrigin(task) });
+  const members = JSON.stringify({
+    task: toTaskReference(task),
+    target: originOf(task) ?? task.definition.callback.url,
+  });
   return `${serializeExecution(execution, queued).slice(0, -1)},${members.slice(1)}`;
 }
 
@@ -95,7 +98,7 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
   if (states === null) return invalid('state', `must be one or more of ${EXECUTION_STATES.join(', ')}`);
   const taskId = parseOptional(query.task_id, parseTaskId);
   if (taskId === null) return invalid('task_id', 'must be the id of a task');
-  const target = parseOptional(query.target, parseOrigin);
+  const target = parseOptional(query.target, parseTarget);
   if (target === null) return invalid('target', 'must be a URL such as https://example.com or xcron://reports');
   if (namespace !== undefined && !isNamespace(namespace)) return invalid('namespace', NAMESPACE_FORMAT_MESSAGE);
   const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
@@ -115,7 +118,7 @@ function parseStates(text: string): readonly ExecutionState[] | null {
   return names.has('attempting') ? [...states, 'held'] : states;
 }
 
-function parseOrigin(url: string): string | null {
-  const origin = URL.canParse(url) ? parseTargetKeys(url).origin : 'null';
-  return origin === 'null' ? null : origin;
+function parseTarget(url: string): string | null {
+  const keys = URL.canParse(url) ? parseTargetKeys(url) : null;
+  return keys === null || keys.origin === 'null' ? null : keys.location.replace(/\/$/, '');
 }

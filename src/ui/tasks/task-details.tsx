@@ -22,9 +22,8 @@ interface TaskDetailsProps {
 export function TaskDetails({ client, task }: TaskDetailsProps) {
   const { callback, namespace } = task;
   const headers = Object.entries(callback.headers);
-  const target = parseTargetKeys(
-    resolveCallbackUrl(namespace === null ? { callback } : { namespace, callback }),
-  ).origin;
+  const url = resolveCallbackUrl(namespace === null ? { callback } : { namespace, callback });
+  const target = URL.canParse(url) ? parseTargetKeys(url).origin : url;
   return (
     <Panel title="Task details" icon={Settings2} note="defaults are hidden" isPadded>
       <dl class="facts">
