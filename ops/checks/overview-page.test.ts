@@ -76,7 +76,7 @@ async function signIn(t: TestContext, token: string) {
 
 const findPanel = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
 
-test('the overview lists the overdue task first, names each cause, and tells running from queued runs', async (t) => {
+test('the overview lists the overdue task first, names each cause, and separates running from queued runs', async (t) => {
   const { page, pageErrors } = await signIn(t, TOKEN);
   const incidents = findPanel(page, 'Incidents');
   await incidents.locator('tbody tr').first().getByRole('link', { name: 'Success deadline missed: backup' }).waitFor();

@@ -39,9 +39,6 @@ export function findDownTarget({ namespace, callback }: TaskCallback, { targets 
   return targets.find(({ target }) => targetCoversUrl(target, url));
 }
 
-export const isTargetDown = (task: TaskCallback, downTargets: DownTargetList): boolean =>
-  findDownTarget(task, downTargets) !== undefined;
-
 /** Explains on a task's page that its runs are waiting for a target that is down or recovering. */
 export function TargetDownAlert({
   page,
