@@ -95,7 +95,7 @@ test('a dead letter that is retried manually passes through failed', () => {
   assertEvents(given, 'CLAIM FAIL REVIVE');
 });
 
-test('a manual retry is told apart from an automatic one', () => {
+test('the path distinguishes a manual retry from an automatic one', () => {
   const given = claimRun();
   given.outcome(1, responseOutcome(500));
   given.after(100).when({ type: 'RetryWaiting', version: null });
