@@ -114,9 +114,16 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   );
   assert.equal(sink.received.length, total);
   await page.getByRole('link', { name: 'Tasks', exact: true }).click();
-  await page.getByText('waiting: all scheduling is paused').first().waitFor();
+  await page
+    .getByText(/^queued /)
+    .first()
+    .waitFor();
   await page.getByRole('link', { name: 'other' }).click();
-  await page.getByText('waiting: all scheduling is paused').waitFor();
+  await page.getByRole('heading', { name: 'other' }).waitFor();
+  await page
+    .getByText(/during a pause/)
+    .first()
+    .waitFor();
   await page.getByRole('link', { name: 'Cluster page' }).click();
   await page.getByRole('button', { name: 'Resume all scheduling' }).click();
   await dialog.getByRole('button', { name: 'Resume all scheduling' }).click();
@@ -179,5 +186,5 @@ test('the cluster page shows killed nodes as unresponsive, and finally its own n
   const same = await page.getByRole('link', { name: leader, exact: true }).getAttribute('href');
   assert.match(same ?? '', /^http:.+\/#\/cluster$/);
   await page.getByText('reconnecting').waitFor();
-  await row(viewer).getByRole('cell', { name: 'unknown', exact: true }).waitFor();
+  await row(viewer).locator('.badge', { hasText: 'unknown' }).waitFor();
 });

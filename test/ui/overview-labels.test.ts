@@ -33,7 +33,7 @@ test('an incident names its cause and links to the page that explains it', () =>
     [
       describe({ kind: 'missed_deadline', health: 'overdue' }),
       describe({ kind: 'missed_deadline', health: 'overdue', task_count: 3 }),
-      describe({ kind: 'target_down', target, cause: 'HTTP 503' }),
+      describe({ kind: 'target_down', target: `${target}/users/*`, cause: 'HTTP 503' }),
       describe({ kind: 'failed_runs', target, cause: 'timeout', task_count: 2 }),
       describe({ kind: 'no_worker', target: 'xcron://mailer' }),
       describe({ kind: 'limit', limit: 'warehouse-db' }),
@@ -42,7 +42,7 @@ test('an incident names its cause and links to the page that explains it', () =>
     [
       'Success deadline missed: report -> #/tasks/7',
       'Success deadline missed: 3 tasks -> #/tasks?health=overdue',
-      'Target down: api.example (HTTP 503) -> #/targets/https://api.example',
+      'Target down: api.example/users/* (HTTP 503) -> #/targets/https://api.example',
       'Runs failing: api.example (timeout) -> #/tasks?health=failing&target=https://api.example',
       'No worker connected: mailer -> #/targets/xcron://mailer',
       'Queued behind limit warehouse-db -> #/limits/warehouse-db',

@@ -17,7 +17,8 @@ export function describeIncident({ kind, health, target, limit, cause, task_coun
   const [only] = task_count === 1 ? tasks : [];
   const tasksHref = only === undefined ? taskListUrl({ health, target: target ?? '' }) : `#/tasks/${only.id}`;
   const name = target === null ? 'the target' : formatTarget(target);
-  const targetHref = target === null ? tasksHref : targetUrl(target);
+  // An outage may cover only a route, which the page of its origin lists.
+  const targetHref = target === null ? tasksHref : targetUrl(target.split('/', 3).join('/'));
   const reason =
     cause === null ? '' : ` (${/^HTTP \d+$|^timeout$/.test(cause) ? cause : describeFailureReason(cause)})`;
   switch (kind) {
