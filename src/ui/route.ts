@@ -53,7 +53,7 @@ export interface RunListFilter {
   readonly notifications: string;
 }
 
-export const EMPTY_RUN_FILTER: RunListFilter = {
+const EMPTY_RUN_FILTER: RunListFilter = {
   state: '',
   task: '',
   tag: '',

@@ -82,6 +82,10 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
     /\/(since|until) must (be a duration|be later than since|not be in the future)/,
     /a duration .*, a date.*, or a timestamp/,
   ],
+  'the bounds of a range of due times parse': [/\/(from|to) must be a duration/, /range of due times/],
+  'a task filter is an id': [/\/task_id must be the id of a task/, /The id of a task/],
+  'a report of one task has no other filter': [/\/task_id cannot be combined/, /without `key`, `tag` and `cursor`/],
+  'a target filter is a URL': [/\/target must be a URL/, /a route or a URL prefix/],
   'other fields of a preview need its format': [/\/format is required if other fields/, /and the parameters below/],
   'the key in a body is that of the path': [/\/key must be the same/, /`key` in the body must be the same/],
 };

@@ -154,7 +154,7 @@ describe('the dashboard in a browser', () => {
     await page.getByRole('list', { name: 'Upcoming runs' }).getByRole('listitem').nth(4).waitFor();
     await page.getByLabel('URL').fill(`${sink.url}/made`);
     await page.getByLabel('Body').fill('{"n": 1.0}');
-    await page.getByLabel('Name').fill('made in the form');
+    await page.getByLabel('Name', { exact: true }).fill('made in the form');
     await assertAccessible(page, 'new task');
     await press('Create the task');
     await page.getByRole('heading', { name: 'made in the form' }).waitFor();
@@ -173,7 +173,7 @@ describe('the dashboard in a browser', () => {
     await press('Pause');
     await page.getByRole('button', { name: 'Resume' }).waitFor();
     await page.getByRole('link', { name: 'Edit' }).click();
-    await page.getByLabel('Name').fill('changed in the form');
+    await page.getByLabel('Name', { exact: true }).fill('changed in the form');
     await press('Save the changes');
     await page.getByRole('heading', { name: 'changed in the form' }).waitFor();
     await assertAccessible(page, 'a task');

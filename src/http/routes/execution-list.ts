@@ -7,7 +7,7 @@ import { parseTargetKeys } from '../../tasks/outage.ts';
 import { parseTaskId } from '../../tasks/task.ts';
 import type { QueuedStatus } from '../../tasks/waits.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';
-import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
+import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import {
   buildPageQuerySchema,
   decodeExecutionListCursor,
@@ -25,8 +25,10 @@ import type { ApiRequest, ApiRoute } from '../route.ts';
 
 /** /v1/executions: the runs of all tasks. */
 
-const optionalText = (maxLength: number, description: string) =>
-  Type.Optional(Type.String({ minLength: 1, maxLength, description }));
+const optionalText = (maxLength: number, description: string, pattern?: string) =>
+  Type.Optional(Type.String({ minLength: 1, maxLength, description, ...(pattern === undefined ? {} : { pattern }) }));
+
+const STATE_PATTERN = `(${EXECUTION_STATES.join('|')})`;
 
 const listedExecutionSchema = Type.Object(
   {
@@ -43,16 +45,20 @@ export const listAllExecutionsRoute: ApiRoute = {
   path: '/v1/executions',
   summary: 'List the runs of all tasks, latest due time first',
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
-    state: optionalText(100, 'Runs in one of these states, separated by commas, such as `failed,unknown`.'),
-    task_id: optionalText(19, 'Runs of this task. They are ordered by run number instead of due time.'),
+    state: optionalText(
+      100,
+      `a comma-separated list of the states to include: ${EXECUTION_STATES.join(', ')}`,
+      `^${STATE_PATTERN}(,${STATE_PATTERN})*$`,
+    ),
+    task_id: optionalText(19, 'The id of a task. Its runs are ordered by run number instead of due time.'),
     tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
     target: optionalText(300, 'Runs of tasks that call this target: an origin, a worker, a route or a URL prefix.'),
-    namespace: optionalText(64, 'Runs of tasks in this namespace.'),
+    namespace: optionalText(64, 'the name of the namespace whose runs are listed', NAMESPACE_PATTERN),
     from: optionalText(
       TIME_BOUND_CHARS_MAX,
       'Runs that were due at or after this time: a duration before now such as `2h`, a date in UTC, or a timestamp.',
     ),
-    to: optionalText(TIME_BOUND_CHARS_MAX, 'Runs that were due before this time, in the same forms.'),
+    to: optionalText(TIME_BOUND_CHARS_MAX, 'The end of the range of due times (exclusive), in the same forms.'),
     notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
   }),
   success: {
@@ -94,13 +100,11 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
   const parseOptional = <T>(text: string | undefined, parse: (text: string) => T | null) =>
     text === undefined ? undefined : parse(text);
   const { tag, namespace } = query;
-  const states = parseOptional(query.state, parseStates);
-  if (states === null) return invalid('state', `must be one or more of ${EXECUTION_STATES.join(', ')}`);
+  const states = query.state === undefined ? undefined : parseStates(query.state);
   const taskId = parseOptional(query.task_id, parseTaskId);
   if (taskId === null) return invalid('task_id', 'must be the id of a task');
   const target = parseOptional(query.target, parseTarget);
   if (target === null) return invalid('target', 'must be a URL such as https://example.com or xcron://reports');
-  if (namespace !== undefined && !isNamespace(namespace)) return invalid('namespace', NAMESPACE_FORMAT_MESSAGE);
   const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
   if (from === null) return invalid('from', INVALID_TIME_BOUND_MESSAGE);
   if (to === null) return invalid('to', INVALID_TIME_BOUND_MESSAGE);
@@ -110,10 +114,9 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
   return ok({ states, taskId, tag, target, namespace, fromMs, toMs, excludesNotifications });
 }
 
-function parseStates(text: string): readonly ExecutionState[] | null {
+function parseStates(text: string): readonly ExecutionState[] {
   const names = new Set(text.split(','));
   const states = EXECUTION_STATES.filter((state) => names.has(state));
-  if (states.length < names.size) return null;
   // The API shows a preclaimed run that has become due as `attempting`.
   return names.has('attempting') ? [...states, 'held'] : states;
 }

@@ -103,7 +103,13 @@ export const occurrenceReportRoute: ApiRoute = {
   summary: 'Count the outcomes of all occurrences for each task and day; tasks that were removed are not covered',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     ...REPORT_PERIOD_PARAMETERS,
-    task_id: Type.Optional(Type.String({ minLength: 1, maxLength: 19, description: 'Only this task.' })),
+    task_id: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: 19,
+        description: 'The id of a task to report alone, without `key`, `tag` and `cursor`.',
+      }),
+    ),
     key: Type.Optional(
       Type.String({
         minLength: 1,

@@ -4,7 +4,7 @@ import { formatElapsed, startDelayMs } from './run-labels.ts';
 import { buildRunTimeline, describeStartDelay, getRunStartMs } from './run-timeline.ts';
 
 /** The shortest start delay that lists point out. Shorter delays are normal. */
-export const START_DELAY_THRESHOLD_MS = 1_000;
+const START_DELAY_THRESHOLD_MS = 1_000;
 
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);
 

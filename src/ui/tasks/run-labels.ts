@@ -84,14 +84,6 @@ export function formatRunState(run: LastRun): string {
   return `${run.state}${reason === null ? '' : `: ${reason}`}`;
 }
 
-/** Describes the details that a run's state badge does not show. */
-export function describeRunDetails({ state, status, error, attempts }: LastRun): string {
-  const outcome = error === null ? (status === null ? null : `returned ${status}`) : describeAttemptError(error);
-  const attemptCount = attempts > 1 ? `${attempts} attempts` : null;
-  const parts = state === 'succeeded' ? [attemptCount] : [outcome, attemptCount];
-  return parts.filter((part) => part !== null).join(', ');
-}
-
 /** Describes the result of an attempt. */
 export function describeAttempt({ result, status, error, withheld_reason }: Attempt): string {
   switch (result) {
