@@ -255,7 +255,7 @@ describe('the dashboard, full checks', () => {
       await page.getByRole('heading', { name: 'of a cluster' }).waitFor();
       const { page: other } = await openPage(t, browser, `${cluster.node(otherFollower).url}/#/tasks`);
       await other.getByRole('link', { name: 'of a cluster' }).click();
-      await other.getByText('succeeded with 200').first().waitFor();
+      await other.getByRole('cell', { name: 'HTTP 200' }).first().waitFor();
       await cluster.kill(leader, 'SIGKILL');
       const count = (): number => sink.received.filter(({ path }) => path === '/cluster').length;
       const before = count();

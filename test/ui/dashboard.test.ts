@@ -162,7 +162,7 @@ describe('the dashboard in a browser', () => {
     await page.getByText('"n": 1.0').waitFor();
 
     await press('Run now');
-    await page.getByText('succeeded with 200').waitFor();
+    await page.getByRole('cell', { name: 'HTTP 200' }).waitFor();
     assert.equal(sink.received[0]?.body, '{"n": 1.0}');
     await page.context().setOffline(true);
     await press('Pause');

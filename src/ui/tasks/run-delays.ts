@@ -3,9 +3,6 @@ import { formatDateTime, formatDateTimeWithZone } from '../components/relative-t
 import { formatElapsed, startDelayMs } from './run-labels.ts';
 import { buildRunTimeline, describeStartDelay, getRunStartMs } from './run-timeline.ts';
 
-/** The shortest start delay that lists point out. Shorter delays are normal. */
-const START_DELAY_THRESHOLD_MS = 1_000;
-
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);
 
 /** Describes when a run was due, and what it waited for before its first request. */
