@@ -20,6 +20,7 @@ import type { Replica } from '../replication/replica.ts';
 import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
+import { resolveCallbackUrl } from '../tasks/receiver.ts';
 import { isHeartbeatStep } from '../trace/step-kinds.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import { selectRecords, type TaskUrlLookup, type TraceQuery } from '../trace/trace-query.ts';
@@ -54,7 +55,12 @@ export class Observability {
     });
     this.statistics = new StatisticsCollector(projection.entities, health);
     this.pathLatency = new PathLatencyCollector(projection.entities);
-    const urlOf: TaskUrlLookup = (taskId) => projection.entities.task(taskId)?.definition.callback.url;
+    const urlOf: TaskUrlLookup = (taskId) => {
+      // Reading a task that is not in memory is an invariant violation.
+      if (projection.findMissing([{ kind: 'task', taskId }]).length > 0) return undefined;
+      const task = projection.entities.task(taskId);
+      return task && resolveCallbackUrl(task.definition);
+    };
     this.traces = new PeerTraces({ core, clock, tracer, send, urlOf, incarnation: identity.incarnation });
   }
 

@@ -1,6 +1,7 @@
 import { decodeEntry } from '../tasks/entry-codec.ts';
 import type { TaskEvent } from '../tasks/event.ts';
 import { targetCoversUrl } from '../tasks/outage.ts';
+import { resolveCallbackUrl } from '../tasks/receiver.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { StepRecord, TracedEntry, TransitionRecord } from './format.ts';
 import { changesRoleState, isHeartbeatStep } from './step-kinds.ts';
@@ -20,7 +21,7 @@ export interface TraceQuery {
 
 type NodeRecord = StepRecord | TransitionRecord;
 
-/** Returns the current callback URL of a task, or undefined if the task does not exist. */
+/** Returns the resolved callback URL of a task, or undefined if the task does not exist or is not in memory. */
 export type TaskUrlLookup = (taskId: TaskId) => string | undefined;
 
 export interface TraceSelection {
@@ -118,7 +119,7 @@ class RecordMatcher {
     const taskId = 'taskId' in event ? event.taskId : '';
     if (!this.#matchesRun(taskId, runsOf(event))) return false;
     if (target === undefined) return true;
-    if ('definition' in event && targetCoversUrl(target, event.definition.callback.url)) return true;
+    if ('definition' in event && targetCoversUrl(target, resolveCallbackUrl(event.definition))) return true;
     return taskId === ''
       ? targetsOf(event).some((name) => name === target || name.startsWith(`${target}/`))
       : this.#matchesTargetOfTask(taskId);

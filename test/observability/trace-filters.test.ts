@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { TRACE_RPC_BYTES_MAX } from '../../src/observability/limits.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
+import type { EntityRef, LogDecision } from '../../src/tasks/entry.ts';
 import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskEvent } from '../../src/tasks/event.ts';
@@ -138,6 +138,28 @@ test('the requesting node filters the page of an older peer that ignores the que
   assert.ok(lines.length > 0 && !lines.some(isHeartbeatStep));
   assert.ok(describeEvents(lines).every((event) => event.includes(mail)));
   assert.ok(filteredThrough > newest + lines.length, 'the cursor advances past the omitted records');
+});
+
+test('the target filter does not read a task that is not in memory (I4)', async (t) => {
+  const { node, nodeId, state } = leaderOf(cluster);
+  t.mock.method(state, 'findMissing', (refs: readonly EntityRef[]) => refs);
+  t.mock.method(state.entities, 'task', () => assert.fail('the task is used before it was loaded'));
+  const reading = node.readTrace(nodeId, null, ALL_TIME, { target: 'http://mail.example' });
+  t.mock.restoreAll();
+  assert.ok(describeEvents((await reading)?.lines ?? []).includes(`TaskCreated ${mail}/`));
+});
+
+test('the target filter distinguishes the workers of a namespace from those without one', async () => {
+  const task = {
+    ...draft({ schedule: '@every 1s', callback: { ...draft().callback, url: 'xcron://jobs/run' } }),
+    namespace: 'shop',
+  };
+  const taskId = committedTaskIdOf(
+    await settle(leaderOf(cluster).node.submit({ type: 'CreateTask', draft: task, idempotency: null }, by)),
+  );
+  const hasCreation = async (target: string) =>
+    describeEvents((await readPeer({ target })).lines).includes(`TaskCreated ${taskId}/`);
+  assert.deepEqual([await hasCreation('xcron://jobs.shop'), await hasCreation('xcron://jobs')], [true, false]);
 });
 
 test('attempt transitions are selected by task, run and target', () => {
