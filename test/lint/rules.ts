@@ -4,7 +4,9 @@ import { maskSource } from './source-code.ts';
 export const FILE_LINES_MAX = 800;
 
 /** Files that may exceed the line limit, each with the reason. */
-export const LONG_FILES: Readonly<Record<string, string>> = {};
+export const LONG_FILES: Readonly<Record<string, string>> = {
+  'src/client/responses.ts': 'It is generated from the API schemas.',
+};
 
 // The markers are split, so that the rule does not match its own source.
 const UNFINISHED = new RegExp(`\\b(?:${['TO', 'FIX', 'X'].join('|')})(?:DO|ME|XX)\\b`);
