@@ -124,7 +124,7 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
     .getByText(/during a pause/)
     .first()
     .waitFor();
-  await page.getByRole('link', { name: 'Cluster page' }).click();
+  await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   await page.getByRole('button', { name: 'Resume all scheduling' }).click();
   await dialog.getByRole('button', { name: 'Resume all scheduling' }).click();
   await dialog.getByText('Scheduling is resumed.').waitFor();
