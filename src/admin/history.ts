@@ -224,7 +224,7 @@ function describeOperationRecord({ operation, by, ended }: OperationRecord): His
     /^(?:an?|the) /,
     (article) => article.charAt(0).toUpperCase() + article.slice(1),
   );
-  const what = `${actor} requested to ${describeOperation(operation, (verb) => verb)}`;
+  const what = `${actor} asked to ${describeOperation(operation, (verb) => verb)}`;
   switch (ended?.end.kind) {
     case 'done':
       return { what: `${actor} ${describeOperation(operation, (verb) => PAST_TENSE[verb])}`, why: 'done' };

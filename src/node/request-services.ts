@@ -78,6 +78,7 @@ export class RequestServices {
   readonly jobReports: JobReportHandler;
   readonly targets: TargetQueries;
   readonly queueStatus: QueueQueries;
+  #skipsLeaderUntilMs = 0;
   readonly #options: RequestServicesOptions;
   readonly #commandHandler: CommandHandler;
   readonly #bulkCommandHandler: BulkCommandHandler;
@@ -180,6 +181,7 @@ export class RequestServices {
         const confirmed = await this.queries.list(async () => null, consistency);
         return confirmed.ok ? ok(await read()) : confirmed;
       },
+      hasLeader: () => this.#hasLeader(),
       readOutages: () => this.#queryLeaderBriefly(() => this.targets.listOutages()),
     });
     this.rpcServer = new LeaderRpcServer({
@@ -208,9 +210,17 @@ export class RequestServices {
 
   /** Resolves to null if the leader is unknown or slow, because a stale read must work without it. */
   async #queryLeaderBriefly<T>(query: () => Promise<T | null>): Promise<T | null> {
-    const { clock, leadership } = this.#options;
-    if (!leadership.mayDecide && leadership.remoteLeader === null) return null;
-    return resolveWithin(clock, HEALTH_LEADER_WAIT_MS, query());
+    const { clock } = this.#options;
+    if (!this.#hasLeader() || clock.monotonicMs() < this.#skipsLeaderUntilMs) return null;
+    const response = await resolveWithin(clock, HEALTH_LEADER_WAIT_MS, query().then((value) => ({ value })));
+    // A list reads its tasks in batches, and must not wait for a silent leader once per batch.
+    if (response === null) this.#skipsLeaderUntilMs = clock.monotonicMs() + HEALTH_LEADER_WAIT_MS;
+    return response?.value ?? null;
+  }
+
+  #hasLeader(): boolean {
+    const { mayDecide, remoteLeader } = this.#options.leadership;
+    return mayDecide || remoteLeader !== null;
   }
 
   async #findUnchangedOutcome(command: PutTask, by: string) {

@@ -21,7 +21,7 @@ const QUERY_TIMEOUT_MS = 500;
 
 interface QueueQueriesOptions {
   readonly core: RaftCore;
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly projection: Pick<Projection, 'readTask'>;
   readonly leadership: LeadershipTracker;
   readonly leaderClient: LeaderClient;
@@ -32,6 +32,8 @@ interface QueueQueriesOptions {
 /** Reads the live status of due runs from the leader, which alone has the queues. */
 export class QueueQueries implements QueueService {
   readonly #options: QueueQueriesOptions;
+  /** After a timeout, the batches of a list do not each wait for the leader again. */
+  #skipsLeaderUntilMs = 0;
 
   constructor(options: QueueQueriesOptions) {
     this.#options = options;
@@ -75,10 +77,12 @@ export class QueueQueries implements QueueService {
 
   /** Resolves to null if there is no leader, or if it may run a version that does not know the request. */
   async #query(query: QueueQuery): Promise<QueueQueryResult | null> {
-    const { core, leadership, leaderClient, nextRpcId } = this.#options;
+    const { core, clock, leadership, leaderClient, nextRpcId } = this.#options;
     if (leadership.mayDecide) return this.queryLocally(query);
     if (leadership.remoteLeader === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.waits) return null;
+    if (clock.monotonicMs() < this.#skipsLeaderUntilMs) return null;
     const result = await leaderClient.call(nextRpcId(), { type: 'queued', query }, QUERY_TIMEOUT_MS);
+    if (result.kind !== 'answered') this.#skipsLeaderUntilMs = clock.monotonicMs() + QUERY_TIMEOUT_MS;
     return result.kind === 'answered' && result.response.type === 'queued' ? result.response.result : null;
   }
 }

@@ -65,7 +65,8 @@ export function createResourceStatsService({
     const leader = await queryLeader(scope);
     const { namespace } = scope;
     const filter = namespace === undefined ? {} : { namespace };
-    const inventory = await overview.inventory(filter, leader === null ? 'stale' : 'linearizable');
+    const current = leader === null ? null : await overview.inventory(filter, 'linearizable');
+    const inventory = current?.ok === true ? current : await overview.inventory(filter, 'stale');
     if (!inventory.ok) return inventory;
     const running = await overview.running(Number.MAX_SAFE_INTEGER, 'stale');
     if (!running.ok) return running;

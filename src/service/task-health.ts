@@ -14,6 +14,7 @@ import { NOTIFICATION_TAG } from '../tasks/notification.ts';
 import type { Outage } from '../tasks/outage.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from './limits.ts';
+import { ResultCache } from './result-cache.ts';
 
 interface TaskHealthOptions {
   readonly projection: Projection;
@@ -22,6 +23,7 @@ interface TaskHealthOptions {
   readonly queues: Pick<QueueService, 'statusOf'>;
   /** Runs a read after the read barrier. */
   readonly read: <T>(read: () => Promise<T>, consistency?: Consistency) => Promise<ReadOutcome<T>>;
+  readonly hasLeader: () => boolean;
   /** Returns the targets that the leader sees as down, or null if no leader responds. */
   readonly readOutages: () => Promise<readonly Outage[] | null>;
 }
@@ -204,7 +206,7 @@ export class TaskHealthReader implements TaskHealthService {
       return local;
     const [outages, statuses] = await Promise.all([readOutages(), this.#options.queues.statusOf(late)]);
     const queued = new Map(late.map((subject, at) => [subject, statuses[at] ?? null]));
-    return assessAll({ queued, outages: outages ?? recorded, hasLeader: outages !== null });
+    return assessAll({ queued, outages: outages ?? recorded, hasLeader: this.#options.hasLeader() });
   }
 }
 
@@ -255,32 +257,3 @@ const stripTask = ({ ledger: _ledger, definition, ...task }: Task): Task => ({
   records: [],
   definition: { ...definition, callback: { ...definition.callback, headers: {}, body: null } },
 });
-
-/** Shares one computation among concurrent callers, and keeps its result for a time that depends on the result. */
-class ResultCache<T> {
-  readonly #clock: Clock;
-  readonly #compute: () => Promise<T>;
-  readonly #ttlMsOf: (result: T) => number;
-  #latest: { untilMs: number; readonly result: Promise<T> } | null = null;
-
-  constructor(clock: Clock, compute: () => Promise<T>, ttlMsOf: (result: T) => number) {
-    this.#clock = clock;
-    this.#compute = compute;
-    this.#ttlMsOf = ttlMsOf;
-  }
-
-  read(): Promise<T> {
-    if (this.#latest !== null && this.#clock.monotonicMs() < this.#latest.untilMs) return this.#latest.result;
-    const latest = { untilMs: Number.POSITIVE_INFINITY, result: this.#compute() };
-    this.#latest = latest;
-    latest.result.then(
-      (result) => {
-        latest.untilMs = this.#clock.monotonicMs() + this.#ttlMsOf(result);
-      },
-      () => {
-        this.#latest = null;
-      },
-    );
-    return latest.result;
-  }
-}

@@ -5,6 +5,7 @@ import { NOTIFICATION_TAG } from '../tasks/notification.ts';
 import { parseTargetKeys } from '../tasks/outage.ts';
 import { resolveCallbackUrl } from '../tasks/receiver.ts';
 import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
+import { ResultCache } from './result-cache.ts';
 
 /** The number of unfinished tasks that use each namespace, target, limit and calendar, without notifications. */
 export interface TaskInventory {
@@ -32,14 +33,19 @@ const PAGE_SIZE = 250;
 const ROUTES_PER_TARGET_MAX = 100;
 /** A result is cached for this multiple of the time that its scan took, if it took more than one page. */
 const TTL_FACTOR = 20;
-const CACHED_SCOPES_MAX = 16;
+const CACHED_SCOPES_MAX = 64;
 
 type TaskSource = Pick<Projection, 'listTasks'>;
+
+interface TimedScan {
+  readonly inventory: TaskInventory;
+  readonly ttlMs: number;
+}
 
 export class TaskInventoryCache {
   readonly #projection: TaskSource;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #byScope = new Map<string, { readonly untilMs: number; readonly inventory: TaskInventory }>();
+  readonly #byScope = new Map<string, ResultCache<TimedScan>>();
 
   constructor(projection: TaskSource, clock: Pick<Clock, 'monotonicMs'>) {
     this.#projection = projection;
@@ -48,14 +54,16 @@ export class TaskInventoryCache {
 
   async read(scope: InventoryScope): Promise<TaskInventory> {
     const key = JSON.stringify([scope.namespace, scope.within, scope.tag]);
-    const startedAtMs = this.#clock.monotonicMs();
-    const cached = this.#byScope.get(key);
-    if (cached !== undefined && startedAtMs < cached.untilMs) return cached.inventory;
-    const { scanned, ...inventory } = await scanTasks(this.#projection, scope);
-    const nowMs = this.#clock.monotonicMs();
+    const cache = this.#byScope.get(key) ?? new ResultCache(this.#clock, () => this.#scan(scope), ({ ttlMs }) => ttlMs);
     if (this.#byScope.size >= CACHED_SCOPES_MAX) this.#byScope.clear();
-    if (scanned > PAGE_SIZE) this.#byScope.set(key, { untilMs: nowMs + TTL_FACTOR * (nowMs - startedAtMs), inventory });
-    return inventory;
+    this.#byScope.set(key, cache);
+    return (await cache.read()).inventory;
+  }
+
+  async #scan(scope: InventoryScope): Promise<TimedScan> {
+    const startedAtMs = this.#clock.monotonicMs();
+    const { scanned, ...inventory } = await scanTasks(this.#projection, scope);
+    return { inventory, ttlMs: scanned > PAGE_SIZE ? TTL_FACTOR * (this.#clock.monotonicMs() - startedAtMs) : 0 };
   }
 }
 

@@ -41,10 +41,10 @@ test('the admin history lists operations, their outcomes and cluster events by t
   assert.deepEqual(
     items.map(({ what, why }) => `${what}: ${why}`),
     [
-      'ann requested to pause all scheduling: the outcome is unknown',
+      'ann asked to pause all scheduling: the outcome is unknown',
       'n4 was removed as a voter: an anonymous client requested it',
       'An anonymous client removed n4: done',
-      'An anonymous client requested to remove n4: refused: not now',
+      'An anonymous client asked to remove n4: refused: not now',
       'n4 was started: null',
     ],
   );

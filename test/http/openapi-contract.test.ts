@@ -41,6 +41,7 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
     /^(schedule_refused|instant_past) /,
     /a cron expression|schedule, in the same format as in a task|The schedule, in the same format as the `schedule` field of a task/,
   ],
+  'a run belongs to a task': [/\/run requires the parameter task/, /the number of a run of `task`/],
   'a time zone exists': [/^timezone_refused /, /IANA (time zone )?name/],
   'a URL may be called': [/^callback_url_refused /, /absolute http or https URL/],
   'a header can be sent, and xcron does not set it': [

@@ -184,7 +184,7 @@ const listCalendars: ApiRoute = {
     const inventory = query.usage === undefined ? null : await node.overview.inventory({}, 'stale');
     if (inventory?.ok === false) return unavailableError(inventory.reason, inventory.retryAfterMs);
     const namespace = params.namespace ?? (inventory === null ? null : caller.namespace);
-    const listsAll = inventory !== null && namespace === null;
+    const listsAll = inventory !== null && namespace === null && caller.tags === null;
     const counts = new Map<string, number>();
     for (const [referenced, tasks] of inventory?.value.calendars ?? []) {
       const resolved = resolveCalendarName(calendars, referenced);
