@@ -212,7 +212,11 @@ export class RequestServices {
   async #queryLeaderBriefly<T>(query: () => Promise<T | null>): Promise<T | null> {
     const { clock } = this.#options;
     if (!this.#hasLeader() || clock.monotonicMs() < this.#skipsLeaderUntilMs) return null;
-    const response = await resolveWithin(clock, HEALTH_LEADER_WAIT_MS, query().then((value) => ({ value })));
+    const response = await resolveWithin(
+      clock,
+      HEALTH_LEADER_WAIT_MS,
+      query().then((value) => ({ value })),
+    );
     // A list reads its tasks in batches, and must not wait for a silent leader once per batch.
     if (response === null) this.#skipsLeaderUntilMs = clock.monotonicMs() + HEALTH_LEADER_WAIT_MS;
     return response?.value ?? null;

@@ -54,7 +54,13 @@ export class TaskInventoryCache {
 
   async read(scope: InventoryScope): Promise<TaskInventory> {
     const key = JSON.stringify([scope.namespace, scope.within, scope.tag]);
-    const cache = this.#byScope.get(key) ?? new ResultCache(this.#clock, () => this.#scan(scope), ({ ttlMs }) => ttlMs);
+    const cache =
+      this.#byScope.get(key) ??
+      new ResultCache(
+        this.#clock,
+        () => this.#scan(scope),
+        ({ ttlMs }) => ttlMs,
+      );
     if (this.#byScope.size >= CACHED_SCOPES_MAX) this.#byScope.clear();
     this.#byScope.set(key, cache);
     return (await cache.read()).inventory;

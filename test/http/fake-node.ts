@@ -187,6 +187,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     clock,
     planner,
     read: async (fn, consistency) => read(await fn(), consistency),
+    hasLeader: () => true,
     readOutages: async () =>
       targetHealth.outages.map(({ name, sinceMs, reason }) => ({ target: name, sinceMs, reason })),
   });
