@@ -54,7 +54,6 @@ export async function resolveTaskId(
 
 /** Returns the client's view of the task, in which a preclaimed run has not started yet. */
 export async function toClientView(task: Task, node: Pick<SchedulerNode, 'readTaskViews'>): Promise<Task> {
-  if (task.openRuns.length === 0) return task;
   const views = await node.readTaskViews([task], 1, 'stale');
   return (views.ok ? views.value[0]?.task : undefined) ?? task;
 }
