@@ -94,6 +94,42 @@ describe('the Runs page and the task page in a browser', () => {
     assert.deepEqual(pageErrors, []);
   });
 
+  test('the Runs page lists queued occurrences that have no execution, and then their runs', async (t) => {
+    const response = Promise.withResolvers<number>();
+    const busyTarget = await startCallbackTarget();
+    busyTarget.respond = () => response.promise;
+    t.after(() => {
+      response.resolve(200);
+      return busyTarget.close();
+    });
+    await client.setLimit('exports', { concurrency: 1 });
+    const options = { tags: ['export'], limit: 'exports', callback: { url: busyTarget.url } };
+    const once = { ...options, schedule: '@every 1s', max_runs: 1 };
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs?tag=export`);
+    await client.put('export-1', once);
+    await page.getByRole('row', { name: /export-1 Run 1 running/ }).waitFor();
+    await client.put('export-2', once);
+    await client.put('untagged', { ...once, tags: [] });
+    const queuedRow = page.getByRole('row', { name: /export-2 not started queued .*behind limit exports/ });
+    await queuedRow.waitFor();
+
+    await page.getByLabel('State').selectOption('Queued');
+    await page.getByRole('row', { name: /export-1/ }).waitFor({ state: 'detached' });
+    await queuedRow.waitFor();
+    assert.equal(await page.locator('tbody tr').count(), 1);
+
+    // The queued occurrence starts after a run with a later due time is already listed.
+    await page.getByLabel('State').selectOption('All states');
+    await client.put('later', { schedule: '@yearly', tags: ['export'], callback: callback('good') });
+    await client.run({ key: 'later' });
+    await page.getByRole('row', { name: /later Run 1.* succeeded/ }).waitFor();
+    response.resolve(200);
+    await page.getByRole('row', { name: /export-2 Run 1 succeeded/ }).waitFor();
+    await queuedRow.waitFor({ state: 'detached' });
+    assert.deepEqual(await page.locator('.run-table-task').allInnerTexts(), ['later', 'export-2', 'export-1']);
+    assert.deepEqual(pageErrors, []);
+  });
+
   test('the heat map is operated by keyboard, and a day links to its runs', async (t) => {
     const { task } = await client.put('tick', { schedule: '@every 1s', max_runs: 1, callback: callback('bad') });
     await client.get(task.id, { wait: '10s' });

@@ -8,6 +8,7 @@ import { formatDuration } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
+import { mergeQueues } from '../resources/merge-queues.ts';
 import { formatTarget } from '../resources/resource-labels.ts';
 import { Blocker } from '../resources/resource-parts.tsx';
 import { runUrl, targetUrl } from '../route.ts';
@@ -46,8 +47,8 @@ export function QueuedPanel({
   targets,
 }: RunPanelProps & { readonly targets: TargetStatsResponse | null }) {
   const rows = (targets?.items ?? [])
-    .flatMap(({ target, queues, connected_since }) =>
-      queues.map((queue, index) => ({ ...queue, key: `${target} ${index}`, hasNoWorker: connected_since === null })),
+    .flatMap(({ queues, connected_since }) =>
+      mergeQueues(queues).map((queue) => ({ ...queue, hasNoWorker: connected_since === null })),
     )
     .toSorted((one, other) => Date.parse(one.oldest_scheduled_at) - Date.parse(other.oldest_scheduled_at))
     .slice(0, ROWS_MAX);

@@ -1,7 +1,7 @@
 import { Crown } from 'lucide-preact';
 import type { ClusterHistoryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
-import { findRecentElections, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
+import { describeFaultTolerance, findRecentElections, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
 import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
 import { Alert } from '../components/alert.tsx';
 import { useLastKnownStatus } from '../components/last-known-status.ts';
@@ -21,7 +21,7 @@ export function ClusterWarnings() {
     <>
       {unresponsive.length > 0 ? (
         <Alert kind="warn" title={`${unresponsive.join(', ')} ${unresponsive.length === 1 ? 'is' : 'are'} unreachable`}>
-          The other nodes send the callbacks. <a href="#/cluster">Cluster page</a>
+          {describeFaultTolerance(members)} <a href="#/cluster">Cluster page</a>
         </Alert>
       ) : null}
       {scheduling === 'paused' ? <SchedulingPausedAlert /> : null}

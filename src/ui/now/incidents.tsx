@@ -1,6 +1,8 @@
 import { CircleCheck, Siren } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { HealthReport, Incident } from '../api/responses.ts';
+import type { ApiClient } from '../api/client.ts';
+import type { HealthReport, Incident, Task } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
 import { Button } from '../components/button.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { formatCount } from '../components/numbers.ts';
@@ -15,15 +17,17 @@ import { MissingData } from './missing-data.tsx';
 
 const COLLAPSED_ROWS = 8;
 const NAMED_TASKS_MAX = 3;
+const TASK_POLL_INTERVAL_MS = 10_000;
 
 interface IncidentsPanelProps {
+  readonly client: ApiClient;
   readonly report: HealthReport | null;
   /** Whether the node could not confirm the report. */
   readonly isStale: boolean;
 }
 
 /** Lists the incidents by cause, worst first. Only a current and complete report can show that there are none. */
-export function IncidentsPanel({ report, isStale }: IncidentsPanelProps) {
+export function IncidentsPanel({ client, report, isStale }: IncidentsPanelProps) {
   const [isExpanded, setExpanded] = useState(false);
   const incidents = report?.incidents ?? [];
   const count = `${report?.truncated ? 'at least ' : ''}${incidents.length}${isStale ? ', last known' : ''}`;
@@ -41,7 +45,7 @@ export function IncidentsPanel({ report, isStale }: IncidentsPanelProps) {
       {incidents.length > 0 ? (
         <Table
           label="Incidents"
-          columns={COLUMNS}
+          columns={buildColumns(client)}
           rows={isExpanded ? incidents : incidents.slice(0, COLLAPSED_ROWS)}
           keyOf={({ kind, target, limit, cause }) => JSON.stringify([kind, target, limit, cause])}
         />
@@ -83,13 +87,21 @@ function Cause({ incident }: { readonly incident: Incident }) {
   );
 }
 
-function AffectedTasks({ incident: { tasks, task_count } }: { readonly incident: Incident }) {
+/** Marks a task that is paused. The health report does not include the state of a task. */
+function PausedMark({ client, taskId }: { readonly client: ApiClient; readonly taskId: string }) {
+  const { value } = useFetch<Task>(client, `v1/tasks/${taskId}`, {}, TASK_POLL_INTERVAL_MS);
+  return value?.state === 'paused' ? <span class="quiet"> (paused)</span> : null;
+}
+
+function AffectedTasks({ client, incident }: { readonly client: ApiClient; readonly incident: Incident }) {
+  const { kind, tasks, task_count } = incident;
   const named = tasks.slice(0, NAMED_TASKS_MAX);
   return (
     <span class="incident-tasks">
       {named.map((task) => (
         <a key={task.id} href={`#/tasks/${task.id}`}>
           <TaskName task={task} />
+          {kind === 'missed_deadline' ? <PausedMark client={client} taskId={task.id} /> : null}
         </a>
       ))}
       {task_count > named.length ? (
@@ -99,10 +111,10 @@ function AffectedTasks({ incident: { tasks, task_count } }: { readonly incident:
   );
 }
 
-const COLUMNS: readonly Column<Incident>[] = [
+const buildColumns = (client: ApiClient): readonly Column<Incident>[] => [
   { title: 'Cause', cell: (incident) => <Cause incident={incident} /> },
   { title: 'Health', cell: ({ health }) => <HealthBadge health={health} /> },
-  { title: 'Affected', cell: (incident) => <AffectedTasks incident={incident} /> },
+  { title: 'Affected', cell: (incident) => <AffectedTasks client={client} incident={incident} /> },
   { title: 'Tasks', isNumeric: true, cell: ({ task_count }) => formatCount(task_count) },
   { title: 'Queued', isNumeric: true, cell: ({ queued }) => formatCount(queued) },
   { title: 'Since', isNumeric: true, cell: ({ since }) => <Timestamp at={since} format={formatStartTime} /> },

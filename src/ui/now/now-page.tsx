@@ -82,7 +82,7 @@ export function OverviewPage({ page }: { readonly page: PageContext }) {
             runs={areRunsStale ? null : runs.value}
             stats={isScoped ? 'forbidden' : isHealthStale || stats.problem !== null ? null : stats.value}
           />
-          <IncidentsPanel report={health.value} isStale={isHealthStale} />
+          <IncidentsPanel client={client} report={health.value} isStale={isHealthStale} />
           <RecentElection page={page} />
           <div class="panel-grid active-runs">
             <RunningPanel runs={runs.value} isStale={areRunsStale} />

@@ -65,7 +65,7 @@ function buildStatisticsFigures(stats: StatisticsResponse | null, isFiltered: bo
       label: 'Success rate',
       icon: Percent,
       value: stats === null ? null : formatSuccessRate(stats.total),
-      detail: period && period + scope,
+      detail: period && `of finished runs, ${period}${scope}`,
     },
     {
       label: 'Delay p99',

@@ -10,6 +10,7 @@ import { formatDateTimeWithZone, formatDuration } from '../components/relative-t
 import { type Column, Table } from '../components/table.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { limitUrl, targetUrl } from '../route.ts';
+import { getBlockingLimit, mergeQueues } from './merge-queues.ts';
 import { describeBlocker, formatTarget } from './resource-labels.ts';
 
 /** Components that the pages of several resources share. */
@@ -93,11 +94,10 @@ export function SlotUsage({ used, slots }: { readonly used: number | null; reado
 
 /** Shows what blocks a queue, with a link if that is a named limit. */
 export function Blocker({ queue, hasNoWorker }: { readonly queue: QueueResponse; readonly hasNoWorker: boolean }) {
-  const { blocked_by: blocker, limit } = queue;
-  const isLimit = limit !== null && (blocker === 'limit_concurrency' || blocker === 'rate_limit');
+  const limit = getBlockingLimit(queue);
   return (
     <span>
-      {describeBlocker(queue, hasNoWorker)} {isLimit ? <a href={limitUrl(limit)}>{limit}</a> : null}
+      {describeBlocker(queue, hasNoWorker)} {limit !== null ? <a href={limitUrl(limit)}>{limit}</a> : null}
     </span>
   );
 }
@@ -105,14 +105,14 @@ export function Blocker({ queue, hasNoWorker }: { readonly queue: QueueResponse;
 /** Lists the queues of a target or a limit. Renders nothing if no run is queued. */
 export function QueuesPanel({ backlog, hasNoWorker }: { readonly backlog: Backlog; readonly hasNoWorker: boolean }) {
   if (backlog.queues.length === 0) return null;
-  const rows = backlog.queues.map((queue, at) => ({ ...queue, key: String(at) }));
+  const rows = mergeQueues(backlog.queues);
   const columns: readonly Column<(typeof rows)[number]>[] = [
     { title: 'Blocked by', cell: (queue) => <Blocker queue={queue} hasNoWorker={hasNoWorker} /> },
     {
       title: 'Target',
       cell: ({ target }) => (target === null ? 'several' : <a href={targetUrl(target)}>{formatTarget(target)}</a>),
     },
-    { title: 'Namespace', cell: ({ namespace }) => namespace ?? <Missing /> },
+    { title: 'Namespace', cell: ({ namespaces }) => namespaces.join(', ') || <Missing /> },
     { title: 'Queued', isNumeric: true, cell: ({ depth }) => formatCount(depth) },
     OLDEST_COLUMN,
   ];

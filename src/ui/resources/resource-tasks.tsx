@@ -12,8 +12,8 @@ import { Panel } from '../components/panel.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
-import { Timestamp } from '../components/timestamp.tsx';
 import type { PageContext } from '../page.ts';
+import { NextRun } from '../tasks/next-run.tsx';
 import { RunMarks } from '../tasks/run-marks.tsx';
 
 const REFRESH_INTERVAL_MS = 10_000;
@@ -37,7 +37,7 @@ const COLUMNS: readonly Column<TaskWithRuns>[] = [
   },
   { title: 'Schedule', cell: (task) => <span title={task.schedule}>{task.schedule_text ?? task.schedule}</span> },
   { title: 'Last runs', cell: (task) => <RunMarks runs={task.recent_runs} /> },
-  { title: 'Next run', isNumeric: true, cell: (task) => <Timestamp at={task.next_at} /> },
+  { title: 'Next run', isNumeric: true, cell: (task) => <NextRun task={task} /> },
 ];
 
 interface ResourceTasksProps {

@@ -44,7 +44,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
           Runs
         </a>
         {usage && canInspect ? (
-          <a class="button" href={inspectorUrl('target', target)}>
+          <a class="button" href={inspectorUrl('target', findInspectedTarget(usage))}>
             Inspect
           </a>
         ) : null}
@@ -70,6 +70,12 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
       <ResourceTasks page={page} namespace={namespace} filter={{ target }} />
     </>
   );
+}
+
+/** An origin and its paths have separate actors. Returns the part that is down, or else the one that is recovering. */
+function findInspectedTarget({ target, state, outages }: TargetUsageResponse): string {
+  if (state === 'down') return target;
+  return (outages.find((outage) => outage.state === 'down') ?? outages[0])?.target ?? target;
 }
 
 function Outages({ usage }: { readonly usage: TargetUsageResponse }) {

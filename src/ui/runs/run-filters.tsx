@@ -10,13 +10,14 @@ import { useSelectedNamespace } from '../components/namespace.tsx';
 import { parseDateTimeInput, toDateTimeInput } from '../components/relative-time.ts';
 import { formatDisplayZoneName } from '../components/time-zone.ts';
 import { type RunListFilter, runsUrl, TASK_ID_PATTERN } from '../route.ts';
-import { isValidTargetFilter } from './run-query.ts';
+import { IN_PROGRESS_STATES, isValidTargetFilter, QUEUED_STATE } from './run-query.ts';
 
 type Options = readonly (readonly [value: string, label: string])[];
 
 const STATES: Options = [
   ['', 'All states'],
-  ['attempting,running,waiting', 'In progress'],
+  [QUEUED_STATE, 'Queued'],
+  [IN_PROGRESS_STATES, 'In progress'],
   ['succeeded', 'Succeeded'],
   ['failed', 'Failed'],
   ['unknown', 'Outcome unknown'],

@@ -15,11 +15,16 @@ export interface WaitSummary {
 /** A shorter delay without a recorded reason is ordinary latency. */
 const UNEXPLAINED_DELAY_MIN_MS = 1_000;
 
+export const summarizeQueuedWait = (queued: NonNullable<Execution['queued']>, nowMs: number): WaitSummary => ({
+  durationMs: Math.max(0, nowMs - Date.parse(queued.since)),
+  cause: queued,
+  otherReasons: 0,
+});
+
 /** Summarizes the wait of a run. Returns null if the run has not waited. */
 export function summarizeWait(execution: Execution, nowMs: number): WaitSummary | null {
   const { queued, waits, attempts, trigger, scheduled_at } = execution;
-  if (queued !== null)
-    return { durationMs: Math.max(0, nowMs - Date.parse(queued.since)), cause: queued, otherReasons: 0 };
+  if (queued !== null) return summarizeQueuedWait(queued, nowMs);
   const [longest] = waits.toSorted((a, b) => b.duration_ms - a.duration_ms);
   if (longest !== undefined) {
     const durationMs = waits.reduce((sum, { duration_ms }) => sum + duration_ms, 0);

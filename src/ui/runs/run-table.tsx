@@ -7,15 +7,19 @@ import { TaskName } from '../components/task-name.tsx';
 import { formatDisplayZoneName } from '../components/time-zone.ts';
 import { useNow } from '../components/timestamp.tsx';
 import { runUrl, targetUrl } from '../route.ts';
-import { describeResult, lastAttemptDurationMs, summarizeWait } from './run-summary.ts';
+import type { QueuedOccurrence } from './queued-occurrences.ts';
+import { describeResult, lastAttemptDurationMs, summarizeQueuedWait, summarizeWait } from './run-summary.ts';
 import { WaitCause } from './wait-cause.tsx';
 
+type ListedRun = ListedExecution | QueuedOccurrence;
+type Run = Execution | QueuedOccurrence;
+
 /** Lists runs of several tasks. */
-export function RunTable({ runs }: { readonly runs: readonly ListedExecution[] }) {
+export function RunTable({ runs }: { readonly runs: readonly ListedRun[] }) {
   const columns = [TASK_COLUMN, ...buildRunColumns(useNow()), TARGET_COLUMN];
   return (
     <div class="run-table">
-      <Table<ListedExecution> label="Runs" columns={columns} rows={runs} keyOf={keyOf} />
+      <Table<ListedRun> label="Runs" columns={columns} rows={runs} keyOf={keyOf} />
     </div>
   );
 }
@@ -24,14 +28,14 @@ export function RunTable({ runs }: { readonly runs: readonly ListedExecution[] }
 export function TaskRunTable({ runs }: { readonly runs: readonly Execution[] }) {
   return (
     <div class="run-table">
-      <Table label="Runs" columns={buildRunColumns(useNow())} rows={runs} keyOf={keyOf} />
+      <Table<Run> label="Runs" columns={buildRunColumns(useNow())} rows={runs} keyOf={keyOf} />
     </div>
   );
 }
 
-const keyOf = ({ task_id, run }: Execution): string => `${task_id}/${run}`;
+const keyOf = ({ task_id, run }: Run): string => `${task_id}/${run}`;
 
-const TASK_COLUMN: Column<ListedExecution> = {
+const TASK_COLUMN: Column<ListedRun> = {
   title: 'Task',
   cell: ({ task }) => (
     <a class="run-table-task" href={`#/tasks/${task.id}`}>
@@ -40,7 +44,7 @@ const TASK_COLUMN: Column<ListedExecution> = {
   ),
 };
 
-const TARGET_COLUMN: Column<ListedExecution> = {
+const TARGET_COLUMN: Column<ListedRun> = {
   title: 'Target',
   cell: ({ target }) => (
     <a class="run-table-target" href={targetUrl(target)} title={target}>
@@ -49,19 +53,22 @@ const TARGET_COLUMN: Column<ListedExecution> = {
   ),
 };
 
-const buildRunColumns = (nowMs: number): readonly Column<Execution>[] => [
+const buildRunColumns = (nowMs: number): readonly Column<Run>[] => [
   {
     title: 'Run',
-    cell: ({ task_id, run, trigger }) => (
-      <span class="run-table-run">
-        <a class="number" href={runUrl(task_id, run)}>
-          Run {run}
-        </a>
-        {trigger === 'schedule' ? null : <span class="quiet small"> {trigger}</span>}
-      </span>
-    ),
+    cell: (row) =>
+      row.run === null ? (
+        <span class="quiet">not started</span>
+      ) : (
+        <span class="run-table-run">
+          <a class="number" href={runUrl(row.task_id, row.run)}>
+            Run {row.run}
+          </a>
+          {row.trigger === 'schedule' ? null : <span class="quiet small"> {row.trigger}</span>}
+        </span>
+      ),
   },
-  { title: 'State', cell: (execution) => <RunStateBadge execution={execution} /> },
+  { title: 'State', cell: (row) => <RunStateBadge row={row} /> },
   {
     title: 'Due',
     head: `Due (${formatDisplayZoneName(nowMs)})`,
@@ -71,27 +78,28 @@ const buildRunColumns = (nowMs: number): readonly Column<Execution>[] => [
       </time>
     ),
   },
-  { title: 'Wait', cell: (execution) => <WaitCell execution={execution} nowMs={nowMs} /> },
+  { title: 'Wait', cell: (row) => <WaitCell row={row} nowMs={nowMs} /> },
   {
     title: 'Duration',
     isNumeric: true,
-    cell(execution) {
-      const durationMs = lastAttemptDurationMs(execution, nowMs);
+    cell(row) {
+      const durationMs = row.run === null ? null : lastAttemptDurationMs(row, nowMs);
       return durationMs === null ? null : formatWaitDuration(durationMs);
     },
   },
-  { title: 'Attempts', isNumeric: true, cell: ({ attempts }) => attempts.at(-1)?.number ?? 0 },
-  { title: 'Result', cell: describeResult },
+  { title: 'Attempts', isNumeric: true, cell: (row) => (row.run === null ? 0 : (row.attempts.at(-1)?.number ?? 0)) },
+  { title: 'Result', cell: (row) => (row.run === null ? null : describeResult(row)) },
 ];
 
 /** The state `attempting` includes runs that wait in the queue of their sender, so `queued` takes precedence. */
-function RunStateBadge({ execution: { state, queued, attempts } }: { readonly execution: Execution }) {
-  if (queued !== null) return <Badge tone="warn">queued</Badge>;
+function RunStateBadge({ row }: { readonly row: Run }) {
+  if (row.run === null || row.queued !== null) return <Badge tone="warn">queued</Badge>;
+  const { state, attempts } = row;
   return <StateBadge state={state === 'attempting' ? 'running' : state} attempts={attempts.length} />;
 }
 
-function WaitCell({ execution, nowMs }: { readonly execution: Execution; readonly nowMs: number }) {
-  const wait = summarizeWait(execution, nowMs);
+function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number }) {
+  const wait = row.run === null ? summarizeQueuedWait(row.queued, nowMs) : summarizeWait(row, nowMs);
   if (wait === null) return null;
   const { durationMs, cause, otherReasons } = wait;
   return (

@@ -10,8 +10,9 @@ import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { type PageCursors, type RunListFilter, runsUrl } from '../route.ts';
+import { useQueuedOccurrences } from './queued-occurrences.ts';
 import { RunFilters } from './run-filters.tsx';
-import { isValidTargetFilter, toRunQuery } from './run-query.ts';
+import { IN_PROGRESS_STATES, isValidTargetFilter, QUEUED_STATE, toRunQuery } from './run-query.ts';
 import { RunTable } from './run-table.tsx';
 
 const PAGE_SIZE = 50;
@@ -31,12 +32,26 @@ export function RunsPage({ page, filter, cursors }: RunsPageProps) {
   const query = { ...toRunQuery(filter, useSelectedNamespace()), limit: PAGE_SIZE, cursor: position.cursor ?? '' };
   const path = isValidTargetFilter(filter.target) ? 'v1/executions' : null;
   const fetched = useFetch<PaginatedResponse<ListedExecution>>(page.client, path, query, POLL_INTERVAL_MS);
-  const { problem, current, reload } = fetched;
+  const { problem, current } = fetched;
+  const showsQueued = ['', QUEUED_STATE, IN_PROGRESS_STATES].includes(filter.state);
+  const listsOccurrences = showsQueued && path !== null && position.cursor === null;
+  const occurrences = useQueuedOccurrences(page.client, filter, listsOccurrences, POLL_INTERVAL_MS);
+  const reload = (): void => {
+    fetched.reload();
+    occurrences.reload();
+  };
   // The rows of the previous filter stay visible only while those of the new filter are loading.
   const value = current || (path !== null && problem === null) ? fetched.value : null;
-  const runs = value?.items ?? [];
-  const isPartial = value !== null && value.next_cursor !== null && runs.length < PAGE_SIZE;
-  // A partial page has used the node's whole scan budget, so it is only polled.
+  const executions = (value?.items ?? []).filter(({ queued }) => filter.state !== QUEUED_STATE || queued != null);
+  // An occurrence that gets its execution between the two responses is in both.
+  const unstarted = occurrences.items.filter(
+    (one) => !value?.items.some((run) => run.task_id === one.task_id && run.scheduled_at === one.scheduled_at),
+  );
+  const runs = [...unstarted.toReversed(), ...executions];
+  const isPartial = value !== null && value.next_cursor !== null && executions.length < PAGE_SIZE;
+  const isLoading = value === null ? problem === null && path !== null : runs.length === 0 && occurrences.isLoading;
+  const shownProblem = problem ?? occurrences.problem;
+  // A partial page may have used the node's whole scan budget, so it is only polled.
   useReloadOnEvent(page.events, ({ task_id }) => task_id !== undefined && !isPartial, reload, RELOAD_THROTTLE_MS);
   const isFiltered = listUrl !== runsUrl({});
   const targets = [...new Set(fetched.value?.items.map(({ target }) => target))];
@@ -50,9 +65,15 @@ export function RunsPage({ page, filter, cursors }: RunsPageProps) {
         ) : undefined}
       </PageHeader>
       <RunFilters client={page.client} filter={filter} targets={targets} />
-      {problem === null ? null : <ProblemAlert problem={problem} />}
-      {value === null && problem === null && path !== null ? <Skeleton lines={8} /> : null}
-      {value === null || (isPartial && runs.length === 0) ? null : (
+      {shownProblem === null ? null : <ProblemAlert problem={shownProblem} />}
+      {isLoading ? <Skeleton lines={8} /> : null}
+      {occurrences.hasMore ? (
+        <Alert kind="quiet" title={`${pluralize(unstarted.length, 'queued run', 'queued runs')} and more`}>
+          Only the oldest runs that have not started are listed. The <a href="#/targets">Targets page</a> shows the
+          depth of each queue.
+        </Alert>
+      ) : null}
+      {value === null || isLoading || (isPartial && runs.length === 0) ? null : (
         <div class="card" aria-busy={!current}>
           {runs.length > 0 ? (
             <RunTable runs={runs} />
@@ -61,8 +82,8 @@ export function RunsPage({ page, filter, cursors }: RunsPageProps) {
               title={position.cursor !== null ? 'No older runs' : isFiltered ? 'No matching runs' : 'No runs'}
             >
               <p>
-                A due time is listed once its run has started, and until retention removes the run. The calendar on the
-                page of a task counts a whole year, including skipped and missed due times.
+                A run is listed from when it is queued or starts until retention removes it. The calendar on the page of
+                a task counts a whole year, including skipped and missed due times.
               </p>
             </EmptyState>
           )}

@@ -159,7 +159,7 @@ function RunActions({ client, execution: { task_id, run, state }, onDone }: RunA
         ) : null}
         <CopyButton text={new URL(runUrl(task_id, run), location.href).href} subject="the link" showsSubject />
         <a class="button" href={inspectorUrl('run', `${task_id}/${run}`)}>
-          Debugger
+          Inspect
         </a>
       </div>
       {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}

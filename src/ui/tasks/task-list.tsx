@@ -17,7 +17,6 @@ import { NewTaskLink, useHasRole } from '../components/permission.tsx';
 import { EmptyState, NoTasksPlaceholder, Skeleton } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
-import { Timestamp } from '../components/timestamp.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
@@ -34,6 +33,7 @@ import {
   type SavedView,
   toListQuery,
 } from './list-filters.ts';
+import { NextRun } from './next-run.tsx';
 import { NewestRun, RunMarks } from './run-marks.tsx';
 import { ScheduleText } from './schedule-views.tsx';
 
@@ -208,13 +208,7 @@ const columnsOf = (
     },
     cell: (task) => (
       <span class="state-cell">
-        {task.queued == null ? (
-          <Timestamp at={task.next_at} />
-        ) : (
-          <span>
-            queued <Timestamp at={task.queued.since} />
-          </span>
-        )}
+        <NextRun task={task} />
         {selection === null ? null : menuOf(task)}
       </span>
     ),

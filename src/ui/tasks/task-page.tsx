@@ -33,6 +33,7 @@ import {
   formatDueTimeRange,
   isMissedRunsRecord,
 } from './history-labels.ts';
+import { NextRun } from './next-run.tsx';
 import { parseOneOffScheduleMs } from './schedule-text.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
 import { TaskActions } from './task-actions.tsx';
@@ -142,10 +143,11 @@ function ScheduleSummary({ task, description }: { readonly task: Task; readonly 
       <ScheduleText task={task} />
       {task.next_at === null ? null : (
         <span>
-          Next run due <Timestamp at={task.next_at} />
+          Next run {task.queued == null ? 'due ' : ''}
+          <NextRun task={task} />
         </span>
       )}
-      <a href={inspectorUrl('task', task.id)}>Open in the inspector</a>
+      <a href={inspectorUrl('task', task.id)}>Inspect</a>
     </span>
   );
 }

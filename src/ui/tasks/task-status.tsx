@@ -26,6 +26,7 @@ export function TaskStatus({ task, runs }: { readonly task: Task; readonly runs:
             <p>
               <strong>{`${health.charAt(0).toUpperCase()}${health.slice(1)}${since}:`}</strong>{' '}
               {describeHealthCause(health_cause)}.
+              {health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
             </p>
           )}
           {oldest === undefined ? null : (

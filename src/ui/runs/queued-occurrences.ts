@@ -1,0 +1,86 @@
+import { parseDuration } from '../../duration.ts';
+import { resolveCallbackUrl } from '../../tasks/receiver.ts';
+import { targetMatchesUrl } from '../../tasks/target-filter.ts';
+import type { ApiClient } from '../api/client.ts';
+import type { PaginatedResponse, Task } from '../api/responses.ts';
+import { type FetchState, useFetch } from '../api/use-fetch.ts';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
+import { type RunListFilter, TASK_ID_PATTERN } from '../route.ts';
+import { showsNotifications } from './run-query.ts';
+
+/** A due occurrence that has no execution yet, and therefore no run number. */
+export interface QueuedOccurrence {
+  readonly run: null;
+  readonly task: Task;
+  readonly task_id: string;
+  readonly target: string;
+  readonly scheduled_at: string;
+  readonly queued: NonNullable<Task['queued']>;
+}
+
+interface QueuedOccurrences extends Pick<FetchState<unknown>, 'problem' | 'reload'> {
+  readonly items: readonly QueuedOccurrence[];
+  readonly isLoading: boolean;
+  readonly hasMore: boolean;
+}
+
+const OCCURRENCES_MAX = 50;
+
+/** Polls the oldest queued occurrences that match the filter, at most one per task. */
+export function useQueuedOccurrences(
+  client: ApiClient,
+  filter: RunListFilter,
+  isEnabled: boolean,
+  intervalMs: number,
+): QueuedOccurrences {
+  const { task, tag, target } = filter;
+  const listPath = scopePath(useSelectedNamespace(), 'v1/tasks');
+  const taskPath = TASK_ID_PATTERN.test(task) ? `v1/tasks/${task}` : null;
+  const path = !isEnabled ? null : task === '' ? listPath : taskPath;
+  const notifications = showsNotifications(filter) ? '' : 'false';
+  const query = task === '' ? { tag, target, notifications, order: 'next', limit: OCCURRENCES_MAX + 1 } : {};
+  const { value, problem, current, reload } = useFetch<PaginatedResponse<Task> | Task>(client, path, query, intervalMs);
+  const loaded = current ? value : null;
+  const tasks = loaded === null ? [] : 'items' in loaded ? loaded.items : matchesTask(filter, loaded) ? [loaded] : [];
+  const all = tasks.flatMap((one) => toOccurrence(one) ?? []);
+  const fromMs = parseTimeBound(filter.from) ?? Number.NEGATIVE_INFINITY;
+  const toMs = parseTimeBound(filter.to) ?? Number.POSITIVE_INFINITY;
+  const firstOmitted = all[OCCURRENCES_MAX];
+  return {
+    items: all
+      .slice(0, OCCURRENCES_MAX)
+      .filter(({ scheduled_at }) => Date.parse(scheduled_at) >= fromMs && Date.parse(scheduled_at) < toMs),
+    hasMore: firstOmitted !== undefined && Date.parse(firstOmitted.scheduled_at) < toMs,
+    isLoading: path !== null && !current && problem === null,
+    problem: path === null || problem?.status === 404 ? null : problem,
+    reload,
+  };
+}
+
+const resolveUrl = ({ namespace, callback }: Task): string =>
+  resolveCallbackUrl({ callback, ...(namespace === null ? {} : { namespace }) });
+
+const matchesTask = ({ tag, target }: RunListFilter, task: Task): boolean =>
+  (tag === '' || task.tags.includes(tag)) && (target === '' || targetMatchesUrl(target, resolveUrl(task)));
+
+function toOccurrence(task: Task): QueuedOccurrence | null {
+  const { id, queued, next_at } = task;
+  if (queued == null) return null;
+  const { protocol, host } = new URL(resolveUrl(task));
+  return {
+    run: null,
+    task,
+    task_id: id,
+    target: `${protocol}//${host}`,
+    scheduled_at: next_at ?? queued.since,
+    queued,
+  };
+}
+
+/** Parses a duration before now, a date or a timestamp. */
+function parseTimeBound(text: string): number | null {
+  if (text === '') return null;
+  // `parseDuration` has no unit for days.
+  const agoMs = parseDuration(text.replace(/^(\d+)d$/, (_, days: string) => `${24 * Number(days)}h`));
+  return agoMs === null ? Date.parse(text) : Date.now() - agoMs;
+}
