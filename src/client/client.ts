@@ -19,8 +19,8 @@ import type {
   FailureCause,
   FailureFilter,
   FailureGroup,
-  HealthReport,
   GetOptions,
+  HealthReport,
   Limit,
   ListedExecution,
   ListedTask,
@@ -382,7 +382,8 @@ export function connect(options: ConnectOptions = {}): Xcron {
       return written;
     },
     get: (task, options) => orNull(read(pathOf(task), options, { wait: options?.wait }), 'task_not_found'),
-    list: (filter, options) => paginate(tasks, options, filter),
+    list: (filter, options) =>
+      paginate(tasks, options, { ...filter, notifications: filter?.notifications?.toString() }),
     update(task, changes, expected, options) {
       const headers: Readonly<Record<string, string>> =
         expected === undefined ? {} : { 'if-match': buildIfMatch(task, expected) };

@@ -125,12 +125,15 @@ export interface Task {
     readonly age?: string;
   } | null;
   readonly state: TaskState;
-  /** The first of these states that applies to the task. */
-  readonly health: HealthState;
+  /**
+   * The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and
+   * `queued` only if `runs` or `health` was given.
+   */
+  readonly health?: HealthState;
   /** When the task entered its health state. Null if it is healthy. */
-  readonly health_since: string | null;
+  readonly health_since?: string | null;
   /** Why the task is overdue, failing or blocked. Null in the other states. */
-  readonly health_cause: {
+  readonly health_cause?: {
     readonly kind:
       | 'missed_deadline'
       | 'target_down'

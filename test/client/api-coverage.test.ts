@@ -62,6 +62,7 @@ test('the client has a working method for every application-facing route', async
     retryAll: () => xcron.retryAll(all),
     cancelAll: () => xcron.cancelAll({ name: 'x' }),
     executions: () => Array.fromAsync(xcron.executions(failing.id)),
+    allExecutions: () => Array.fromAsync(xcron.allExecutions()),
     execution: () => xcron.execution(failing.id, 1),
     executionById: () => xcron.executionById(`${failing.id}-${api.clock.nowMs()}`),
     history: () => xcron.history(failing.id),

@@ -96,7 +96,7 @@ async function readEvents(served: ServedCluster, { name, transcript }: Team): Pr
 }
 
 /** Routes that show log positions and election results, which differ between runs. */
-const CLUSTER_ROUTES = /^\/v1\/cluster(?:\/members|\/history)?$/;
+const CLUSTER_ROUTES = /^\/v1\/(?:cluster(?:\/members|\/history)?|debug\/actors)$/;
 
 async function runWorkload(served: ServedCluster, team: Team): Promise<void> {
   const own = `/v1/namespaces/${team.name}`;

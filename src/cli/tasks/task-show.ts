@@ -51,6 +51,8 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
     const query = toQueryString({
       state: options.state,
       health: options.health,
+      // The node includes the health of each task only together with its runs.
+      runs: options.json === true ? undefined : '1',
       tag: options.tag,
       key: options.key,
       name: options.name,

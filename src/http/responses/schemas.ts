@@ -171,18 +171,27 @@ export const taskSchema = Type.Object(
     ),
     ...tableFields,
     state: taskState,
-    health: enumSchema(HEALTH_STATES, 'The first of these states that applies to the task.'),
-    health_since: toSchema(orNull(timestampSchema('When the task entered its health state. Null if it is healthy.'))),
-    health_cause: toSchema({
-      type: ['object', 'null'],
-      description: 'Why the task is overdue, failing or blocked. Null in the other states.',
-      properties: {
-        kind: enumSchema(CAUSE_KINDS),
-        name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
-      },
-      required: ['kind', 'name'],
-      additionalProperties: false,
-    }),
+    health: Type.Optional(
+      enumSchema(
+        HEALTH_STATES,
+        'The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
+      ),
+    ),
+    health_since: Type.Optional(
+      toSchema(orNull(timestampSchema('When the task entered its health state. Null if it is healthy.'))),
+    ),
+    health_cause: Type.Optional(
+      toSchema({
+        type: ['object', 'null'],
+        description: 'Why the task is overdue, failing or blocked. Null in the other states.',
+        properties: {
+          kind: enumSchema(CAUSE_KINDS),
+          name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
+        },
+        required: ['kind', 'name'],
+        additionalProperties: false,
+      }),
+    ),
     version: Type.Integer({
       minimum: 1,
       description: 'Increases each time a client changes the task. It is part of the ETag.',

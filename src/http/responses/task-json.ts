@@ -25,21 +25,24 @@ const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : ins
 export function serializeTask(
   task: Task,
   newestRun: Execution | undefined,
-  health: TaskHealth,
+  /** Null omits the health and the queue status. */
+  health: TaskHealth | null,
   queued: QueuedStatus | null = null,
 ): string {
   const { definition } = task;
   const { schedule, retry } = definition;
+  const liveFields =
+    health === null ? '' : `${serializeHealthFields(health)},"queued":${JSON.stringify(toQueuedJson(queued))}`;
   return (
     `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
     `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(getScheduleTimeZone(schedule))}` +
     `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${callbackJson(definition.callback)}` +
     `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
     `${tableFieldsJson(definition)}` +
-    `,"state":"${task.state}"${serializeHealthFields(health)},"version":${task.version}` +
+    `,"state":"${task.state}"${liveFields},"version":${task.version}` +
     `,"next_at":${instantOrNull(nextAtMs(task))},"last_scheduled_at":${instantOrNull(task.lastScheduledAtMs)}` +
     `,"run_count":${task.runCount},"open_executions":${task.openRuns.length}` +
-    `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)},"queued":${JSON.stringify(toQueuedJson(queued))}` +
+    `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)}` +
     `,"created_at":${instant(task.createdAtMs)},"updated_at":${instant(task.updatedAtMs)}` +
     `,"finished_at":${instantOrNull(task.finishedAtMs)}${task.isOver === true ? ',"over":true' : ''}}`
   );

@@ -408,7 +408,12 @@ const listTasks: ApiRoute = {
       ...(query.calendar === undefined ? {} : { calendar: query.calendar }),
       newestFirst: query.order === 'newest',
     };
-    const display = { runs: Number(query.runs ?? 0), consistency: parseConsistency(query), health };
+    const display = {
+      runs: Number(query.runs ?? 0),
+      consistency: parseConsistency(query),
+      health,
+      showsHealth: (query.runs ?? health) !== undefined,
+    };
     if (query.failing !== undefined) {
       const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingTaskCursor);
       if (!page.ok) return page.error;
@@ -434,7 +439,7 @@ async function listPage(
   { node, responseBudget }: ApiContext,
   filter: TaskFilter,
   { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
-  { runs, consistency }: { readonly runs: number; readonly consistency: Consistency },
+  { runs, showsHealth, consistency }: Pick<ListOptions, 'runs' | 'showsHealth' | 'consistency'>,
 ): Promise<ApiResponse | ApiError> {
   const items: string[] = [];
   let chars = 0;
@@ -452,7 +457,7 @@ async function listPage(
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
           return { status: 200, body: serializePage(items, after === null ? null : encodeTaskCursor(after)) };
         }
-        const text = listedTaskJson(one, runs);
+        const text = listedTaskJson(one, { runs, showsHealth });
         chars += text.length;
         responseBudget.add(text.length);
         after = one.task.taskId;
@@ -474,6 +479,8 @@ interface ListOptions {
   readonly limit: number;
   readonly consistency: Consistency;
   readonly filter: TaskFilter;
+  /** A plain list omits the health, because the `xcron export` of 0.1.0 writes unknown fields into its file. */
+  readonly showsHealth: boolean;
   /** The number of recent runs to include with each task. */
   readonly runs: number;
   readonly health: HealthState | undefined;
@@ -549,7 +556,7 @@ function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosi
 
 async function listInBatches<Position>(
   { node, responseBudget }: ApiContext,
-  { limit, runs, health }: ListOptions,
+  { limit, runs, health, showsHealth }: ListOptions,
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
@@ -569,7 +576,7 @@ async function listInBatches<Position>(
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const [at, one] of views.value.entries()) {
         if (health !== undefined && one.health.state !== health) continue;
-        const text = listedTaskJson(one, runs, rows[at]?.failingSinceMs);
+        const text = listedTaskJson(one, { runs, showsHealth }, rows[at]?.failingSinceMs);
         chars += text.length;
         responseBudget.add(text.length);
         items.push(text);
@@ -589,7 +596,7 @@ async function listInBatches<Position>(
 /** Serializes a task as a list item, with its recent runs if they were requested. */
 function listedTaskJson(
   { task, runs: newest, health, queued }: TaskView,
-  runs: number,
+  { runs, showsHealth }: Pick<ListOptions, 'runs' | 'showsHealth'>,
   failingSinceMs?: number,
 ): string {
   const more = {
@@ -601,7 +608,7 @@ function listedTaskJson(
         }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
-  const text = serializeTask(task, getLastRun({ task, runs: newest }), health, queued);
+  const text = serializeTask(task, getLastRun({ task, runs: newest }), showsHealth ? health : null, queued);
   return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
 }
 

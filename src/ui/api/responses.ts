@@ -15,17 +15,21 @@ export interface PaginatedResponse<T> {
 
 /** A task in a list that was requested with `runs`. */
 export interface TaskWithRuns extends ListedTask {
+  readonly health: NonNullable<Task['health']>;
   readonly recent_runs: readonly RecentRun[];
 }
 
+/** Only plain lists omit the health of a task. */
+export type TaskWithHealth = Task & Required<Pick<Task, 'health' | 'health_since' | 'health_cause'>>;
+
 /** A single task, with the exact text of its callback body. */
-export interface TaskWithBody extends Task {
+export interface TaskWithBody extends TaskWithHealth {
   /** The callback body exactly as the client sent it, or null if the callback has no body. */
   readonly bodyText: string | null;
 }
 
 export const parseTaskResponse = (text: string): TaskWithBody => ({
-  ...(JSON.parse(text) as Task),
+  ...(JSON.parse(text) as TaskWithHealth),
   bodyText: extractJsonMemberText(text, ['callback', 'body']) ?? null,
 });
 

@@ -24,18 +24,19 @@ interface RoleProviderProps {
 /** Fetches the user's role once for all components of a page. No actions are offered until the response arrives. */
 export function RoleProvider({ page, children }: RoleProviderProps) {
   const { session } = page;
-  const [token, setToken] = useState(session.token);
-  useLayoutEffect(() => session.subscribe(() => setToken(session.token())), [session]);
+  const [, redraw] = useState(0);
+  useLayoutEffect(() => session.subscribe(() => redraw((times) => times + 1)), [session]);
   return (
-    <UserProvider key={token} page={page}>
+    <UserProvider key={session.token()} page={page}>
       {children}
     </UserProvider>
   );
 }
 
 function UserProvider({ page, children }: RoleProviderProps) {
-  const { value } = useFetch<WhoAmI>(page.client, 'v1/whoami', {}, REFRESH_INTERVAL_MS);
-  return <UserContext.Provider value={value}>{children}</UserContext.Provider>;
+  const path = page.session.refusal() === null ? 'v1/whoami' : null;
+  const { value } = useFetch<WhoAmI>(page.client, path, {}, REFRESH_INTERVAL_MS);
+  return <UserContext.Provider value={path === null ? null : value}>{children}</UserContext.Provider>;
 }
 
 /** Returns the signed-in user, or null until the node has responded. */

@@ -38,7 +38,7 @@ export function useQueuedOccurrences(
   const taskPath = TASK_ID_PATTERN.test(task) ? `v1/tasks/${task}` : null;
   const path = !isEnabled ? null : task === '' ? listPath : taskPath;
   const notifications = showsNotifications(filter) ? '' : 'false';
-  const query = task === '' ? { tag, target, notifications, order: 'next', limit: OCCURRENCES_MAX + 1 } : {};
+  const query = task === '' ? { tag, target, notifications, order: 'next', runs: 1, limit: OCCURRENCES_MAX + 1 } : {};
   const { value, problem, current, reload } = useFetch<PaginatedResponse<Task> | Task>(client, path, query, intervalMs);
   const loaded = current ? value : null;
   const tasks = loaded === null ? [] : 'items' in loaded ? loaded.items : matchesTask(filter, loaded) ? [loaded] : [];

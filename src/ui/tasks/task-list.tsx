@@ -149,7 +149,7 @@ const columnsOf = (
         )}
         <div>
           <div class="task-name">
-            <a href={`#/tasks/${task.id}`}>
+            <a href={`#/tasks/${task.id}`} title={task.callback.url}>
               <TaskName task={task} />
             </a>
             {task.tags.map((tag) => (

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { formatWaitDuration } from '../../tasks/waits.ts';
-import type { Execution, Task } from '../api/responses.ts';
+import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { formatStartTime } from '../components/relative-time.ts';
@@ -9,7 +9,7 @@ import { limitUrl, targetUrl } from '../route.ts';
 import { WaitCause } from '../runs/wait-cause.tsx';
 
 /** Explains why a task is not healthy, and what its queued runs wait for. Renders nothing if there is neither. */
-export function TaskStatus({ task, runs }: { readonly task: Task; readonly runs: readonly Execution[] }) {
+export function TaskStatus({ task, runs }: { readonly task: TaskWithHealth; readonly runs: readonly Execution[] }) {
   const nowMs = useNow();
   const { health, health_since, health_cause } = task;
   const queued = [task, ...runs].flatMap((one) => one.queued ?? []);
@@ -42,7 +42,7 @@ export function TaskStatus({ task, runs }: { readonly task: Task; readonly runs:
   );
 }
 
-function describeHealthCause({ kind, name }: NonNullable<Task['health_cause']>): ComponentChildren {
+function describeHealthCause({ kind, name }: NonNullable<TaskWithHealth['health_cause']>): ComponentChildren {
   const link = (noun: string, toUrl = targetUrl) =>
     name === null
       ? `its ${noun}`

@@ -107,5 +107,5 @@ test('the audit log and cluster history record a health check change as set-targ
   const [record] = (await get('/v1/cluster/audit')).items as readonly Readonly<Record<string, unknown>>[];
   const details = { target: API, health_check: { prefix: `${API}/billing`, url: UP } };
   assert.deepEqual([record?.operation, record?.details], ['set-target', details]);
-  assert.match(JSON.stringify(await get('/v1/cluster/history')), /to set the health check of https:\S+\/billing"/);
+  assert.match(JSON.stringify(await get('/v1/cluster/history')), /set the health check of https:\S+\/billing"/);
 });
