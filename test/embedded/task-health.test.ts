@@ -32,10 +32,12 @@ async function setUp(t: TestContext) {
   async function report(): Promise<HealthReport> {
     const read = await client.health();
     assert.ok(conforms.Check(read), JSON.stringify(read));
-    const { items } = (await (await send('/v1/tasks?notifications=false&limit=1000')).json()) as {
+    const { items } = (await (await send('/v1/tasks?notifications=false&limit=1000&runs=1')).json()) as {
       items: { name: string; health: HealthState }[];
     };
     assert.equal(read.tasks.total, items.length);
+    // The released `xcron export` would write these fields into its file.
+    assert.doesNotMatch(await (await send('/v1/tasks')).text(), /"(?:health|health_since|health_cause|queued)":/);
     for (const health of HEALTH_STATES) {
       const names = items.filter((task) => task.health === health).map(({ name }) => name);
       assert.deepEqual([read.tasks[health], await namesIn(health)], [names.length, names], health);
