@@ -48,9 +48,11 @@ test('every task mutation honors If-Match and If-None-Match, with one or several
     [(_, id) => ({ 'if-match': `"${id}-2"` }), all('version_mismatch')],
     [() => ({ 'if-match': '"2", "3"' }), all('version_mismatch')],
     [() => ({ 'if-match': '"other"' }), all('version_mismatch')],
-    // A proxy weakens an ETag when it compresses the response. If-Match requires a strong ETag (RFC 9110, section
-    // 13.1.1).
-    [(etag) => ({ 'if-match': `W/${etag}` }), all('version_mismatch')],
+    // A compressing proxy weakens the ETag, or appends the encoding.
+    [(etag) => ({ 'if-match': `W/${etag}` }), DONE],
+    [(etag) => ({ 'if-match': etag.replace(/"$/, '-gzip"') }), DONE],
+    [(etag) => ({ 'if-match': `W/${etag.replace(/"$/, ';gzip"')}` }), DONE],
+    [() => ({ 'if-match': '"2-gzip"' }), all('version_mismatch')],
     [() => ({ 'if-match': '1' }), all('if_match_refused')],
     [() => ({ 'if-none-match': '"1' }), all('if_match_refused')],
     [() => ({ 'if-none-match': '*' }), all('version_mismatch')],
@@ -94,7 +96,8 @@ test('GET with a matching If-None-Match returns 304 until the task changes or ru
   const created = await put(server, 'a');
   const read = (etag: string, method: 'GET' | 'HEAD' = 'GET') =>
     server.inject(method, PATH, { headers: { 'if-none-match': etag } });
-  for (const ifNoneMatch of [etagOf(created), `"x", W/${etagOf(created)}`, '*']) {
+  const marked = ['-gzip', '--gzip', ';gzip', '-br', '-zstd'].map((mark) => etagOf(created).replace(/"$/, `${mark}"`));
+  for (const ifNoneMatch of [etagOf(created), `"x", W/${etagOf(created)}`, '*', ...marked]) {
     const response = await read(ifNoneMatch);
     assert.deepEqual([response.status, response.text, etagOf(response)], [304, '', etagOf(created)], ifNoneMatch);
     assert.deepEqual([response.headers['content-type'], response.headers['content-length']], [undefined, undefined]);

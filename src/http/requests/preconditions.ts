@@ -41,7 +41,21 @@ export const computeTaskEtag = ({ taskId, version }: Task, body: string): string
  * clients omit it.
  */
 const TASK_ETAG = /^(?:([1-9][0-9]{0,18})-)?([1-9][0-9]{0,14})(?:\.[0-9a-z]+)?$/;
-const ETAG = /(W\/)?"([^"]*)"/g;
+const ETAG = /(?:W\/)?"([^"]*)"/g;
+/** The suffixes that proxies append when they compress a response, such as `-gzip`, `--gzip` and `;gzip`. */
+const ENCODING_SUFFIXES = /(?:(?:--?|;)(?:gzip|deflate|br|zstd)){1,4}$/i;
+
+/**
+ * Parses the value of If-Match or If-None-Match into ETags without their quotes, or returns null if it is malformed.
+ * It removes the marks of a compressing proxy: `W/` and an encoding suffix. RFC 9110 excludes weak ETags from If-Match,
+ * but xcron only issues strong ones, so a weak ETag still identifies one exact version.
+ */
+export function parseEtagList(header: string): 'any' | readonly string[] | null {
+  if (header.trim() === '*') return 'any';
+  const tags = [...header.matchAll(ETAG)];
+  if (tags.length === 0 || /[^\s,]/.test(header.replace(ETAG, ''))) return null;
+  return tags.map(([, tag = '']) => tag.replace(ENCODING_SUFFIXES, ''));
+}
 
 /** Parses If-Match and If-None-Match. The value is null if the request has neither. */
 export function parsePreconditions({
@@ -49,8 +63,7 @@ export function parsePreconditions({
   'if-none-match': noneMatch,
 }: IncomingHttpHeaders): Result<RequestConditions | null, ApiError> {
   if (match === undefined && noneMatch === undefined) return ok(null);
-  // A weak ETag never satisfies If-Match, because it means that a proxy has modified the response.
-  const [expected, excluded] = [parseVersions(match, false), parseVersions(noneMatch, true)];
+  const [expected, excluded] = [parseVersions(match), parseVersions(noneMatch)];
   if (expected === null || excluded === null) {
     const detail = 'If-Match and If-None-Match must be * or ETags of a task, such as "128667766067560448-3"';
     return refused(apiError('if_match_refused', `${detail} including the quotes`));
@@ -65,12 +78,10 @@ export function parsePreconditions({
  * Parses the task versions in a header, or returns null if it is malformed. Foreign ETags match no task and are
  * skipped.
  */
-function parseVersions(header: string | undefined, allowWeak: boolean): RequestConditions['match'] | null {
+function parseVersions(header: string | undefined): RequestConditions['match'] | null {
   if (header === undefined) return undefined;
-  if (header.trim() === '*') return 'any';
-  const tags = [...header.matchAll(ETAG)];
-  if (tags.length === 0 || /[^\s,]/.test(header.replace(ETAG, ''))) return null;
-  return tags.flatMap(([, weak, tag = '']) => (weak === undefined || allowWeak ? parseEtag(tag) : []));
+  const tags = parseEtagList(header);
+  return tags === null || tags === 'any' ? tags : tags.flatMap(parseEtag);
 }
 
 function parseEtag(tag: string): readonly TaskVersion[] {
@@ -86,7 +97,7 @@ export function applyIfNoneMatch(
 ): ApiResponse {
   const { etag } = response.headers ?? {};
   if (etag === undefined || ifNoneMatch === undefined) return response;
-  const isNotModified =
-    ifNoneMatch.trim() === '*' || [...ifNoneMatch.matchAll(ETAG)].some(([, , tag]) => `"${tag}"` === etag);
+  const tags = parseEtagList(ifNoneMatch) ?? [];
+  const isNotModified = tags === 'any' || tags.some((tag) => `"${tag}"` === etag);
   return isNotModified ? { ...response, status: 304, body: '' } : response;
 }
