@@ -1,26 +1,10 @@
+import { decodeCalendar, stripCalendarEvents } from './calendar-content.ts';
 import { mergeDaySpans } from './days-off.ts';
 import { CACHED_MERGED_CALENDARS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
-import type { Calendars, DaySpan, DaysOff, Schedule } from './types.ts';
+import type { Calendars, DaysOff, InlinedDaysOff, Schedule } from './types.ts';
 
-const DAY_MS = 86_400_000;
 const NONE: Calendars = {};
-
-export const formatEpochDay = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
-const parseEpochDay = (date: string): number => Date.parse(`${date}T00:00:00Z`) / DAY_MS;
-
-/** Formats a single day, or an inclusive range of days. */
-export const formatDaySpan = ({ fromDay, throughDay }: DaySpan): string =>
-  fromDay === throughDay ? formatEpochDay(fromDay) : `${formatEpochDay(fromDay)}/${formatEpochDay(throughDay)}`;
-
-/** Serializes the days of a calendar to their stored form. */
-export const serializeCalendarDays = (days: readonly DaySpan[]): string => days.map(formatDaySpan).join(',');
-
-export const parseCalendarDays = (days: string): readonly DaySpan[] =>
-  days.split(',').map((span) => {
-    const [from = '', through = from] = span.split('/');
-    return { fromDay: parseEpochDay(from), throughDay: parseEpochDay(through) };
-  });
 
 export const qualifyCalendarName = (namespace: string | undefined, name: string): string =>
   namespace === undefined ? name : `${namespace}/${name}`;
@@ -35,22 +19,25 @@ export const stripCalendarNamespace = (name: string): string => name.slice(name.
 export const findCalendar = (name: string, calendars: Calendars = NONE): string | undefined =>
   [name, stripCalendarNamespace(name)].flatMap((one) => (Object.hasOwn(calendars, one) ? [calendars[one]] : []))[0];
 
-/** Tasks are repeatedly reloaded from the state with the same excluded days, so the merged result is cached. */
-const mergedDaysCache = new WeakMap<Calendars, ReturnType<typeof createLruMap<string, readonly DaySpan[]>>>();
+type MergedDays = Pick<InlinedDaysOff, 'days' | 'extraWorkdays'>;
 
-function mergeExcludedDays({ days, calendars: names = [] }: DaysOff, calendars: Calendars): readonly DaySpan[] {
-  const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, readonly DaySpan[]>(CACHED_MERGED_CALENDARS_MAX);
+/** Tasks are repeatedly reloaded from the state with the same excluded days, so the merged result is cached. */
+const mergedDaysCache = new WeakMap<Calendars, ReturnType<typeof createLruMap<string, MergedDays>>>();
+
+function mergeCalendars({ days, calendars: names = [] }: DaysOff, calendars: Calendars): MergedDays {
+  const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, MergedDays>(CACHED_MERGED_CALENDARS_MAX);
   mergedDaysCache.set(calendars, cache);
   const key = `${names.join()} ${JSON.stringify(days)}`;
   const cached = cache.get(key);
   if (cached !== undefined) return cached;
-  const named = names.flatMap((name) => {
-    const text = findCalendar(name, calendars);
-    return text === undefined ? [] : parseCalendarDays(text);
-  });
-  const all = mergeDaySpans([...days, ...named]);
-  cache.set(key, all);
-  return all;
+  const contents = names.map((name) => decodeCalendar(stripCalendarEvents(findCalendar(name, calendars) ?? '')));
+  const extraWorkdays = mergeDaySpans(contents.flatMap(({ workdays }) => workdays));
+  const merged = {
+    days: mergeDaySpans([...days, ...contents.flatMap(({ daysOff }) => daysOff)]),
+    ...(extraWorkdays.length === 0 ? {} : { extraWorkdays }),
+  };
+  cache.set(key, merged);
+  return merged;
 }
 
 /** Replaces the calendar names in a schedule with their days. Fire times can only be computed from such a schedule. */
@@ -60,6 +47,6 @@ export function inlineCalendars(schedule: Schedule, calendars: Calendars = NONE)
   const { timezone } = except;
   return {
     ...schedule,
-    within: { ...schedule.within, except: { timezone, days: mergeExcludedDays(except, calendars) } },
+    within: { ...schedule.within, except: { timezone, ...mergeCalendars(except, calendars) } },
   };
 }

@@ -3,7 +3,7 @@ import { firesOnDay, getWeekday, localToInstantSec } from './cron-fires.ts';
 import { WORKDAY_MOVE_CACHE_MONTHS_MAX, WORKDAY_MOVE_DAYS_MAX } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import { DAY_SEC, findZone, type Zone } from './time-zone.ts';
-import type { DaySpan, ScheduleRestrictions } from './types.ts';
+import type { DaySpan, InlinedDaysOff, ScheduleRestrictions } from './types.ts';
 
 /** Days off: the days on which a schedule does not fire. Days are counted from 1970-01-01, in local time. */
 
@@ -31,11 +31,29 @@ function findSpanFrom(days: readonly DaySpan[], day: number): DaySpan | undefine
   return days[low];
 }
 
-const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY }: ScheduleRestrictions, day: number): boolean =>
-  otherwise === undefined || workdays.includes(getWeekday(day));
+const containsDay = (days: readonly DaySpan[] | undefined, day: number): boolean =>
+  days !== undefined && (findSpanFrom(days, day)?.fromDay ?? day + 1) <= day;
+
+const getExtraWorkdays = (except: InlinedDaysOff | undefined): readonly DaySpan[] | undefined => except?.extraWorkdays;
+
+/** Whether the day belongs to the working week or is an extra workday. It may still be excluded. */
+const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY, except }: ScheduleRestrictions, day: number): boolean =>
+  otherwise === undefined || workdays.includes(getWeekday(day)) || containsDay(getExtraWorkdays(except), day);
 
 export const isDayOff = (within: ScheduleRestrictions, day: number): boolean =>
-  !isWorkday(within, day) || (findSpanFrom(within.except?.days ?? [], day)?.fromDay ?? day + 1) <= day;
+  !isWorkday(within, day) || containsDay(within.except?.days, day);
+
+/** Returns the first day at or after `from` that is neither in the working week nor an extra workday, or infinity. */
+function firstWeekendDayFrom(within: ScheduleRestrictions, from: number): number {
+  const { otherwise, workdays = MONDAY_TO_FRIDAY, except } = within;
+  if (otherwise === undefined || new Set(workdays).size === 7) return Number.POSITIVE_INFINITY;
+  for (let day = from; ; ) {
+    const span = findSpanFrom(getExtraWorkdays(except) ?? [], day);
+    if (span !== undefined && span.fromDay <= day) day = span.throughDay + 1;
+    else if (workdays.includes(getWeekday(day))) day += 1;
+    else return day;
+  }
+}
 
 /** Returns the first day at or after `from` that is not a day off. */
 function firstWorkdayFrom(within: ScheduleRestrictions, from: number): number {
@@ -73,10 +91,9 @@ export function nextDayOffMs(within: ScheduleRestrictions, atMs: number): number
   if (zone === null) return null;
   const day = toLocalEpochDay(zone, atMs);
   const span = findSpanFrom(within.except?.days ?? [], day + 1);
-  const week = [1, 2, 3, 4, 5, 6, 7].map((later) => day + later);
   const next = Math.min(
     span === undefined ? Number.POSITIVE_INFINITY : Math.max(span.fromDay, day + 1),
-    week.find((later) => !isWorkday(within, later)) ?? Number.POSITIVE_INFINITY,
+    firstWeekendDayFrom(within, day + 1),
   );
   return next === Number.POSITIVE_INFINITY ? null : startOfDayMs(zone, next);
 }

@@ -1,4 +1,5 @@
-import { formatDaySpan, stripCalendarNamespace } from './calendars.ts';
+import { formatDaySpan } from './calendar-content.ts';
+import { stripCalendarNamespace } from './calendars.ts';
 import { findNextLocalMatchSec, firesOnDay, localToInstantSec, matchesLocalTime } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
 import { findReplacementWorkday, isDayOff, listDaysOffMovedTo, toLocalEpochDay } from './days-off.ts';

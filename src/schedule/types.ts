@@ -57,6 +57,12 @@ export interface DaysOff {
   readonly calendars?: readonly string[];
 }
 
+/** Days off after `inlineCalendars`. This form is never stored. */
+export interface InlinedDaysOff extends DaysOff {
+  /** The calendars' workdays, sorted and merged. They override the weekday, but not `days`. */
+  readonly extraWorkdays?: readonly DaySpan[];
+}
+
 export const WORKDAY_MOVES = ['next_workday', 'previous_workday'] as const;
 export type WorkdayMove = (typeof WORKDAY_MOVES)[number];
 
@@ -181,7 +187,7 @@ export interface PreviewFire {
 }
 
 /**
- * Shared days off by calendar name, serialized as `2027-01-01,2027-12-24/2027-12-26`. A calendar in a namespace is
+ * Holiday calendars by name, in their stored form (calendar-content.ts). A calendar in a namespace is
  * named `NAMESPACE/NAME`.
  */
 export type Calendars = Readonly<Record<string, string>>;

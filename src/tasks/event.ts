@@ -456,8 +456,8 @@ export interface TargetSet {
   readonly healthCheck?: HealthCheckChange;
 }
 /**
- * Sets the excluded days of a holiday calendar, in their stored form. Since entry version 9, as are `CalendarRemoved`
- * and `CalendarFollowed`.
+ * Sets a holiday calendar, in its stored form. Since entry version 9, as are `CalendarRemoved` and `CalendarFollowed`.
+ * Since entry version 10, `days` can include workdays and events (src/schedule/calendar-content.ts).
  */
 export interface CalendarSet {
   readonly type: 'CalendarSet';

@@ -7,6 +7,8 @@ import type { NamedLimit, TargetSettings } from './operation.ts';
  */
 export const CALENDARS_MAX = 200;
 export const CALENDARS_CHARS_MAX = 400_000;
+/** The additional size of the event names of all calendars. Every flush serializes and hashes that row. */
+export const CALENDARS_EVENTS_CHARS_MAX = 64_000;
 
 /** Named limits and target settings are limited in number, because all of them are stored in one row of the state. */
 export const CONFIGURED_LIMITS_MAX = 100;

@@ -70,7 +70,10 @@ export type ClusterOperation =
       /** The health check to set or remove. Since entry version 10. */
       readonly healthCheck?: HealthCheckChange;
     }
-  /** Creates or replaces a holiday calendar. The audit log omits `days`. */
+  /**
+   * Creates or replaces a holiday calendar. `days` is the result of `encodeCalendar`, and the audit log omits it. The
+   * events are dropped during an upgrade from entry version 9, and if they exceed `CALENDARS_EVENTS_CHARS_MAX`.
+   */
   | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string }
   | { readonly type: 'remove-calendar'; readonly name: string }
   /** Creates an API token. The audit log omits `hash`. */

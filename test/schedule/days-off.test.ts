@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { inlineCalendars, parseCalendarDays } from '../../src/schedule/calendars.ts';
+import { parseCalendarDays } from '../../src/schedule/calendar-content.ts';
+import { inlineCalendars } from '../../src/schedule/calendars.ts';
 import { describeSchedule } from '../../src/schedule/describe.ts';
 import { findScheduleDaysOffEndMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';

@@ -10,6 +10,7 @@ import { memberIdOf } from '../../raft/quorum.ts';
 import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
 import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
 import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
+import { hasWorkdaysOrEvents, stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
 import {
   FEATURE_LEVEL_POLL_INTERVAL_MS,
@@ -90,9 +91,14 @@ export class AdminService {
     this.results = new OperationResultRecorder(options);
   }
 
-  operate(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+  operate(requested: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
     const { core } = this.#options.replica;
     const level = featureLevelOf(core.configuration);
+    // Calendar files must stay importable during an upgrade, although older members cannot store event names.
+    const operation =
+      requested.type === 'set-calendar' && level === FEATURE_LEVELS.calendars
+        ? { ...requested, days: stripCalendarEvents(requested.days ?? '') }
+        : requested;
     // An older leader would not respond. In a new cluster, the leader may not know the members' feature levels yet.
     if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
       return Promise.resolve(featureLevelTooLow(level));
@@ -323,6 +329,7 @@ const requiredFeatureLevel = (operation: ClusterOperation): number => {
   if (type === 'set-target')
     return operation.healthCheck === undefined ? FEATURE_LEVELS.targetConcurrency : FEATURE_LEVELS.healthChecks;
   if (type === 'set-retention') return FEATURE_LEVELS.retention;
+  if (type === 'set-calendar' && hasWorkdaysOrEvents(operation.days ?? '')) return FEATURE_LEVELS.calendarContent;
   if (type === 'set-calendar' || type === 'remove-calendar') return FEATURE_LEVELS.calendars;
   if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined)
     return FEATURE_LEVELS.namespaces;

@@ -1,11 +1,17 @@
 import { unreachable } from '../../invariant.ts';
 import type { OperationRefusalCode } from '../../node/api.ts';
 import type { LogIndex, Member } from '../../raft/types.ts';
+import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { isExpired } from '../../tasks/grant.ts';
 import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
-import { CALENDARS_CHARS_MAX, CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../tasks/named-limits.ts';
+import {
+  CALENDARS_CHARS_MAX,
+  CALENDARS_EVENTS_CHARS_MAX,
+  CALENDARS_MAX,
+  CONFIGURED_LIMITS_MAX,
+} from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
 import { mergeRetention, type RetentionChanges, validateRetentionAges } from '../../tasks/retention-policy.ts';
 import { findStoredToken, TOKENS_MAX } from '../../tasks/tokens.ts';
@@ -186,14 +192,19 @@ function validateSetTarget(
 }
 
 function validateSetCalendar(
-  { name, days = '' }: Extract<ClusterOperation, { type: 'set-calendar' }>,
+  { name, days: requested = '' }: Extract<ClusterOperation, { type: 'set-calendar' }>,
   { calendars = {} }: StateMeta,
 ): OperationValidationResult {
-  const others = Object.entries(calendars).filter(([other]) => other !== name);
+  const others = Object.entries(calendars).flatMap(([other, stored]) => (other === name ? [] : [stored]));
+  const all = [...others, requested];
+  const dayChars = all.reduce((sum, stored) => sum + stripCalendarEvents(stored).length, 0);
+  const eventChars = all.reduce((sum, stored) => sum + stored.length, 0) - dayChars;
+  // Event names are only displayed, so a lack of space for them must not block an update of the days.
+  const days = eventChars > CALENDARS_EVENTS_CHARS_MAX ? stripCalendarEvents(requested) : requested;
   if (calendars[name] === days) return NO_CHANGE;
   if (others.length >= CALENDARS_MAX)
     return refuse('operation_refused', `there are already ${CALENDARS_MAX} calendars, which is the maximum`);
-  if (others.reduce((sum, [, text]) => sum + text.length, days.length) > CALENDARS_CHARS_MAX)
+  if (dayChars > CALENDARS_CHARS_MAX)
     return refuse(
       'operation_refused',
       'the calendars have too many excluded days in total: remove some, or merge consecutive days into ranges',

@@ -1,5 +1,5 @@
 import { type Result, refused } from '../../result.ts';
-import { formatEpochDay } from '../../schedule/calendars.ts';
+import { formatEpochDay } from '../../schedule/calendar-content.ts';
 
 /** Error types and helpers shared by the calendar parsers. */
 

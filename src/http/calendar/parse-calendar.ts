@@ -1,5 +1,5 @@
 import { ok } from '../../result.ts';
-import { formatEpochDay } from '../../schedule/calendars.ts';
+import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { decodeText, normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../result.ts';
-import { formatEpochDay } from '../../schedule/calendars.ts';
+import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import { startOfDayMs, toLocalEpochDay } from '../../schedule/days-off.ts';
 import { describeUnknownZone, parseZoneName } from '../../schedule/parse-zone.ts';
 import { findZone, UTC_ZONE, type Zone } from '../../schedule/time-zone.ts';

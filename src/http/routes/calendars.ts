@@ -1,7 +1,8 @@
 import { Type } from 'typebox';
 import type { Clock } from '../../clock.ts';
 import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
-import { qualifyCalendarName, serializeCalendarDays, stripCalendarNamespace } from '../../schedule/calendars.ts';
+import { serializeCalendarDays } from '../../schedule/calendar-content.ts';
+import { qualifyCalendarName, stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
 import { createMissingNamespaceRefusal } from '../../service/scoped-node.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
