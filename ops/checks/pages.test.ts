@@ -130,13 +130,13 @@ describe('the dashboard, full checks', () => {
   test('the task form keeps unsaved input across navigation and merges it with a concurrent edit', async (t) => {
     const { taskId: id } = await createTask(node.url, { ...YEARLY_TASK, name: 'shared', tags: ['old'] });
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}/edit`);
-    await page.getByLabel('Name').fill('mine');
+    await page.getByLabel('Name', { exact: true }).fill('mine');
     await page.getByLabel('Schedule').fill('@weekly');
     await page.getByRole('link', { name: 'Cluster' }).click();
     await page.getByRole('heading', { name: 'Members' }).waitFor();
     await page.goBack();
     await page.getByText('Your draft was restored').waitFor();
-    assert.equal(await page.getByLabel('Name').inputValue(), 'mine');
+    assert.equal(await page.getByLabel('Name', { exact: true }).inputValue(), 'mine');
     await fetch(`${node.url}/v1/tasks/${id}`, {
       method: 'PATCH',
       headers: { 'content-type': 'application/json' },
@@ -168,7 +168,7 @@ describe('the dashboard, full checks', () => {
     await page.getByText('"only": "once"').waitFor();
     await page.getByText(/^Started manually at .+ later\.$/).waitFor();
     await page.getByRole('button', { name: 'Retry' }).click();
-    await page.getByText('Attempt 2').waitFor();
+    await page.getByRole('list', { name: 'Waterfall' }).getByText('Attempt 2').waitFor();
     assert.deepEqual(pageErrors, []);
   });
 
@@ -250,7 +250,7 @@ describe('the dashboard, full checks', () => {
       const { page } = await openPage(t, browser, `${cluster.node(at).url}/#/new`);
       await page.getByLabel('Schedule').fill(EVERY_SECOND);
       await page.getByLabel('URL').fill(`${sink.url}/cluster`);
-      await page.getByLabel('Name').fill('of a cluster');
+      await page.getByLabel('Name', { exact: true }).fill('of a cluster');
       await page.getByRole('button', { name: 'Create the task' }).click();
       await page.getByRole('heading', { name: 'of a cluster' }).waitFor();
       const { page: other } = await openPage(t, browser, `${cluster.node(otherFollower).url}/#/tasks`);

@@ -195,5 +195,9 @@ function ValueTable({ chart, zoom }: { readonly chart: TimeSeriesChartProps; rea
     },
     ...series.map(({ name, values }) => ({ title: name, cell: (index: number) => formatValue(values[index], unit) })),
   ];
-  return <Table label={label} columns={columns} rows={indexes} keyOf={String} />;
+  return (
+    <div class="chart-values">
+      <Table label={label} columns={columns} rows={indexes} keyOf={String} />
+    </div>
+  );
 }
