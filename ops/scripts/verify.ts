@@ -74,7 +74,7 @@ const CHECKS: readonly Check[] = [
   { name: 'nats-servers', command: node, args: opsTests('nats-servers') },
   { name: 'kills', command: node, args: opsTests('kills') },
   { name: 'released', command: node, args: partialTests('released') },
-  { name: 'debugger', command: node, args: opsTests('debugger', 'debugger-alone', 'sandbox') },
+  { name: 'debugger', command: node, args: opsTests('debugger', 'debugger-alone', 'inspector', 'sandbox') },
   { name: 'receivers', command: node, args: partialTests('receivers') },
   { name: 'workers', command: node, args: partialTests('workers') },
   { name: 'python-and-go', command: node, args: partialTests('python-and-go') },
