@@ -11,6 +11,7 @@ const STUB_NODE = {
   health: () => ({}),
   status: () => ({}),
   taskHealth: { count: async () => ({ healthy: 0 }) },
+  calendarMetrics: async () => [{ name: '' }],
   queueMetrics: () => [{}],
   workerMetrics: () => [{}],
   metrics: () => ({

@@ -28,6 +28,8 @@ tests:
       - { series: 'xcron_log_bytes{job="xcron",instance="n1"}', values: "64000000+0x60" }
       - { series: 'xcron_disk_free_bytes{job="xcron",instance="n1"}', values: "9e10-1e5x60" }
       - { series: 'xcron_certificate_expires_timestamp_seconds{job="xcron",instance="n1"}', values: "5e6+0x60" }
+      # The last day is 61 days away.
+      - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office"}', values: "5270400+0x60" }
       - { series: 'xcron_commit_index{job="xcron",instance="n1"}', values: "100000+600x60" }
       - { series: 'xcron_applied_index{job="xcron",instance="n1"}', values: "100000+600x60" }
       - { series: 'xcron_commit_index{job="xcron",instance="n2"}', values: "99000+600x60" }
@@ -67,6 +69,10 @@ tests:
       - { series: 'xcron_log_bytes{job="xcron",instance="n1"}', values: "2e9+0x60" }
       - { series: 'xcron_disk_free_bytes{job="xcron",instance="n1"}', values: "5e8+0x60" }
       - { series: 'xcron_certificate_expires_timestamp_seconds{job="xcron",instance="n1"}', values: "6e5+0x60" }
+      # Two nodes report a calendar with 60 days left, which is one alert. The other calendar has expired.
+      - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office"}', values: "5184000+0x60" }
+      - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n2",calendar="office"}', values: "5184000+0x60" }
+      - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office",task_namespace="mail"}', values: "-172800+0x60" }
       # This one has space, and will not have it tomorrow.
       - { series: 'xcron_disk_free_bytes{job="xcron",instance="n2"}', values: "6e10-1e8x60" }
       - { series: 'xcron_commit_index{job="xcron",instance="n1"}', values: "100000+6000x60" }
@@ -96,6 +102,7 @@ tests:
           - { labels: '{alertname="XcronLogNotCompacted"}', value: 1 }
           - { labels: '{alertname="XcronDiskFillsUp"}', value: 2 }
           - { labels: '{alertname="XcronCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="XcronCalendarExpires"}', value: 2 }
           - { labels: '{alertname="XcronBehind"}', value: 1 }
           - { labels: '{alertname="XcronEventLoopLags"}', value: 1 }
           - { labels: '{alertname="XcronMemoryGrows"}', value: 1 }

@@ -153,6 +153,15 @@ groups:
           summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Replace the files of `--tls-cert` and `--tls-key`. The node reloads them automatically, and logs the reason if it cannot."
 
+      - alert: XcronCalendarExpires
+        expr: |
+          max by (job, calendar, task_namespace) (xcron_calendar_last_day_timestamp_seconds{job="xcron"}) - time() <= 60 * 86400
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the holiday calendar {{ $labels.calendar }} expires within 60 days, or has expired"
+          description: "Upload the next holidays with `xcron calendar set`, in the namespace that the label `task_namespace` names. After the calendar's last day, its tasks run on every holiday."
+
       - alert: XcronBehind
         expr: |
           xcron_applied_index{job="xcron"}

@@ -447,7 +447,7 @@ export function connect(options: ConnectOptions = {}): Xcron {
     taskReports: (filter = {}, options) =>
       paginate(`${base}/report`, options, { ...filter, days: filter.days?.toString() }),
     preview: (task, { from, count, ...options } = {}) =>
-      request('POST', `/v1/schedule/preview${toQueryString({ from, count })}`, options, { body: task }),
+      request('POST', `${base}/schedule/preview${toQueryString({ from, count })}`, options, { body: task }),
     upcoming: (task, { count, ...options } = {}) => read(`${pathOf(task)}/preview`, options, { count }),
     limits: async (options) => (await read<{ readonly limits: Limits }>('/v1/cluster', options)).limits,
     setLimit: (name, { concurrency, rate }, options) =>

@@ -196,6 +196,7 @@ export class PendingNode implements SchedulerNode {
   status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
   metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
   workerMetrics: SchedulerNode['workerMetrics'] = () => this.#node?.workerMetrics() ?? [];
+  calendarMetrics: SchedulerNode['calendarMetrics'] = async () => this.#node?.calendarMetrics() ?? [];
   queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
 
   statistics: SchedulerNode['statistics'] = (window, withNotifications) =>

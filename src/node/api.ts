@@ -191,6 +191,8 @@ export interface SchedulerNode {
   queueMetrics(): readonly QueueMetrics[];
   /** Returns the backlogs of a limited number of worker names. Empty unless this node is the leader. */
   workerMetrics(): readonly WorkerMetrics[];
+  /** Returns the calendars that unfinished tasks use, in all namespaces. */
+  calendarMetrics(): Promise<readonly CalendarMetrics[]>;
   /**
    * For use with a manually advanced clock. Waits until every callback that is due now has been sent and has a
    * response. Returns the next due time, or null if that is after `untilMs`.
@@ -361,6 +363,13 @@ export interface TargetStatus {
   readonly connected?: { readonly places: number; readonly sinceMs: number };
   /** Absent in the response to a retry, and in the response of a leader that predates queues. */
   readonly backlog?: QueueBacklog;
+}
+
+export interface CalendarMetrics {
+  /** The name, prefixed with the namespace if the calendar has one. */
+  readonly name: string;
+  /** The start of the calendar's last day, in UTC. */
+  readonly lastDayMs: number;
 }
 
 export interface CalendarsView {

@@ -104,6 +104,7 @@ export class Node implements SchedulerNode {
     const { calendars = {}, calendarsChanged = {} } = this.#node.meta();
     return { days: calendars, changing: Object.keys(calendarsChanged) };
   };
+  calendarMetrics: SchedulerNode['calendarMetrics'] = () => this.#node.observability.calendarUsage.listUsed();
   healthChecks: SchedulerNode['healthChecks'] = () => this.#node.meta().healthChecks ?? {};
   history: SchedulerNode['history'] = () => this.#node.meta().history ?? [];
   operations: SchedulerNode['operations'] = () => this.#node.meta().operations ?? [];

@@ -1,4 +1,5 @@
 import type { Clock } from '../clock.ts';
+import { CalendarUsageTracker } from '../observability/calendar-usage.ts';
 import { AppliedEventFeed } from '../observability/events/event-feed.ts';
 import {
   TRACE_HISTORY_RPC_TIMEOUT_MS,
@@ -40,6 +41,7 @@ export class Observability {
   readonly feed: AppliedEventFeed;
   readonly statistics: StatisticsCollector;
   readonly pathLatency: PathLatencyCollector;
+  readonly calendarUsage: CalendarUsageTracker;
   readonly traces: PeerTraces;
   readonly taskWatchers = new TaskWatchers();
 
@@ -55,6 +57,8 @@ export class Observability {
     });
     this.statistics = new StatisticsCollector(projection.entities, health);
     this.pathLatency = new PathLatencyCollector(projection.entities);
+    const calendars = () => projection.entities.meta().calendars ?? {};
+    this.calendarUsage = new CalendarUsageTracker({ projection, clock, calendars });
     const urlOf: TaskUrlLookup = (taskId) => {
       // Reading a task that is not in memory is an invariant violation.
       if (projection.findMissing([{ kind: 'task', taskId }]).length > 0) return undefined;

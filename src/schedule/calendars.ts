@@ -12,6 +12,10 @@ export const qualifyCalendarName = (namespace: string | undefined, name: string)
 /** Returns a calendar's name without its namespace. */
 export const stripCalendarNamespace = (name: string): string => name.slice(name.indexOf('/') + 1);
 
+/** Returns the name of the calendar that a task's reference means. A namespace's calendar shadows a global one. */
+export const resolveCalendarName = (calendars: Calendars, referenced: string): string =>
+  Object.hasOwn(calendars, referenced) ? referenced : stripCalendarNamespace(referenced);
+
 /**
  * Looks up a calendar in the task's namespace, and then among the calendars without a namespace. Returns undefined if
  * there is none.

@@ -43,6 +43,12 @@ const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY, except }: ScheduleR
 export const isDayOff = (within: ScheduleRestrictions, day: number): boolean =>
   !isWorkday(within, day) || containsDay(within.except?.days, day);
 
+/** Whether the day is a workday only because a calendar says so. */
+export const isExtraWorkday = (within: ScheduleRestrictions, day: number): boolean =>
+  within.otherwise !== undefined &&
+  !(within.workdays ?? MONDAY_TO_FRIDAY).includes(getWeekday(day)) &&
+  !isDayOff(within, day);
+
 /** Returns the first day at or after `from` that is neither in the working week nor an extra workday, or infinity. */
 function firstWeekendDayFrom(within: ScheduleRestrictions, from: number): number {
   const { otherwise, workdays = MONDAY_TO_FRIDAY, except } = within;

@@ -55,6 +55,11 @@ export const WORKDAY_MOVE_CACHE_MONTHS_MAX = 64;
  * calendar.
  */
 export const CACHED_MERGED_CALENDARS_MAX = 1_024;
+/**
+ * The dashboard and `xcron doctor` warn when a calendar's last day is at most this many days away. The alert
+ * `XcronCalendarExpires` uses the same number.
+ */
+export const CALENDAR_EXPIRY_WARNING_DAYS = 60;
 export const JITTER_MAX_MS = 24 * 3_600_000;
 /**
  * The maximum number of clock changes that the search for the next fire crosses. There are two per year, so an

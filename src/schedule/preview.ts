@@ -2,7 +2,7 @@ import { formatDaySpan } from './calendar-content.ts';
 import { stripCalendarNamespace } from './calendars.ts';
 import { findNextLocalMatchSec, firesOnDay, localToInstantSec, matchesLocalTime } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
-import { findReplacementWorkday, isDayOff, listDaysOffMovedTo, toLocalEpochDay } from './days-off.ts';
+import { findReplacementWorkday, isDayOff, isExtraWorkday, listDaysOffMovedTo, toLocalEpochDay } from './days-off.ts';
 import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './format-values.ts';
 import { searchLastFireMs } from './last-fire.ts';
 import { PREVIEW_COUNT_MAX } from './limits.ts';
@@ -157,6 +157,7 @@ function movedNotes(
   const notes: string[] = [];
   const movedFrom = firesOnDay(line, day) ? [] : listDaysOffMovedTo(line, within, day);
   if (movedFrom.length > 0 && day !== since) notes.push(`otherwise: moved from ${formatDayRange(movedFrom)}`);
+  if (isExtraWorkday(within, day)) notes.push(`workdays: ${formatDayRange([day])} is an extra workday`);
   const [passed, withoutRun]: [number[], number[]] = [[], []];
   // Further days would only produce the same notes.
   for (let off = since + 1; off < day && passed.length + withoutRun.length < NOTED_DAYS_MAX; off += 1) {

@@ -214,6 +214,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     status: () => node.status(),
     metrics: () => node.metrics(),
     workerMetrics: () => node.workerMetrics(),
+    calendarMetrics: () => node.calendarMetrics(),
     queueMetrics: () => node.queueMetrics(),
     waitUntilIdle: (untilMs) => node.waitUntilIdle(untilMs),
     stop: () => node.stop(),

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
+import { type CalendarContent, encodeCalendar } from '../../src/schedule/calendar-content.ts';
 import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { ClusterOperation } from '../../src/tasks/operation.ts';
@@ -145,3 +146,18 @@ test('a new cluster accepts task keys before its leader knows the feature level 
     await cluster.stop();
   }
 });
+
+test('during an upgrade, a calendar is stored without event names, and workdays are rejected', () =>
+  withClusterOfLevel(FEATURE_LEVELS.calendars, async (cluster) => {
+    const days = [{ fromDay: 21_000, throughDay: 21_000 }];
+    const events = [{ name: 'Holiday', kind: 'day_off', days }] as const;
+    for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
+      const set = (content: CalendarContent) =>
+        node.operate({ type: 'set-calendar', name: 'office', days: encodeCalendar(content) }, by, null);
+      assert.equal((await set({ daysOff: days, workdays: [], events })).outcome, 'done');
+      assert.partialDeepStrictEqual(await set({ daysOff: [], workdays: days, events }), {
+        code: 'feature_level_too_low',
+      });
+      assert.equal(leaderOf(cluster).node.calendars().days.office, '2027-07-01');
+    }
+  }));

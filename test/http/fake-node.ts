@@ -384,6 +384,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     }),
     metrics: () => METRICS,
     workerMetrics: () => selectWorkerMetrics(sumWorkerBacklogs(queues, {}), clock.nowMs()),
+    calendarMetrics: async () => [{ name: 'mail/office', lastDayMs: Date.UTC(2099, 11, 24) }],
     queueMetrics: () => selectQueueMetrics(queues, clock.nowMs()),
     stop: async () => {},
   };

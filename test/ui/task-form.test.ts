@@ -64,6 +64,10 @@ describe('the task form’s create request', () => {
     assert.equal(path, 'v1/schedule/preview');
     assert.deepEqual([query.except, query.starts_at, query.jitter], [except.join(), starts_at, jitter]);
     assert.equal(buildPreviewRequest(typed, '7').path, 'v1/tasks/7/preview');
+    assert.equal(
+      buildPreviewRequest({ ...typed, namespace: 'mail' }, null).path,
+      'v1/namespaces/mail/schedule/preview',
+    );
   });
 
   test('the create request contains the entered fields and omits the defaults', () => {

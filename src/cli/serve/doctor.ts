@@ -22,6 +22,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
 import { getCertificateFiles } from './configuration-rules.ts';
+import { fetchCalendarWarnings } from './doctor-calendars.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from './listen-address.ts';
 import { findPathMistake } from './new-node-checks.ts';
 import type { SettingValues } from './settings.ts';
@@ -257,9 +258,11 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(`${where}${basePath}`) : null;
   if (nodeWarnings === null)
     return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
+  const calendarWarnings = await fetchCalendarWarnings(`${where}${basePath}`, values.apiToken);
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
     ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
+    ...calendarWarnings.map((message) => checkResult('calendars', 'warning', message)),
   ];
 }
 

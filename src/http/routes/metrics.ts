@@ -3,6 +3,7 @@ import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { Type } from 'typebox';
 import type { Histogram } from '../../histogram.ts';
 import type { NodeMetrics, QueueMetrics, SchedulerNode, WorkerMetrics } from '../../node/api.ts';
+import { stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { ApiRoute } from '../route.ts';
 
 /**
@@ -251,6 +252,20 @@ export function createMetricsRegistry(
     'gauge',
     'Tasks by health state, without notification tasks.',
     async () => labelled('health', (await node.taskHealth.count()) ?? {}),
+  );
+  registerMetric(
+    registry,
+    'xcron_calendar_last_day_timestamp_seconds',
+    'gauge',
+    'The last day of each holiday calendar that an unfinished task uses, as the Unix time of its start in UTC.',
+    async () =>
+      (await node.calendarMetrics()).map(({ name, lastDayMs }) => ({
+        value: lastDayMs / 1_000,
+        labels: {
+          calendar: stripCalendarNamespace(name),
+          task_namespace: name.slice(0, Math.max(0, name.indexOf('/'))),
+        },
+      })),
   );
   const readWorkers = cachePerScrape(() => node.workerMetrics());
   for (const [name, help, read] of WORKER_GAUGES)

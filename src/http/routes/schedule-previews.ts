@@ -70,7 +70,7 @@ const previewSchedule: ApiRoute = {
   ),
   success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
-  handle: ({ query }, context) => renameScheduleErrors(previewDraft(parseTimingQuery(query), query, context)),
+  handle: (request, context) => renameScheduleErrors(previewDraft(parseTimingQuery(request.query), request, context)),
 };
 
 /** Renames `/schedule` to `/format` in field errors, to match the query parameter. */
@@ -90,21 +90,22 @@ const previewNewTask: ApiRoute = {
   body: previewBodySchema,
   success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
-  handle({ query, json }, context) {
+  handle(request, context) {
+    const { json } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    return previewDraft(json.value as Static<typeof previewBodySchema>, query, context);
+    return previewDraft(json.value as Static<typeof previewBodySchema>, request, context);
   },
 };
 
 function previewDraft(
   timing: TimingInput,
-  query: ApiRequest['query'],
-  { clock, defaults, node: { planner } }: ApiContext,
+  { query, params }: ApiRequest,
+  { caller, clock, defaults, node: { planner } }: ApiContext,
 ): ApiResponse | ApiError {
   const { from } = query;
   const nowMs = from === undefined ? clock.nowMs() : parseRfc3339(from);
   if (nowMs === null) return fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE);
-  const draft = draftPreviewTask(timing, defaults);
+  const draft = draftPreviewTask(timing, defaults, params.namespace ?? caller.namespace ?? undefined);
   if (!draft.ok) return draft.error;
   const context = createPreviewContext(nowMs, planner);
   const created = simulateCreate(draft.value, context);
@@ -162,7 +163,7 @@ const previewTask: ApiRoute = {
     const context = createPreviewContext(clock.nowMs(), node.planner);
     let task = await toClientView(found, node);
     if (format !== undefined) {
-      const draft = draftPreviewTask(parseTimingQuery(request.query), defaults);
+      const draft = draftPreviewTask(parseTimingQuery(request.query), defaults, task.definition.namespace);
       if (!draft.ok) return renameScheduleErrors(draft.error);
       const changed = simulateUpdate(draft.value, task, context);
       if (!changed.ok) return renameScheduleErrors(refusalResponse(changed.error, draft.value));

@@ -1,8 +1,8 @@
+import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
+
 /** Date arithmetic for calendars. A day is text such as `2027-01-01`, which sorts chronologically. */
 
 const DAY_MS = 86_400_000;
-/** A calendar is marked as expiring when its last day is at most this many days away. */
-const EXPIRY_WARNING_DAYS = 60;
 
 export interface DayRange {
   readonly from: string;
@@ -26,7 +26,7 @@ export function findNextDay(ranges: readonly DayRange[], today: string): string 
 export function describeExpiry(lastDay: string, today: string) {
   const daysLeft = daysBetween(today, lastDay);
   if (daysLeft < 0) return { label: 'expired', tone: 'bad' } as const;
-  if (daysLeft > EXPIRY_WARNING_DAYS) return { label: 'valid', tone: 'good' } as const;
+  if (daysLeft > CALENDAR_EXPIRY_WARNING_DAYS) return { label: 'valid', tone: 'good' } as const;
   const when = daysLeft === 0 ? 'today' : daysLeft === 1 ? 'tomorrow' : `in ${daysLeft} days`;
   return { label: `expires ${when}`, tone: 'warn' } as const;
 }

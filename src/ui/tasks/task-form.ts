@@ -112,7 +112,8 @@ export function buildPreviewRequest(
   taskId: string | null,
 ): { readonly path: string | null; readonly query: QueryParams } {
   const format = form.schedule.trim();
-  const path = taskId === null ? 'v1/schedule/preview' : `v1/tasks/${taskId}/preview`;
+  const base = form.namespace === '' ? 'v1' : `v1/namespaces/${encodeURIComponent(form.namespace)}`;
+  const path = taskId === null ? `${base}/schedule/preview` : `v1/tasks/${taskId}/preview`;
   return {
     path: format === '' || validateScheduleLength(format) !== null ? null : path,
     query: {

@@ -22,7 +22,7 @@ export interface Definition {
   readonly misfire: 'latest' | 'skip' | 'all';
 }
 
-/** The dates of each calendar, by its name. */
+/** The dates of each calendar, by its name. An extra workday has the prefix `+`. */
 export type Calendars = ReadonlyMap<string, readonly string[]>;
 
 export interface Occurrence {
@@ -60,8 +60,11 @@ export function createDayOffCheck(
   calendars: Calendars,
 ): (day: number) => boolean {
   const dates = (except ?? []).flatMap((item) => calendars.get(item) ?? [item]);
-  const days = new Set(dates.map((date) => Date.parse(date) / DAY_MS));
-  return (day) => days.has(day) || (otherwise !== 'skip' && !WORKDAYS[workdays ?? 'mon-fri'].includes((day + 4) % 7));
+  const toDays = (some: readonly string[]) => new Set(some.map((date) => Date.parse(date.slice(-10)) / DAY_MS));
+  const days = toDays(dates.filter((date) => !date.startsWith('+')));
+  const extraWorkdays = toDays(dates.filter((date) => date.startsWith('+')));
+  const isWorkday = (day: number) => extraWorkdays.has(day) || WORKDAYS[workdays ?? 'mon-fri'].includes((day + 4) % 7);
+  return (day) => days.has(day) || (otherwise !== 'skip' && !isWorkday(day));
 }
 
 const timesOfDays = new Map<string, readonly Omit<Occurrence, 'dueMs'>[]>();

@@ -26,6 +26,12 @@ const EXPECTATIONS = [null, { within: '47m' }, { within: '127m' }, { within: '72
 export const pickDaysAround = (random: Random, day: number): readonly string[] =>
   [-3, -2, -1, 0, 1, 2, 3].filter((by) => random.chance(by === 0 ? 0.5 : 0.25)).map((by) => formatDay(day + by));
 
+/** Picks a calendar's days off and extra workdays around `day`. They may overlap. */
+export const pickCalendarDays = (random: Random, day: number): readonly string[] => [
+  ...pickDaysAround(random, day),
+  ...(random.chance(0.6) ? pickDaysAround(random, day).map((date) => `+${date}`) : []),
+];
+
 type FieldGenerators = { readonly [F in keyof Definition]: () => Definition[F] };
 
 function createGenerators(random: Random, current: Definition | null, nowMs: number): FieldGenerators {

@@ -1,4 +1,5 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
 import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { createTestServer, type TestServer } from '../../http/test-server.ts';
@@ -8,7 +9,7 @@ import { formatTime } from './alert-model.ts';
 import { checkReport, type ReportDay } from './check-report.ts';
 import { type Calendars, DAY_MS, type Definition, HOUR_MS, MINUTE_MS, toLocalDay } from './naive-occurrences.ts';
 import { type ObservedRun, OccurrenceModel } from './occurrence-model.ts';
-import { CALENDAR_NAMES, createRandomDefinition, editRandomly, pickDaysAround } from './random-definitions.ts';
+import { CALENDAR_NAMES, createRandomDefinition, editRandomly, pickCalendarDays } from './random-definitions.ts';
 
 /**
  * Simulates weeks of a production node behind its HTTP API. Owners edit schedules, upload calendars, pause, skip and
@@ -371,18 +372,35 @@ class EditSimulation {
     const nowMs = this.#clock.nowMs();
     const nearMs = random.pick([nowMs, model.list('pending')[0]?.nominalMs ?? nowMs]);
     const days = random.chance(0.3) ? this.#previousCalendars.get(name) : undefined;
-    await this.#upload(name, days ?? pickDaysAround(random, toLocalDay(timezone, nearMs)));
+    await this.#upload(name, days ?? pickCalendarDays(random, toLocalDay(timezone, nearMs)));
+  }
+
+  async #setCalendar(name: string, days: readonly string[]): Promise<boolean> {
+    const daysOff = ['2030-01-01', ...days.filter((day) => !day.startsWith('+'))];
+    const workdays = days.filter((day) => day.startsWith('+')).map((day) => day.slice(1));
+    const stored = encodeCalendar({
+      daysOff: parseCalendarDays(daysOff.join()),
+      workdays: parseCalendarDays(workdays.join()),
+      events: [],
+    });
+    const node = this.#cluster.leader()?.node;
+    let isDone = false;
+    const pending = node?.operate({ type: 'set-calendar', name, days: stored }, { by: 'owner' }, null).finally(() => {
+      isDone = true;
+    });
+    for (let round = 0; node !== undefined && (!isDone || node.calendars().changing.length > 0); round += 1)
+      await this.#clock.advance(round < 20 ? 0 : 1);
+    return (await pending)?.outcome === 'done';
   }
 
   async #upload(name: string, days: readonly string[]): Promise<void> {
     const nowMs = this.#clock.nowMs();
-    if ((await this.#request('PUT', `/v1/calendars/${name}`, ['2030-01-01', ...days])) === null)
-      this.#violations.push(`the upload of ${name} was rejected`);
+    if (!(await this.#setCalendar(name, days))) this.#violations.push(`the upload of ${name} was rejected`);
     this.#counts.uploads += 1;
     this.#previousCalendars = this.#calendars;
     this.#calendars = new Map([...this.#calendars, [name, days]]);
     for (const owner of this.#owners.filter(({ model }) => model.definition.except?.includes(name))) {
-      this.#log(owner, `upload ${name} ${days.map((day) => day.slice(5)).join(' ')}`);
+      this.#log(owner, `upload ${name} ${days.map((day) => day.replace(/\d{4}-/, '')).join(' ')}`);
       const dueMs = owner.model.list('pending')[0]?.dueMs ?? Infinity;
       const task =
         dueMs - nowMs > LOOK_AHEAD_MS ? null : await this.#request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);

@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { connect } from '../../src/client/client.ts';
+import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../src/schedule/limits.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
+import { readProjectFile } from '../lint/project-files.ts';
+import { startRestartableNode } from './restartable-node.ts';
+
+const DAY_MS = 86_400_000;
+const NOW_MS = Date.now();
+const inDays = (days: number): string => new Date(NOW_MS + days * DAY_MS).toISOString().slice(0, 10);
+
+test('the metric and doctor report the calendars that unfinished tasks use, with shadowing', async (t) => {
+  // The node's clock is a week behind, so that it accepts a calendar that has expired for doctor.
+  const { client, url, target } = await startRestartableNode(t, `${inDays(-7)}T12:00:00Z`);
+  const mail = connect({ url: url(), namespace: 'mail' });
+  const task = (...except: string[]) => ({ schedule: '0 9 * * *', except, callback: { url: target.url } });
+  const scrape = async () => {
+    const text = await (await fetch(`${url()}/metrics`)).text();
+    const samples = text.matchAll(/^xcron_calendar_last_day\w+\{calendar="(.*)",task_namespace="(.*)"\} (\d+)$/gm);
+    return [...samples].map(([, name, namespace, seconds]) => [namespace, name, Number(seconds) * 1_000]);
+  };
+  const lastDays = { far: 62, near: CALENDAR_EXPIRY_WARNING_DAYS, office: 5, unused: 5 };
+  for (const [name, days] of Object.entries(lastDays)) await client().setCalendar(name, [inDays(days)]);
+  await mail.setCalendar('office', [inDays(-1)]);
+  await mail.put('report', task('office', 'near'));
+  await client().put('paused', task('far'));
+  await client().pause({ key: 'paused' });
+  assert.deepEqual(await scrape(), [
+    ['', 'far', Date.parse(inDays(62))],
+    ['mail', 'office', Date.parse(inDays(-1))],
+    ['', 'near', Date.parse(inDays(60))],
+  ]);
+
+  const port = new URL(url()).port;
+  const { out } = await runCliInProcess(['doctor', '--data-dir', createTemporaryDirectory(t), '--http-port', port]);
+  assert.deepEqual(out.match(/(?<=^warning +calendars +)\S.*/gm), [
+    `office expired on ${inDays(-1)}, so its tasks now run on holidays: update it with "xcron calendar set office FILE --namespace mail"`,
+    `near expires on ${inDays(60)}, after which its tasks will run on holidays: update it with "xcron calendar set near FILE"`,
+  ]);
+
+  await mail.cancel({ key: 'report' });
+  assert.deepEqual(await scrape(), [['', 'far', Date.parse(inDays(62))]]);
+});
+
+test('the shipped alert has the threshold of doctor and the dashboard', () => {
+  const rule = new RegExp(`xcron_calendar_last_day.* <= ${CALENDAR_EXPIRY_WARNING_DAYS} \\* 86400`);
+  assert.match(readProjectFile('ops/prometheus/alerts.yaml'), rule);
+});
