@@ -11,9 +11,9 @@ import { createTestServer } from '../http/test-server.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { startMemoryCluster } from '../support/memory-cluster.ts';
 
-/** Starts a node on Friday, 5 February 2027. */
+/** Starts a node on Saturday, 6 February 2027, shortly before 09:00. */
 async function startNode(t: TestContext) {
-  const clock = createManualClock(Date.parse('2027-02-05T12:00:00Z'));
+  const clock = createManualClock(Date.parse('2027-02-06T08:58:00Z'));
   const cluster = startMemoryCluster(['n1'], clock);
   async function settle<T>(pending: Promise<T>): Promise<T> {
     let isDone = false;
@@ -58,15 +58,15 @@ test('an extra workday moves a pending run, and the preview, the forecast and th
     next: [{ at, note: 'workdays: 2027-02-06 is an extra workday' }],
   });
   const { minutes } = (await request('GET', '/v1/schedule/forecast')) as { readonly minutes: readonly number[] };
-  assert.equal(minutes.indexOf(1), 21 * 60);
+  assert.equal(minutes.indexOf(1), 2);
 
   await clock.advance(Date.parse(at) + 60_000 - clock.nowMs());
   assert.equal(cluster.sent.length, 1);
   // The run was sent, so it does not return when the workday is removed.
   await setCalendar('office', { daysOff, workdays: [], events: [] });
   assert.partialDeepStrictEqual(await request('GET', path), { next_at: '2027-03-08T09:00:00.000Z' });
-  assert.partialDeepStrictEqual(await request('GET', `${path}/report`), {
-    days: [{ date: '2027-02-06', succeeded: 1 }],
+  assert.partialDeepStrictEqual(await request('GET', '/v1/report?key=pay'), {
+    items: [{ total: { due: 1, succeeded: 1 } }],
   });
 });
 
