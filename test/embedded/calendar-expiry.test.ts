@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
+import { startNode } from '../../src/embedded/embedded.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../src/schedule/limits.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
 import { readProjectFile } from '../lint/project-files.ts';
@@ -41,6 +42,18 @@ test('the metric and doctor report the calendars that unfinished tasks use, with
 
   await mail.cancel({ key: 'report' });
   assert.deepEqual(await scrape(), [['', 'far', Date.parse(inDays(62))]]);
+});
+
+test('doctor reads the calendars with the API token, and says so if it has none', async (t) => {
+  const token = 'a-token-that-is-long-enough-for-a-node';
+  const node = await startNode({ token });
+  t.after(() => node.stop());
+  await node.client.setCalendar('office', [inDays(5)]);
+  const callback = { url: 'https://api.example/report' };
+  await node.client.put('report', { schedule: '0 0 29 2 *', except: ['office'], callback });
+  const args = ['doctor', '--data-dir', createTemporaryDirectory(t), '--http-port', new URL(node.url).port];
+  assert.match((await runCliInProcess(args, { XCRON_API_TOKEN: token })).out, /calendars +office expires on/);
+  assert.match((await runCliInProcess(args)).out, /calendars +not checked.*401: set XCRON_API_TOKEN/);
 });
 
 test('the shipped alert has the threshold of doctor and the dashboard', () => {

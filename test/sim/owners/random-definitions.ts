@@ -23,7 +23,7 @@ const ZONES = ['UTC', 'Europe/Berlin', 'Europe/Paris', 'America/New_York', 'Amer
 const EXPECTATIONS = [null, { within: '47m' }, { within: '127m' }, { within: '727m' }, { succeeded_by: '07:13' }];
 
 /** Picks some of the days around `day`. */
-export const pickDaysAround = (random: Random, day: number): readonly string[] =>
+const pickDaysAround = (random: Random, day: number): readonly string[] =>
   [-3, -2, -1, 0, 1, 2, 3].filter((by) => random.chance(by === 0 ? 0.5 : 0.25)).map((by) => formatDay(day + by));
 
 /** Picks a calendar's days off and extra workdays around `day`. They may overlap. */
