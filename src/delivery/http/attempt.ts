@@ -6,6 +6,7 @@ import { InvariantBroken } from '../../invariant.ts';
 import type { CallbackErrorCode, CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
 import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
 import { buildRequestHeaders } from './callback-headers.ts';
+import { CompressedExcerptReader } from './compressed-excerpt.ts';
 import type { Connection } from './connection-pools.ts';
 import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
 import { type ExposedSecrets, redactResult, redactSecrets } from './redact-secrets.ts';
@@ -78,6 +79,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #status = 0;
   #retryMs: number | null = null;
   #excerpt: ExcerptReader | null = null;
+  #compressed: CompressedExcerptReader | null = null;
   #result: ResultReader | null = null;
   /** The location of a redirect, which is not followed. */
   #redirectUrl: string | null = null;
@@ -190,6 +192,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#transitionOn('answered');
     this.#options.connection.onResponseHeaders(headers);
     this.#status = statusCode;
+    this.#compressed = CompressedExcerptReader.forEncoding(headers['content-encoding']);
     this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
     if (this.#isSuccess) {
       if (headers[RESULT_HEADER] === 'json') this.#result = new ResultReader();
@@ -203,8 +206,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#isFinished) return;
     this.#bodyBytes += chunk.length;
     // Most successful responses have no body, so they need no reader.
-    this.#excerpt ??= createExcerptReader();
-    this.#excerpt.append(chunk);
+    if (this.#compressed === null) this.#excerpt ??= createExcerptReader();
+    (this.#compressed ?? this.#excerpt)?.append(chunk);
     this.#result?.append(chunk);
     if (this.#bodyBytes > this.#options.responseBytesMax) {
       this.#finishWithResponse(false);
@@ -263,8 +266,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   /**
    * Builds the response excerpt. Secrets are redacted before truncation, because a partial secret would not be found.
    */
-  #excerptOf(complete: boolean): string | null {
-    const body = this.#excerpt?.text(complete) ?? null;
+  #excerptOf(body: string | null): string | null {
     const lines = [this.#redirectUrl === null ? [] : `Redirects to ${this.#redirectUrl}`, body ?? []].flat();
     if (lines.length === 0) return null;
     return truncateToBytes(
@@ -279,18 +281,31 @@ export class Attempt implements Dispatcher.DispatchHandler {
       this.#finish({ kind: 'withheld', reason: 'given_back' }, false);
       return;
     }
+    if (this.#compressed === null) {
+      this.#finish(this.#buildResponseOutcome(this.#excerpt?.text(complete) ?? null), complete);
+      return;
+    }
+    // The outcome is decided, so later events are ignored while the body is decoded off the event loop.
+    this.#isFinished = true;
+    this.#compressed
+      .text()
+      .then((body) => this.#finish(this.#buildResponseOutcome(body), complete))
+      .catch(this.#options.broken);
+  }
+
+  #buildResponseOutcome(body: string | null): CallbackOutcome {
     const outcome: CallbackOutcome = {
       kind: 'response',
       status: this.#status,
       retryAfterMs: this.#retryMs,
-      excerpt: this.#excerptOf(complete),
+      excerpt: this.#excerptOf(body),
       startedAtMs: this.#startedAtMs,
       endedAtMs: this.#endedAtMs,
     };
     const result = this.#result?.text() ?? null;
     const output =
       result === null || this.#exposedSecrets === null ? result : redactResult(result, this.#exposedSecrets);
-    this.#finish(output === null ? outcome : { ...outcome, output }, complete);
+    return output === null ? outcome : { ...outcome, output };
   }
 
   /**

@@ -6,6 +6,8 @@ import { type CidrList, isLoopback, parseCidrs } from './ssrf-guard.ts';
 export interface CallbackProxy {
   readonly hostname: string;
   readonly port: number;
+  /** Whether the connection to the proxy itself uses TLS. */
+  readonly usesTls: boolean;
   /** The value of `Proxy-Authorization`. Null if the proxy needs no credentials. */
   readonly authorization: string | null;
   /** Whether callbacks to this host go through the proxy. */
@@ -21,12 +23,14 @@ export interface ProxyOptions {
 }
 
 export function createCallbackProxy({ url, login, except }: ProxyOptions): CallbackProxy {
-  const { hostname, port } = new URL(url);
+  const { protocol, hostname, port } = new URL(url);
+  const usesTls = protocol === 'https:';
   const names = except.flatMap((one) => (parseNetworks([one]) === null ? [normalizeDomain(one)] : []));
   const networks = parseNetworks(except.filter((one) => parseNetworks([one]) !== null));
   return {
     hostname: hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: Number(port) || HTTP_PORT,
+    port: Number(port) || (usesTls ? HTTPS_PORT : HTTP_PORT),
+    usesTls,
     authorization: login === null ? null : `Basic ${Buffer.from(login).toString('base64')}`,
     appliesTo(host) {
       if (isIP(host) !== 0) return !isLoopback(host) && networks?.includes(host) !== true;
@@ -38,6 +42,7 @@ export function createCallbackProxy({ url, login, except }: ProxyOptions): Callb
 }
 
 const HTTP_PORT = 80;
+const HTTPS_PORT = 443;
 
 function parseNetworks(texts: readonly string[]): CidrList | null {
   const parsed = parseCidrs(texts);

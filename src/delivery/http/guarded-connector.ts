@@ -116,48 +116,61 @@ export function createGuardedConnector(options: {
         fail(new ConnectFailure('blocked_address', `connected to ${tcp.remoteAddress}: ${verdict.reason}`));
         return;
       }
-      if (target.protocol !== 'https:') {
-        finish(tcp);
+      if (viaProxy?.usesTls !== true) {
+        reachTarget(tcp);
         return;
       }
-      if (viaProxy === null) {
-        startTls(tcp);
-        return;
-      }
-      openTunnel(viaProxy, tcp, { hostname, port }, (reason) => {
-        if (reason === null) startTls(tcp);
-        else fail(withProxyContext(new ConnectFailure('connect_failed', `${reason} to CONNECT ${hostname}:${port}`)));
-      });
+      const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${hostPort}`;
+      const proxyPeer = { protocol: 'https:', hostname: host, host: authority, port: String(hostPort) };
+      startTls(tcp, proxyPeer, reachTarget, (error) => withProxyContext(tlsFailure(error, 'it')));
     }
 
-    function startTls(tcp: Socket): void {
-      tcp.on('error', (error) => finish(tlsFailure(error)));
-      tcp.once('close', () => finish(new ConnectFailure('tls_failed', 'closed while connecting')));
+    /** Continues on a socket that is connected to the target or to the proxy. */
+    function reachTarget(socket: Socket): void {
+      const secureTarget = (): void => startTls(socket, target, finish, tlsFailure);
+      if (target.protocol !== 'https:') finish(socket);
+      else if (viaProxy === null) secureTarget();
+      else {
+        openTunnel(viaProxy, socket, { hostname, port }, (reason) => {
+          if (reason === null) secureTarget();
+          else fail(withProxyContext(new ConnectFailure('connect_failed', `${reason} to CONNECT ${hostname}:${port}`)));
+        });
+      }
+    }
+
+    function startTls(
+      transport: Socket,
+      peer: buildConnector.Options,
+      onSecured: (socket: Socket) => void,
+      toFailure: (error: Error) => ConnectFailure,
+    ): void {
+      transport.on('error', (error) => finish(toFailure(error)));
+      transport.once('close', () => finish(toFailure(new ConnectFailure('tls_failed', 'closed while connecting'))));
       secure ??= makeSecure();
       secure.then(
         (secured) => {
           if (done) return;
-          secured({ ...target, httpSocket: tcp }, (error, socket) => {
-            if (error === null) finish(socket);
-            else fail(tlsFailure(error));
+          secured({ ...peer, httpSocket: transport }, (error, socket) => {
+            if (error === null) onSecured(socket);
+            else fail(toFailure(error));
           });
         },
-        (error: Error) => fail(tlsFailure(error)),
+        (error: Error) => fail(toFailure(error)),
       );
     }
   };
 }
 
-const tlsFailure = (error: Error): ConnectFailure =>
-  error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error), error);
+const tlsFailure = (error: Error, peer = 'the target'): ConnectFailure =>
+  error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error, peer), error);
 
 const NO_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
 const NOT_TRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/;
 
 /** Rewords TLS errors, because Node's messages refer to its command line and OpenSSL's to its source code. */
-function describeTlsError(error: Error & { readonly code?: string }): string {
+function describeTlsError(error: Error & { readonly code?: string }, peer: string): string {
   const { code = '', message } = error;
-  if (NO_TLS.test(code)) return 'the target does not speak TLS on this port: use http:// in the URL';
+  if (NO_TLS.test(code)) return `${peer} does not speak TLS on this port: use http:// in the URL`;
   if (!NOT_TRUSTED.test(code)) return message;
   const [summary] = message.split(';', 1);
   return `${summary}: set NODE_EXTRA_CA_CERTS on the nodes to the certificate file of the CA that signed it, and restart them`;

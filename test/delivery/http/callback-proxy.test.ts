@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
-import { createServer, request } from 'node:http';
+import { createServer, type RequestListener, request } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createCallbackProxy } from '../../../src/delivery/http/callback-proxy.ts';
-import { createSelfSigned } from './self-signed.ts';
+import { createSelfSigned, type KeyAndCertificate } from './self-signed.ts';
 import { createCallbackRequest, createLoopbackGuard, createTestSender, probe, sendAndWait } from './sender-fixture.ts';
 import { findClosedPort, listen, startHttpTarget, writeCertificateFile } from './test-servers.ts';
 
 /** Starts a proxy that resolves every host to this machine, and records its requests. */
-async function startProxy(t: TestContext, login: string | null = null) {
+async function startProxy(t: TestContext, login: string | null = null, tls?: KeyAndCertificate) {
   const requests: string[] = [];
   const isAuthorized = (given: string | undefined): boolean =>
     login === null || given === `Basic ${Buffer.from(login).toString('base64')}`;
-  const server = createServer((from, response) => {
+  const forward: RequestListener = (from, response) => {
     requests.push(`${from.method} ${from.url}`);
     const { 'proxy-authorization': given, ...headers } = from.headers;
     if (!isAuthorized(given)) {
@@ -26,7 +26,8 @@ async function startProxy(t: TestContext, login: string | null = null) {
       upstreamResponse.pipe(response);
     });
     from.pipe(to);
-  });
+  };
+  const server = tls === undefined ? createServer(forward) : createTlsServer(tls, forward);
   server.on('connect', ({ url, headers }, socket) => {
     requests.push(`CONNECT ${url}`);
     if (!isAuthorized(headers['proxy-authorization'])) {
@@ -45,7 +46,10 @@ async function startProxy(t: TestContext, login: string | null = null) {
     server.closeAllConnections();
     server.close();
   });
-  return { requests, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  return {
+    requests,
+    url: `${tls === undefined ? 'http://127.0.0.1' : 'https://localhost'}:${(server.address() as AddressInfo).port}`,
+  };
 }
 
 const NONE = { login: null, except: [] };
@@ -78,6 +82,37 @@ test('the proxy gets HTTP callbacks with an absolute URL, and HTTPS callbacks th
     ...Array(2).fill(`POST http://hook.example:${target.port}/a?b=1`),
     `CONNECT hook.example:${secure.port}`,
   ]);
+});
+
+test('an https proxy carries HTTP and HTTPS callbacks, and both certificates are verified', async (t) => {
+  const [proxyTls, targetTls] = [createSelfSigned('localhost'), createSelfSigned('hook.example')];
+  const { requests, url } = await startProxy(t, 'me:pw', proxyTls);
+  const plain = `http://hook.example:${(await startHttpTarget(t)).port}/a`;
+  const { port } = await listen(
+    t,
+    createTlsServer(targetTls, (_, response) => response.end()),
+  );
+  const secure = `https://hook.example:${port}/x`;
+  const send = async (to: string, trusted: readonly KeyAndCertificate[], proxyUrl = url) => {
+    const sender = createTestSender(t, {
+      guard: createLoopbackGuard(false),
+      proxy: createCallbackProxy({ url: proxyUrl, login: 'me:pw', except: [] }),
+      environment: { SSL_CERT_FILE: writeCertificateFile(t, ...trusted.map(({ cert }) => cert)) },
+    });
+    const outcome = await sendAndWait(sender, createCallbackRequest(to));
+    return outcome.kind === 'error'
+      ? `${outcome.error} ${outcome.detail}`
+      : String(outcome.kind === 'response' && outcome.status);
+  };
+  const both = [proxyTls, targetTls];
+  assert.deepEqual([await send(plain, both), await send(secure, both)], ['200', '200']);
+  assert.match(await send(plain, [targetTls]), /^tls_failed the proxy localhost: .*NODE_EXTRA_CA_CERTS/);
+  assert.match(await send(plain, both, url.replace('localhost', '127.0.0.1')), /^tls_failed the proxy 127\.0\.0\.1: /);
+  assert.match(await send(`https://127.0.0.1:${port}/`, both), /^blocked_address/);
+  assert.deepEqual(requests, [`POST ${plain}`, `CONNECT hook.example:${port}`]);
+  assert.match(await send(secure, [proxyTls]), /^tls_failed self.signed/);
+  const withoutTls = (await startProxy(t)).url.replace('http:', 'https:');
+  assert.match(await send(plain, both, withoutTls), /^tls_failed the proxy 127\.0\.0\.1: it does not speak TLS/);
 });
 
 test('a proxy that rejects the login or is unreachable causes a connect error that names the proxy', async (t) => {
