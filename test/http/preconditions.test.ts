@@ -17,7 +17,15 @@ const CHANGES = [
   ['POST', '/pause'],
   ['POST', '/run'],
   ['DELETE', ''],
+  ['POST', '/skip'],
+  ['POST', '/backfill'],
+  ['DELETE', '/backfill'],
 ] as const;
+
+function bodyFor(method: string, action: string): object {
+  if (method === 'PUT') return { ...TASK, name: 'second' };
+  return method === 'POST' && action === '/backfill' ? { from: '2020-01-01T00:00:00Z', limit: 1 } : {};
+}
 
 /** Applies each change to a fresh task, and returns the statuses or error codes. */
 async function applyEachChange(
@@ -27,7 +35,7 @@ async function applyEachChange(
   for (const [method, action] of CHANGES) {
     const server = createTestServer();
     const headers = headersFor(await put(server, 'first'));
-    const json = method === 'PUT' ? { ...TASK, name: 'second' } : {};
+    const json = bodyFor(method, action);
     const response = await server.inject(method, `${PATH}${action}`, { json, headers });
     results.push(jsonBodyOf(response).code ?? response.status);
     if (response.status >= 400) assert.equal(jsonBodyOf(await server.inject('GET', PATH)).name, 'first');
@@ -35,7 +43,7 @@ async function applyEachChange(
   return results;
 }
 
-const DONE = [200, 200, 200, 202, 200];
+const DONE = [200, 200, 200, 202, 200, 200, 200, 200];
 const all = (code: string) => CHANGES.map(() => code);
 
 test('every task mutation honors If-Match and If-None-Match, with one or several ETags', async () => {
@@ -66,6 +74,19 @@ test('every task mutation honors If-Match and If-None-Match, with one or several
   }
 });
 
+test('resume and retry evaluate the conditions before the state of the task', async () => {
+  const server = createTestServer();
+  const etag = etagOf(await put(server, 'first'));
+  for (const [action, code] of [
+    ['/resume', 'task_not_paused'],
+    ['/executions/1/retry', 'run_not_failed'],
+  ] as const) {
+    const send = (match: string) => server.inject('POST', `${PATH}${action}`, { headers: { 'if-match': match } });
+    assertProblem(await send('"2"'), 'version_mismatch');
+    assertProblem(await send(etag), code);
+  }
+});
+
 test('PUT with If-None-Match: * fails for a key in use and succeeds for the key of a cancelled task', async () => {
   const server = createTestServer();
   const createOnly = { 'if-none-match': '*' };
@@ -85,7 +106,7 @@ test('the ETag of a deleted task does not match a new task with the same key', a
     const headers = { 'if-match': etagOf(await put(server, 'mine')) };
     await server.inject('DELETE', PATH);
     const theirs = await put(server, 'theirs');
-    const json = method === 'PUT' ? { ...TASK, name: 'mine' } : {};
+    const json = bodyFor(method, action);
     assertProblem(await server.inject(method, `${PATH}${action}`, { json, headers }), 'version_mismatch');
     assert.equal((await server.inject('GET', PATH)).text, theirs.text);
   }

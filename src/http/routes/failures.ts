@@ -11,6 +11,7 @@ import {
   encodeDeadLetterCursor,
   parsePageQuery,
 } from '../requests/pagination.ts';
+import { IF_MATCH_HEADER, parsePreconditions } from '../requests/preconditions.ts';
 import { NON_EMPTY_FILTER, parseConsistency } from '../requests/shared-parameters.ts';
 import { findTaskId } from '../requests/task-lookup.ts';
 import { emptyBodySchema } from '../requests/task-schema.ts';
@@ -138,18 +139,33 @@ const retryRun: ApiRoute = {
   summary: 'Retry a run that has permanently failed, or that is waiting for its next attempt or for its target',
   body: emptyBodySchema,
   bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
   success: {
     status: 202,
     description: 'The next attempt starts immediately. The response is the current task.',
     schema: taskSchema,
   },
-  errors: ['task_not_found', 'run_not_failed', 'task_finished', 'task_paused', 'task_busy', 'outcome_unknown'],
+  errors: [
+    'task_not_found',
+    'run_not_failed',
+    'task_finished',
+    'task_paused',
+    'task_busy',
+    'version_mismatch',
+    'if_match_refused',
+    'outcome_unknown',
+  ],
   async handle(request, { node, requestContext }) {
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
     const taskId = await findTaskId(request, node);
     if (typeof taskId !== 'string') return taskId;
     const { run = '' } = request.params;
     if (!/^[1-9][0-9]{0,14}$/.test(run)) return apiError('run_not_failed', 'the task has no run with this number');
-    const outcome = await node.submit({ type: 'RetryRun', taskId, run: Number(run), version: null }, requestContext);
+    const outcome = await node.submit(
+      { type: 'RetryRun', taskId, run: Number(run), version: conditions.value },
+      requestContext,
+    );
     return outcome.outcome === 'committed'
       ? buildTaskResponse(node, outcome.task, 202)
       : submitOutcomeToApiError(outcome);

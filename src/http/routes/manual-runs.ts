@@ -9,6 +9,7 @@ import {
   findLastReplanMs,
   scanBackfillDueTimes,
 } from '../../tasks/backfill.ts';
+import { checkConditions } from '../../tasks/conditions.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { isFutureRun } from '../../tasks/preclaim.ts';
@@ -28,6 +29,7 @@ import {
   type ApiError,
   apiError,
   fieldError,
+  refusalToApiError,
   submitOutcomeToApiError,
   unavailableError,
 } from '../responses/api-error.ts';
@@ -141,6 +143,7 @@ const skipRun: ApiRoute = {
   summary: 'Skip the next run of a task',
   body: skipBody,
   bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
   success: { status: 200, description: 'The skipped run.', schema: skipResponseSchema },
   errors: [
     'task_not_found',
@@ -150,6 +153,8 @@ const skipRun: ApiRoute = {
     'schedule_exhausted',
     'run_not_next',
     'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
     'update_contended',
     'outcome_unknown',
   ],
@@ -157,16 +162,25 @@ const skipRun: ApiRoute = {
     const { at } = (request.json?.value ?? {}) as { readonly at?: string };
     const atMs = at === undefined ? null : parseRfc3339(at);
     if (at !== undefined && atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
     for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
       const recent = await readRecentExecutions(task, node);
       if ('failed' in recent) return recent;
       if (atMs !== null && wasSkipped(task, atMs)) return skipResponse(await toClientView(task, node), atMs);
       const dueAtMs = atMs ?? nextDueAtMs(task, recent, clock.nowMs());
       if (dueAtMs === null && task.finishedAtMs === null && task.state === 'scheduled')
         return apiError('schedule_exhausted', 'the task has no further run');
-      const command = { type: 'SkipRun', taskId: task.taskId, version: null, dueAtMs: dueAtMs ?? 0 } as const;
+      const command = {
+        type: 'SkipRun',
+        taskId: task.taskId,
+        version: conditions.value,
+        dueAtMs: dueAtMs ?? 0,
+      } as const;
       const outcome = await node.submit(command, requestContext);
       if (outcome.outcome === 'committed') return skipResponse(await toClientView(outcome.task, node), command.dueAtMs);
       // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
@@ -262,6 +276,7 @@ const backfillTask: ApiRoute = {
   path: '/v1/tasks/{task_id}/backfill',
   summary: 'Backfill a time range in the past, skipping due times that have already run',
   body: backfillBody,
+  headers: [IF_MATCH_HEADER],
   success: { status: 200, description: 'The number of runs, and where to continue.', schema: backfillResponseSchema },
   errors: [
     'task_not_found',
@@ -270,6 +285,8 @@ const backfillTask: ApiRoute = {
     'task_paused',
     'task_busy',
     'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
     'update_contended',
     'outcome_unknown',
   ],
@@ -279,21 +296,25 @@ const backfillTask: ApiRoute = {
     const body = json.value as Static<typeof backfillBody>;
     const range = parseBackfillRange(body, clock.nowMs());
     if (!range.ok) return range.error;
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
     for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const occurrences = await findOccurrences(request, node);
       if ('failed' in occurrences) return occurrences;
       const { task } = occurrences;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
       const newest = await readRecentExecutions(task, node);
       if ('failed' in newest) return newest;
       const found = await scanDueTimes(occurrences, newest, range.value, node.planner);
       if (found.crossesChangeAtMs !== undefined) return createChangedScheduleError(found.crossesChangeAtMs);
       if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
       const { fromMs: sinceMs, again } = range.value;
-      const command = { type: 'BackfillTask', taskId: task.taskId, version: null, sinceMs, again } as const;
+      const command = { type: 'BackfillTask', taskId: task.taskId, version: conditions.value, sinceMs, again } as const;
       const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task) };
       const outcome = await node.submit({ ...command, ...scanResult }, requestContext);
       if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
-      // A version mismatch means that a concurrent request has backfilled part of the range, so try again.
+      // A concurrent request has changed the task or backfilled part of the range. The next attempt checks both again.
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
         return submitOutcomeToApiError(outcome);
     }
@@ -374,14 +395,29 @@ const stopBackfill: ApiRoute = {
   summary: 'Stop the backfills of a task; runs that have already started continue',
   body: emptyBodySchema,
   bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
   success: { status: 200, description: 'The task as it is now.', schema: taskSchema },
-  errors: ['task_not_found', 'task_finished', 'update_contended', 'outcome_unknown'],
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'version_mismatch',
+    'if_match_refused',
+    'update_contended',
+    'outcome_unknown',
+  ],
   async handle(request, { node, requestContext }) {
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
     for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
       if (task.backfills === undefined) return buildTaskResponse(node, task);
-      const outcome = await node.submit({ type: 'StopBackfill', taskId: task.taskId, version: null }, requestContext);
+      const outcome = await node.submit(
+        { type: 'StopBackfill', taskId: task.taskId, version: conditions.value },
+        requestContext,
+      );
       if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
         return submitOutcomeToApiError(outcome);
