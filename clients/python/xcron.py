@@ -100,7 +100,7 @@ class Retry(TypedDict, total=False):
 class Notice(TypedDict, total=False):
     url: str | None
     headers: Mapping[str, str | None]
-    format: Literal["json", "chat"]
+    format: Literal["json", "chat", "discord"]
     waiting: bool
     recovered: bool
 

@@ -142,6 +142,7 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'removeCalendar', params: ['holidays'] });
 
   await record({ route: 'listNamespaces' });
+  await record({ route: 'testNotification', body: { url: 'http://127.0.0.1:9000/alerts', format: 'chat' } });
   await record({ route: 'createToken', body: { name: 'ci', role: 'editor' } });
   await record({ route: 'listTokens' });
   await record({ route: 'whoAmI' });

@@ -6,6 +6,7 @@ import { addClusterCommands } from './cluster/cluster-commands.ts';
 import { addDebugCommands } from './cluster/debug-commands.ts';
 import { addEventsCommand } from './cluster/events.ts';
 import { addTargetCommands } from './cluster/target-commands.ts';
+import { addNotificationCommands } from './notifications.ts';
 import { addReportCommand } from './report/report-command.ts';
 import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
@@ -66,6 +67,7 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
   addTargetCommands(program, run);
   addTokenCommands(program, run);
   addCalendarCommands(program, run);
+  addNotificationCommands(program, run);
   addEventsCommand(program, run);
   addListenCommand(program, run);
   addStoreCommands(program, run);

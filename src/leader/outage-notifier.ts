@@ -89,9 +89,7 @@ export class OutageNotifier implements LeaderService {
     const hasChanges = changes.down.length + back.length > 0;
     if (!hasChanges && abandoned.length === 0) return this.#notifyOwners(meta().outages ?? [], nowMs);
     const notifications =
-      url === null || !hasChanges
-        ? []
-        : [buildOutageNotification(changes, { url, isChat: notificationFormat === 'chat', nowMs })];
+      url === null || !hasChanges ? [] : [buildOutageNotification(changes, { url, format: notificationFormat, nowMs })];
     const requires = [
       ...changes.down.map(requireOutageKnown(false)),
       ...[...back, ...abandoned].map(requireOutageKnown(true)),

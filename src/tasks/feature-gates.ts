@@ -103,6 +103,9 @@ const usesExtendedCronSyntax = ({ schedule = '' }: Partial<TaskDraft>): boolean 
 
 const hasOptionsBesidesUrl = (call: object | null | undefined): boolean => Object.keys(call ?? {}).length > 1;
 
+const setsUserAgent = (request: { readonly headers?: object } | null | undefined): boolean =>
+  Object.keys(request?.headers ?? {}).some((name) => name.toLowerCase() === 'user-agent');
+
 /** Every feature that needs a minimum entry version, with its field name in the API. */
 const GATED_FEATURES: readonly (readonly [
   name: string,
@@ -123,6 +126,11 @@ const GATED_FEATURES: readonly (readonly [
   ['dst', FEATURE_LEVELS.runs, ({ dst = 'once' }) => dst !== 'once'],
   ['on_failure', FEATURE_LEVELS.notificationOptions, ({ onFailure }) => hasOptionsBesidesUrl(onFailure)],
   ['on_success', FEATURE_LEVELS.notificationOptions, ({ onSuccess }) => hasOptionsBesidesUrl(onSuccess)],
+  ['on_failure/format', FEATURE_LEVELS.discord, ({ onFailure }) => onFailure?.format === 'discord'],
+  ['on_success/format', FEATURE_LEVELS.discord, ({ onSuccess }) => onSuccess?.format === 'discord'],
+  ['callback/headers', FEATURE_LEVELS.userAgent, ({ callback }) => setsUserAgent(callback)],
+  ['on_failure/headers', FEATURE_LEVELS.userAgent, ({ onFailure }) => setsUserAgent(onFailure)],
+  ['on_success/headers', FEATURE_LEVELS.userAgent, ({ onSuccess }) => setsUserAgent(onSuccess)],
   ...TASK_FIELD_ENTRIES.map(([name, { member, since, defaultValue = null }]) => {
     const isUsed = (draft: Partial<TaskDraft>): boolean => (draft[member] ?? defaultValue) !== defaultValue;
     return [name, since, isUsed] as const;

@@ -1,3 +1,4 @@
+import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
 import type { AccessScope } from './command.ts';
 import type { LogDecision, Precondition } from './entry.ts';
 import type {
@@ -185,6 +186,12 @@ interface NotificationContent extends NotificationLabels {
   readonly atMs: number;
 }
 
+/** The leader stores the body in the notification's task, so applying the log does not depend on these formats. */
+export function serializeNotificationBody(format: NotificationFormat | undefined, body: object, text: string): string {
+  if (format === 'chat') return JSON.stringify(buildSlackMessage(text));
+  return JSON.stringify(format === 'discord' ? buildDiscordMessage(text) : body);
+}
+
 export function buildNotificationTask(
   receiver: NotificationRecipient,
   { namespace, name, tags, body, text, atMs }: NotificationContent,
@@ -195,7 +202,7 @@ export function buildNotificationTask(
     name,
     tags: [NOTIFICATION_TAG, ...tags],
     schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
-    callback: { url, method: 'POST', headers, body: JSON.stringify(format === 'chat' ? { text } : body) },
+    callback: { url, method: 'POST', headers, body: serializeNotificationBody(format, body, text) },
     retry: DEFAULT_RETRY_POLICY,
     misfire: 'latest',
     overlap: 'allow',

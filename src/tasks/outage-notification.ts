@@ -10,7 +10,7 @@ const TARGETS_IN_TEXT_MAX = 5;
 /** Builds one notification for all targets that have gone down or recovered. */
 export function buildOutageNotification(
   { down, back }: TargetChanges,
-  { url, isChat, nowMs }: { readonly url: string; readonly isChat: boolean; readonly nowMs: number },
+  { nowMs, ...recipient }: NotificationRecipient & { readonly nowMs: number },
 ): TaskDefinition {
   const text = [...formatDownTargets(down, nowMs), ...formatRecoveredTargets(back)].join('\n');
   const body = {
@@ -26,10 +26,7 @@ export function buildOutageNotification(
     })),
   };
   const name = 'targets that are down or back';
-  return buildNotificationTask(
-    { url, ...(isChat ? { format: 'chat' } : {}) },
-    { name, tags: [], body, text, atMs: nowMs },
-  );
+  return buildNotificationTask(recipient, { name, tags: [], body, text, atMs: nowMs });
 }
 
 /**

@@ -20,6 +20,7 @@ const ROUTES_NOT_IN_CLIENT = [
     'readEvents',
     'readForecast',
     'listNamespaces',
+    'testNotification',
     'readTargetStats',
     'listLimits',
     'readStatistics',

@@ -107,7 +107,7 @@ test('the client’s handwritten types match the API schemas and notification bo
   }
   const outage = { target: 'https://api.example', sinceMs: 0, reason: '502' };
   const back = { ...outage, backAtMs: 1, delivered: 1, tookMs: 1, waiting: 0 };
-  const to = { url: 'http://127.0.0.1:9000/', isChat: false, nowMs: 0 };
+  const to = { url: 'http://127.0.0.1:9000/', nowMs: 0 };
   const waiting = buildBacklogNotification({ target: outage, waiting: 1, oldestDueAtMs: 0 }, to, { tags: [] }, 0);
   const notifications = {
     RunNotification: failureNotificationBody(),

@@ -87,3 +87,20 @@ test('during an upgrade, if_past is rejected', () => {
   assert.equal(!result.ok && result.error.errors[0]?.path, '/if_past');
   assert.ok(applyFeatureGates(FEATURE_LEVELS.pastInstants, command).ok);
 });
+
+test('the discord format and User-Agent are rejected until every member has entry version 10', () => {
+  const url = 'https://example.com/notify';
+  const cases: readonly (readonly [Partial<TaskDraft>, string])[] = [
+    [{ onFailure: { url, format: 'discord' } }, '/on_failure/format'],
+    [{ onSuccess: { url, format: 'discord' } }, '/on_success/format'],
+    [{ callback: { ...draft().callback, headers: { 'User-Agent': 'a' } } }, '/callback/headers'],
+    [{ onFailure: { url, headers: { 'user-agent': 'a' } } }, '/on_failure/headers'],
+    [{ onSuccess: { url, headers: { 'USER-AGENT': 'a' } } }, '/on_success/headers'],
+  ];
+  for (const [changes, path] of cases) {
+    const command = { type: 'UpdateTask', taskId: '1' as TaskId, version: null, changes } as const;
+    const result = applyFeatureGates(9, command);
+    assert.equal(result.ok ? null : result.error.errors[0]?.path, path);
+    assert.ok(applyFeatureGates(10, command).ok);
+  }
+});

@@ -11,7 +11,7 @@ const RECOVERY: TargetRecovery = {
   ...{ delivered: 329, tookMs: 4_120, waiting: 0 },
 };
 const NOTIFY_URL = 'https://example.com/told';
-const at = (nowMs: number, isChat = false) => ({ url: NOTIFY_URL, isChat, nowMs });
+const at = (nowMs: number, isChat = false) => ({ url: NOTIFY_URL, format: isChat ? 'chat' : 'json', nowMs }) as const;
 const bodyOf = ({ callback }: { readonly callback: { readonly body: string | null } }) =>
   JSON.parse(callback.body ?? '');
 

@@ -185,7 +185,14 @@ async function openResources(
     host,
     // Connection timeouts use real time, even if the tasks use a different clock.
     clock: { ...systemClock, nowMs: () => clock.nowMs() },
-    defaults: { timezone: values.defaultTimezone, hasFailureUrl: values.onFailureUrl !== null },
+    defaults: {
+      timezone: values.defaultTimezone,
+      notifications: {
+        failureUrl: values.onFailureUrl,
+        targetUrl: values.onTargetUrl,
+        format: values.notificationFormat,
+      },
+    },
     version: manifest.version,
     dataDirectory: resolve(values.dataDir),
     uiDirectory: join(manifest.root, 'dist', 'ui'),

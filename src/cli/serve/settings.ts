@@ -203,8 +203,8 @@ const cidrs = listOf(CIDRS_MAX, cidr);
 
 const proxyUrl = stringType(
   'URL',
-  'the URL of an HTTP proxy, such as http://proxy.example:3128, without user and path',
-  (input) => /^http:\/\/[^\s/\\?#@]+\/?$/i.test(input) && isUrl(input),
+  'the http or https URL of a proxy, such as http://proxy.example:3128, without user and path',
+  (input) => /^https?:\/\/[^\s/\\?#@]+\/?$/i.test(input) && isUrl(input),
 );
 const proxyLogin = stringType('USER:PASSWORD', 'a user and a password with a colon between them', (input) =>
   /^[\x20-\x39\x3b-\x7e]+:[\x20-\x7e]*$/.test(input),
@@ -318,7 +318,7 @@ export const SETTINGS = {
   callbackDeny: setting(cidrs, [], 'addresses that callbacks may never reach'),
   callbackProxy: optional(
     proxyUrl,
-    'HTTP proxy for callbacks to other machines, for networks without direct outbound access',
+    'HTTP or HTTPS proxy for callbacks to other machines, for networks without direct outbound access',
   ),
   callbackProxyLogin: secret(proxyLogin, 'user and password for the callback proxy'),
   callbackProxyLoginFile: file('file that holds the user and password for the callback proxy'),
@@ -349,7 +349,7 @@ export const SETTINGS = {
   notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),
     'json',
-    'payload format for --on-failure-url and --on-target-url: json, or chat for {"text": "…"}, which most chat services accept',
+    'payload format for --on-failure-url and --on-target-url: json, chat for Slack and Mattermost, or discord',
   ),
   defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
   logLevel: setting<LogLevel>(oneOf(LOG_LEVELS), 'info', 'lowest level that is logged'),

@@ -33,7 +33,6 @@ const RESERVED_NAMES: ReadonlySet<string> = new Set([
   'trailer',
   'upgrade',
   'expect',
-  'user-agent',
 ]);
 
 /** The grammar of a token, RFC 9110 §5.6.2. */
@@ -111,25 +110,25 @@ let lastFormatted = { atMs: Number.NaN, text: '' };
  */
 export function buildRequestHeaders(request: CallbackRequest, startedAtMs: number, userAgent: string): string[] {
   const wire: string[] = [];
-  let [hasContentType, hasTraceparent] = [false, false];
+  let [hasContentType, hasTraceparent, hasUserAgent] = [false, false, false];
   for (const name in request.headers) {
     const value = request.headers[name];
     if (value === undefined || validateName(name) !== null) continue;
     if (name.toLowerCase() === 'content-type') hasContentType = true;
     if (name.toLowerCase() === 'traceparent') hasTraceparent = true;
+    if (name.toLowerCase() === 'user-agent') hasUserAgent = true;
     wire.push(name, value);
   }
   // A request without a body gets no content type: strict JSON parsers respond with 400 to an empty body that is
   // declared as JSON.
   if (!hasContentType && request.body !== null && request.body !== '') wire.push('content-type', 'application/json');
+  if (!hasUserAgent) wire.push('user-agent', userAgent);
   // Health checks and watchdog pings get no callback headers.
-  if (request.taskId === '') return [...wire, 'user-agent', userAgent];
+  if (request.taskId === '') return wire;
   if (request.scheduledAtMs !== lastFormatted.atMs)
     lastFormatted = { atMs: request.scheduledAtMs, text: new Date(request.scheduledAtMs).toISOString() };
   const scheduledAt = lastFormatted.text;
   wire.push(
-    'user-agent',
-    userAgent,
     'webhook-id',
     request.executionId,
     'webhook-timestamp',

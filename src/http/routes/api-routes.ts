@@ -25,6 +25,7 @@ import { statisticsRoute } from './statistics.ts';
 import { targetRoutes } from './targets.ts';
 import { taskHealthRoute } from './task-health.ts';
 import { putTaskRoute, taskRoutes, updateTaskRoute } from './tasks.ts';
+import { testNotificationRoute } from './test-notification.ts';
 import { tokenRoutes } from './tokens.ts';
 import { clusterTraceRoute } from './trace.ts';
 
@@ -43,6 +44,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   pollReceiverRoute,
   connectReceiverRoute,
   ...failureRoutes,
+  testNotificationRoute,
   listMissedRoute,
   occurrenceReportRoute,
   ...schedulePreviewRoutes,

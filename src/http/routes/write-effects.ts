@@ -37,7 +37,7 @@ export function addWriteEffects(response: ApiResponse, context: ApiContext, afte
 }
 
 function findWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): WriteEffects {
-  const hasDefaultFailureUrl = defaults.hasFailureUrl === true;
+  const hasDefaultFailureUrl = defaults.notifications?.failureUrl != null;
   const warnings = listTaskWarnings(definition, { nowMs: clock.nowMs(), planner: node.planner, hasDefaultFailureUrl });
   return warnings.length === 0 ? {} : { warnings };
 }

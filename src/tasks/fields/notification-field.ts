@@ -48,7 +48,7 @@ const REQUEST_PROPERTIES = {
   format: {
     enum: [...NOTIFICATION_FORMATS, null],
     description:
-      '`chat` sends `{"text": "…"}` with one sentence, which most chat webhooks accept. The default is `json`.',
+      '`chat` sends one sentence to a Slack or Mattermost webhook, and `discord` to a Discord webhook. The default is `json`.',
   },
 };
 const flag = (description: string) => ({ type: ['boolean', 'null'], description });
@@ -94,7 +94,7 @@ const notificationField = <U extends string | null>(
     return ok({
       url: to.value as U & string,
       ...(Object.keys(headers).length === 0 ? {} : { headers }),
-      ...(format === 'chat' ? { format } : {}),
+      ...(format == null || format === 'json' ? {} : { format }),
       ...(waiting === true ? { waiting } : {}),
       ...(recovered === true ? { recovered } : {}),
     });
@@ -115,7 +115,7 @@ const notificationField = <U extends string | null>(
       /^(?:https?|xcron):$/.test(URL.parse(to)?.protocol ?? '') &&
       typeof headers === 'object' &&
       Object.values(headers ?? [null]).every((one) => typeof one === 'string') &&
-      [format === 'chat', waiting, recovered].every((one) => one === true)
+      [format === 'chat' || format === 'discord', waiting, recovered].every((one) => one === true)
     );
   },
   // The input is a URL, or JSON if it has further options. The node rejects anything else.

@@ -33,15 +33,7 @@ test('header validation rejects reserved and hop-by-hop headers, case-insensitiv
     'TE',
     'Trailer',
   ];
-  names.push(
-    'Proxy-Connection',
-    'User-Agent',
-    'webhook-id',
-    'Webhook-Timestamp',
-    'webhook-signature',
-    'xcron-task-id',
-    'XCRON-x',
-  );
+  names.push('Proxy-Connection', 'webhook-id', 'Webhook-Timestamp', 'webhook-signature', 'xcron-task-id', 'XCRON-x');
   for (const name of names) assert.deepEqual(errorPaths({ [name]: 'x' }), [`/${name}`], name);
 });
 

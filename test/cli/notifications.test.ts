@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import { findClosedPort, startHttpTarget } from '../delivery/http/test-servers.ts';
+import { until } from '../e2e/node-process.ts';
+import { createTemporaryDirectory, runCliInProcess, spawnCli } from './cli-harness.ts';
+
+const SECRET = 'T0/B0/sesame-1234';
+const REFERENCE = '$' + '{secret:hook}';
+const TEXT = 'This is a test notification from xcron';
+
+test('notifications through the command line', async (t) => {
+  const target = await startHttpTarget(t, (_, response) => {
+    const path = target.received.at(-1)?.path ?? '';
+    if (path.startsWith('/bad')) response.writeHead(400, { 'content-encoding': 'gzip' }).end(gzipSync(`no ${path}`));
+    else response.end('ok');
+  });
+  const base = `http://127.0.0.1:${target.port}`;
+  const flags = ['--on-failure-url', `${base}/default/${REFERENCE}`, '--notification-format', 'discord'];
+  const node = spawnCli(t, ['serve', '--http-port', '0', '--data-dir', 'd', ...flags], {
+    directory: createTemporaryDirectory(t),
+    environment: { XCRON_SECRET_HOOK: SECRET },
+  });
+  const [, server = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
+  await node.waitForOutput('err', /"msg":"ready"/);
+  const cli = (...args: string[]) => runCliInProcess([...args, '--server', server]);
+  const create = async (key: string, ...more: string[]): Promise<void> => {
+    const created = await cli('task', 'create', '--key', key, '--schedule', '@yearly', '--url', `${base}/bad`, ...more);
+    assert.equal(created.code, 0, created.err);
+  };
+  const expectDelivery = async (args: readonly string[], path: string, body: object): Promise<void> => {
+    const { code, out, err } = await cli('notification', 'test', ...args);
+    assert.equal(code, 0, out + err);
+    assert.match(out, /^delivered: 200 ok\n/);
+    const request = target.received.at(-1) ?? assert.fail();
+    assert.deepEqual([request.path, JSON.parse(request.body.toString())], [path, body]);
+  };
+  const discord = (content: string) => ({ content, allowed_mentions: { parse: [] } });
+
+  await t.test('a test goes to a URL, or to the configured URL of the node or a task', async () => {
+    await expectDelivery(['--url', `${base}/a`], '/a', { type: 'test', text: TEXT });
+    await expectDelivery(['--url', `${base}/a`, '--format', 'chat'], '/a', { text: TEXT });
+    await expectDelivery([], `/default/${SECRET}`, discord(TEXT));
+    const onSuccess = JSON.stringify({ url: `${base}/done`, format: 'discord', headers: { 'User-Agent': 'shop/1' } });
+    await create('a', '--on-success', onSuccess, '--namespace', 'shop');
+    const task = ['--task', 'key:a', '--namespace', 'shop'];
+    await expectDelivery(task, `/default/${SECRET}`, discord(TEXT));
+    await expectDelivery([...task, '--on', 'success'], '/done', discord(TEXT));
+    assert.equal(target.received.at(-1)?.headers['user-agent'], 'shop/1');
+  });
+
+  await t.test('a failed test exits with 1, and prints the decoded response without secrets', async () => {
+    const rejected = await cli('notification', 'test', '--url', `${base}/bad/${REFERENCE}`);
+    assert.deepEqual([rejected.code, rejected.out.split('\n')[0]], [1, `not delivered: 400 no /bad/${REFERENCE}`]);
+    const unreachable = await cli('notification', 'test', '--url', `http://127.0.0.1:${await findClosedPort()}/`);
+    assert.equal(unreachable.code, 1);
+    assert.match(unreachable.out, /^not delivered: connect_refused/);
+    for (const [args, message] of [
+      [['--on', 'target'], /the node has no --on-target-url/],
+      [['--on', 'success'], /only a task has on_success/],
+      [['--task', 'key:none'], /no task/],
+      [['--task', 'nightly report'], /task/],
+      [['--url', 'ftp://a.example/'], /http/],
+    ] as const) {
+      const { code, err } = await cli('notification', 'test', ...args);
+      assert.equal(code, 1, err);
+      assert.match(err, message);
+    }
+  });
+
+  await t.test("a scoped token can test a URL, but not the node's URLs", async () => {
+    for (const [name, ...scope] of [
+      ['tagged', '--tag', 'billing'],
+      ['tenant', '--namespace', 'shop'],
+    ] as const) {
+      const token = (await cli('token', 'create', name, '--role', 'editor', ...scope)).out.trim();
+      const send = (body: object) =>
+        fetch(`${server}/v1/notifications/test`, {
+          method: 'POST',
+          headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+          body: JSON.stringify(body),
+        });
+      assert.equal((await send({})).status, 403, name);
+      const accepted = await send({ url: `${base}/${name}` });
+      assert.equal(accepted.status, 202, await accepted.text());
+      await until(
+        () => target.received.at(-1)?.path === `/${name}`,
+        () => `no notification for ${name}`,
+      );
+    }
+  });
+
+  await t.test("a task's name stays text in a chat, and its User-Agent is sent", async () => {
+    for (const [key, name, escaped, header] of [
+      ['b', '<!channel>', '&lt;!channel&gt;', 'User-Agent: shop/2 (billing)'],
+      ['c', 'R&D @here', 'R&amp;D @\u200bhere', 'user-agent: Mozilla/5.0'],
+      ['d', '<https://a.example|log>', '&lt;https://a.example|log&gt;', 'USER-AGENT: curl/8'],
+    ] as const) {
+      const onFailure = JSON.stringify({ url: `${base}/chat/${key}`, format: 'chat' });
+      await create(key, '--name', name, '--header', header, '--on-failure', onFailure);
+      await cli('task', 'run', `key:${key}`);
+      await until(
+        () => target.received.at(-1)?.path === `/chat/${key}`,
+        () => `no notification for ${name}`,
+      );
+      const [callback, notification] = target.received.slice(-2);
+      assert.equal(callback?.headers['user-agent'], header.split(': ')[1]);
+      assert.deepEqual(JSON.parse(String(notification?.body)), {
+        text: `Task ${escaped} has failed: the target responded with 400`,
+      });
+    }
+  });
+});
