@@ -69,13 +69,13 @@ test('notifications through the command line', async (t) => {
   });
 
   await t.test("a scoped token can test a URL, but not the node's URLs", async () => {
-    for (const [name, ...scope] of [
-      ['tagged', '--tag', 'billing'],
-      ['tenant', '--namespace', 'shop'],
+    for (const [name, prefix, ...scope] of [
+      ['tagged', '/v1', '--tag', 'billing'],
+      ['tenant', '/v1/namespaces/shop', '--namespace', 'shop'],
     ] as const) {
       const token = (await cli('token', 'create', name, '--role', 'editor', ...scope)).out.trim();
       const send = (body: object) =>
-        fetch(`${server}/v1/notifications/test`, {
+        fetch(`${server}${prefix}/notifications/test`, {
           method: 'POST',
           headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
           body: JSON.stringify(body),
