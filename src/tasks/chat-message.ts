@@ -30,7 +30,7 @@ const DISCORD_CONTENT_CHARS_MAX = 2_000;
 const DISCORD_MARKUP = /[\\*_~`|<>[\]@]|(?<=^ *)[#+-]|(?<=^ *\d+)\.(?= )|:(?=\/\/|[\w+-]+:)/gm;
 
 /**
- * Discord rejects longer content, and notifies nobody if `allowed_mentions.parse` is empty:
+ * Discord rejects longer content, and suppresses all mentions if `allowed_mentions.parse` is empty:
  * https://docs.discord.com/developers/resources/webhook#execute-webhook
  */
 export const buildDiscordMessage = (text: string) => ({

@@ -58,6 +58,10 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
   ],
   'a target gets at least one setting': [/there is nothing to set/, /Required without `health_check`/],
   'a health check covers a plain prefix': [/the URL prefix is refused/, /a prefix without query/],
+  'a test notification has one recipient': [
+    /\/url cannot be combined|\/task .*because only a (task|node) has/,
+    /which select a configured URL/,
+  ],
   'a limit exists': [/^limit_unknown /, /limit that this task shares/],
   'a cursor comes from the previous response': [/^cursor_refused /, /of the previous (page|response)/],
   'an event id comes from the cluster': [/^event_id_refused /, /the event with this id/],

@@ -32,6 +32,7 @@ type RequestErrorCode =
   | 'update_contended'
   | 'outcome_unknown'
   | 'execution_not_found'
+  | 'notification_url_missing'
   | 'report_token_refused'
   | 'report_late'
   | 'upgrade_missing'

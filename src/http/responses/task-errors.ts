@@ -14,6 +14,7 @@ type TaskErrorCode =
       | 'limit_unknown'
     >
   | 'execution_not_found'
+  | 'notification_url_missing'
   | 'report_token_refused'
   | 'report_late'
   | 'update_contended';
@@ -65,6 +66,13 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     meaning:
       'Only the next run of a task can be skipped. The requested run has already started, or another run is due before it.',
     remedy: 'Read `next_at` of the task. To exclude entire days, use `except`.',
+  },
+  notification_url_missing: {
+    number: 1007,
+    status: 409,
+    title: 'No notification URL is configured',
+    meaning: 'A test notification was requested for a URL that the task or the node does not have.',
+    remedy: 'Configure the URL, or send the URL to test as `url`.',
   },
   report_token_refused: {
     number: 1035,

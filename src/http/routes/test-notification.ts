@@ -1,6 +1,7 @@
 import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../result.ts';
 import { NOTIFICATION_FORMATS } from '../../tasks/fields/choices.ts';
+import { URL_DESCRIPTION } from '../../tasks/fields/notification-field.ts';
 import { NOTIFICATION_TAG, type NotificationRecipient, serializeNotificationBody } from '../../tasks/notification.ts';
 import type { Task } from '../../tasks/task.ts';
 import { parseJsonBody } from '../requests/json-body.ts';
@@ -14,7 +15,11 @@ import { buildTaskResponse } from './tasks.ts';
 
 const testBody = Type.Object(
   {
-    url: Type.Optional(Type.String({ description: 'The URL to notify. Without it, a configured URL is used.' })),
+    url: Type.Optional(
+      Type.String({
+        description: `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
+      }),
+    ),
     task: Type.Optional(
       Type.String({
         minLength: 1,
@@ -52,6 +57,7 @@ export const testNotificationRoute: ApiRoute = {
   },
   errors: [
     'task_not_found',
+    'notification_url_missing',
     'callback_url_refused',
     'callback_headers_refused',
     'feature_level_too_low',
@@ -116,5 +122,5 @@ function selectRecipient(
   if (configured.url !== null) return ok({ ...configured, url: configured.url });
   const missing =
     task === null ? `the node has no --on-${on ?? 'failure'}-url` : `the task has no on_${on ?? 'failure'} URL`;
-  return refused(apiError('validation_failed', `${missing}: configure one, or give the URL to test`));
+  return refused(apiError('notification_url_missing', `${missing}: configure one, or give the URL to test`));
 }
