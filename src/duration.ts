@@ -1,20 +1,48 @@
-/** The units of API durations. A duration is one number and one unit, such as `250ms`, `30s`, `5m` or `2h`. */
+/**
+ * The duration syntax of the API, settings, command line and schedules: one or more terms such as `250ms`, `1m30s`,
+ * `1.5h`, `2d` or `5 minutes`. A day has 24 hours. Units are lowercase, because `1M` could mean a month.
+ * `client/duration.ts` has a copy, because the client loads no other code.
+ */
 
-const UNITS_MS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
+const UNITS: readonly (readonly [names: string, ms: number])[] = [
+  ['ms|milliseconds?', 1],
+  ['s|secs?|seconds?', 1_000],
+  ['m|mins?|minutes?', 60_000],
+  ['h|hrs?|hours?', 3_600_000],
+  ['d|days?', 86_400_000],
+  ['w|weeks?', 604_800_000],
+];
+const NUMBER = '[0-9]+(?:\\.[0-9]+)?';
 
-export const DURATION_PATTERN = '^[0-9]{1,9}(ms|s|m|h)$';
-const DURATION = /^([0-9]{1,9})(ms|s|m|h)$/;
+export const DURATION_PATTERN = `^(?:${NUMBER} ?(?:${UNITS.map(([names]) => names).join('|')}) ?)+$`;
+export const DURATION_CHARS_MAX = 40;
 
-/** Parses a duration into milliseconds. Returns null if the text is not a duration. */
-export function parseDuration(text: string): number | null {
-  const [, digits, unit] = DURATION.exec(text) ?? [];
-  return unit === undefined ? null : Number(digits) * UNITS_MS[unit as keyof typeof UNITS_MS];
+/** Each unit has its own capture group, after that of the number. */
+const TERM = new RegExp(`(${NUMBER}) ?(?:${UNITS.map(([names]) => `(${names})`).join('|')})(?![a-zA-Z]) ?`, 'gy');
+
+/** Adds up the terms at the start of a text. `length` is the number of characters that they occupy. */
+export function parseDurationPrefix(text: string): { readonly ms: number; readonly length: number } {
+  let [ms, length] = [0, 0];
+  for (const [term, number, ...units] of text.matchAll(TERM)) {
+    ms += Number(number) * (UNITS[units.findIndex(Boolean)]?.[1] ?? 0);
+    length += term.length;
+  }
+  return { ms: Math.round(ms), length };
 }
+
+/** Parses a duration into whole milliseconds. Returns null if the text is not a duration. Callers check the range. */
+export function parseDuration(text: string): number | null {
+  const { ms, length } = parseDurationPrefix(text);
+  return length > 0 && length === text.length ? ms : null;
+}
+
+/** Released clients expect only these units in responses. */
+const RESPONSE_UNITS_MS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
 
 /** Formats a duration in the largest unit that gives a whole number, so that each duration has one canonical form. */
 export function serializeDuration(ms: number): string {
   if (ms === 0) return '0s';
-  for (const [unit, unitMs] of Object.entries(UNITS_MS)) {
+  for (const [unit, unitMs] of Object.entries(RESPONSE_UNITS_MS)) {
     if (ms % unitMs === 0) return `${ms / unitMs}${unit}`;
   }
   return `${ms}ms`;

@@ -274,7 +274,7 @@ describe('the recipes in the docs', () => {
       { name: 'digest', data: [1] },
     );
     await queue.upsertJobScheduler('local', { pattern: '0 9 * * *' }, { name: 'local' });
-    await queue.upsertJobScheduler('poll', { every: 90_000 }, { name: 'poll' });
+    await queue.upsertJobScheduler('poll', { every: 90_000, startDate: Date.now() + DAY_MS }, { name: 'poll' });
     await queue.close();
     for (const _ of ['first', 'second']) await reader.runProgram('from-bullmq.mjs', { 6379: port });
     const { schedule, callback } = await taskOf(`mail:welcome:${job.id}`);

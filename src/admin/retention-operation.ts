@@ -1,12 +1,7 @@
 import { Type } from 'typebox';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../duration.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../tasks/limits.ts';
-import {
-  describeAgeRange,
-  parseRetentionAge,
-  RETAINED_RUNS_MAX,
-  RETENTION_AGE_PATTERN,
-  toRetentionJson,
-} from '../tasks/retention-policy.ts';
+import { describeAgeRange, RETAINED_RUNS_MAX, toRetentionJson } from '../tasks/retention-policy.ts';
 import { defineWriteOperation } from './write-operations.ts';
 
 const BUILT_IN = toRetentionJson(undefined);
@@ -15,13 +10,14 @@ const ageSchema = (meaning: string) =>
   Type.Optional(
     Type.Unsafe<string | null>({
       type: ['string', 'null'],
-      pattern: RETENTION_AGE_PATTERN,
+      pattern: DURATION_PATTERN,
+      maxLength: DURATION_CHARS_MAX,
       description: `a duration such as 12h or 30d. ${meaning}`,
     }),
   );
 
 const ageChange = (name: string, value: unknown) =>
-  value === undefined ? {} : { [name]: value === null ? null : parseRetentionAge(String(value)) };
+  value === undefined ? {} : { [name]: value === null ? null : (parseDuration(String(value)) ?? 0) };
 
 export const setRetentionOperation = defineWriteOperation({
   name: 'set-retention',

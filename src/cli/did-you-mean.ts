@@ -20,8 +20,12 @@ function findNameWithAllWords(name: string, known: readonly string[]): string | 
     .sort((a, b) => a.length - b.length)[0];
 }
 
+/** Returns the known name that the user most likely meant. */
+export const suggestName = (name: string, known: readonly string[]): string | undefined =>
+  findNameWithAllWords(name, known) ?? findClosestName(name, known);
+
 export function formatNameSuggestion(name: string, known: readonly string[]): string {
-  const found = findNameWithAllWords(name, known) ?? findClosestName(name, known);
+  const found = suggestName(name, known);
   return found === undefined ? '' : ` (did you mean ${found}?)`;
 }
 

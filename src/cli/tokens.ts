@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { parseDuration } from '../duration.ts';
 import { ROLES } from '../tasks/grant.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
@@ -58,13 +59,10 @@ interface CreateTokenOptions extends TokenOptions {
   readonly expires?: string;
 }
 
-const UNITS_MS = { m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-
 /** Converts a duration to an instant. Any other value is sent unchanged, and the node validates it. */
 function toExpiryInstant(when: string): string {
-  const [, count, unit] = /^([1-9]\d{0,4})([mhd])$/.exec(when) ?? [];
-  if (unit === undefined) return when;
-  return new Date(Date.now() + Number(count) * UNITS_MS[unit as keyof typeof UNITS_MS]).toISOString();
+  const expiry = new Date(Date.now() + (parseDuration(when) ?? Number.NaN));
+  return Number.isNaN(expiry.getTime()) ? when : expiry.toISOString();
 }
 
 /** Printed if the node accepted an admin request that carried no token. */

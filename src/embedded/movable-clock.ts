@@ -70,7 +70,7 @@ function resolveTargetMs(by: string | Date, nowMs: number): number {
   const durationMs = typeof by === 'string' ? parseDuration(by) : null;
   const untilMs = durationMs === null ? parseInstant(by) : nowMs + durationMs;
   if (untilMs === null)
-    throw new TypeError(`advance takes a duration such as '90s', '5m' or '36h', or a timestamp; got '${by}'`);
+    throw new TypeError(`advance takes a duration such as '90s', '1h30m' or '7d', or a timestamp; got '${by}'`);
   if (untilMs < nowMs)
     throw new RangeError(`this clock only moves forward, and its current time is ${new Date(nowMs).toISOString()}`);
   if (untilMs > PLAUSIBLE_CLOCK_MAX_MS)

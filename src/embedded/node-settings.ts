@@ -1,11 +1,7 @@
 import { existsSync } from 'node:fs';
 import { formatNameSuggestion } from '../cli/did-you-mean.ts';
-import {
-  loadConfiguration,
-  loadPeeringSettings,
-  type PeeringSettings,
-  readSmallTextFile,
-} from '../cli/serve/configuration.ts';
+import { readSmallTextFile } from '../cli/read-text-file.ts';
+import { loadConfiguration, loadPeeringSettings, type PeeringSettings } from '../cli/serve/configuration.ts';
 import { getCertificateFiles } from '../cli/serve/configuration-rules.ts';
 import { findPathMistake } from '../cli/serve/new-node-checks.ts';
 import { indexSettingsByTomlKey, type SettingName, type SettingValues, toEnvVarName } from '../cli/serve/settings.ts';

@@ -25,6 +25,11 @@ export const BULK_ACTION_BATCH_SIZE = 250;
  * message.
  */
 export const CALLBACK_BODY_BYTES_MAX = 128 * 1_024;
+/**
+ * Maximum size of a callback body in a log entry, which escapes the body's JSON text a second time. `DECISION_CHARS_MAX`
+ * allows for this much in every release.
+ */
+export const CALLBACK_BODY_LOG_CHARS_MAX = 2 * CALLBACK_BODY_BYTES_MAX;
 /** How deeply arrays and objects may be nested. Common JSON parsers fail between 512 and 1,000 levels. */
 export const JSON_NESTING_MAX = 256;
 /** Maximum number of members of an array or object outside callback.body. Higher than every field-specific limit. */

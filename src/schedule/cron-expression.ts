@@ -107,7 +107,43 @@ function detectPastedCommand(words: readonly ScheduleToken[], end: number, seed:
 }
 
 /** A hint for users who did not intend a cron expression. It is omitted if there is a concrete suggestion. */
-export const SINGLE_TIME_HINT = ' For a single time, write 2027-03-14T09:00 with a timezone, or "in 2 hours".';
+const SINGLE_TIME_HINT = ' For a single time, write 2027-03-14T09:00 with a timezone, or "in 2 hours".';
+
+const RECURRING_WORD =
+  /^(?:every|each|hourly|daily|nightly|weekly|monthly|yearly|(?:week|mon|tues|wednes|thurs|fri|satur|sun)days)$/i;
+const RECURRING_HINT =
+  ' For a recurring schedule, write "0 9 * * *" (every day at 09:00), "0 9 * * MON" or "@every 2h".';
+
+/** Removes the general hint from a message that gets a concrete suggestion. */
+export const removeHint = (message: string): string =>
+  message.replace(SINGLE_TIME_HINT, '').replace(RECURRING_HINT, '');
+
+const TIME_PHRASE =
+  /^(?:(?:every|each|on) )?(?<days>[a-z]+)(?: at)? (?<hour>\d\d?)(?::(?<minute>\d\d))? ?(?<half>[ap]m)?$/;
+const WEEKDAY_PHRASE = /^(mon|tue|wed|thu|fri|sat|sun)(?:s|nes|rs|ur)?(?:days?)?$/;
+
+/** Suggests the cron expression for a phrase such as `every day at 9am` or `Mondays at 17:30`. */
+function suggestRecurringFixes(words: readonly ScheduleToken[], end: number): readonly TextReplacement[] {
+  const phrase = words.map(({ text }) => text.toLowerCase()).join(' ');
+  const { days = '', hour, minute = '0', half } = TIME_PHRASE.exec(phrase)?.groups ?? {};
+  const weekdays = /^(?:day|daily)$/.test(days)
+    ? '*'
+    : /^weekdays?$/.test(days)
+      ? 'MON-FRI'
+      : WEEKDAY_PHRASE.exec(days)?.[1]?.toUpperCase();
+  if (weekdays === undefined || (half !== undefined && Number(hour) > 12)) return [];
+  const hours = half === undefined ? Number(hour) : (Number(hour) % 12) + (half === 'pm' ? 12 : 0);
+  return [{ start: words[0]?.start ?? 0, end, text: `${Number(minute)} ${hours} * * ${weekdays}` }];
+}
+
+/** Rejects a recurring schedule that is written in words. Returns null for any other input. */
+export function refuseRecurringPhrase(words: readonly ScheduleToken[], end: number): ScheduleParseResult<never> | null {
+  const [first] = words;
+  if (first === undefined || words.length < 2 || !RECURRING_WORD.test(first.text)) return null;
+  const fixes = [...suggestShorthandFixes(words, end), ...suggestRecurringFixes(words, end)];
+  const message = `A schedule cannot be written in words.${RECURRING_HINT}`;
+  return refuseSchedule('schedule_field_count', first.start, message, ...fixes);
+}
 
 function refuseFieldCount(words: readonly ScheduleToken[], end: number, seed: string): ScheduleParseResult<never> {
   const copied = detectPastedCommand(words, end, seed);

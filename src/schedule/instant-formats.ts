@@ -52,6 +52,22 @@ export function normalizeInstant(text: string, timezone: string): string | null 
   return fraction === undefined ? written : written.replace(local, `${local}.${fraction}`);
 }
 
+const YAML_TIMESTAMP =
+  /^(\d{4})-(\d\d?)-(\d\d?)(?:[Tt]|[ \t]+)(\d\d?)(:\d\d:\d\d)(?:\.(\d*))?[ \t]*(?:Z|([+-])(\d\d?)(:\d\d)?)$/;
+
+/**
+ * Converts a YAML timestamp, such as `2027-03-01 9:00:00.5 -5`, to RFC 3339. Returns null for any other text. The offset
+ * is required: without one, YAML means UTC, but the author of a task with a time zone probably means local time.
+ */
+export function normalizeYamlTimestamp(text: string): string | null {
+  const match = YAML_TIMESTAMP.exec(text);
+  if (match === null) return null;
+  const [, year, month, day, hour, rest, fraction, sign, offsetHours, offsetMinutes = ':00'] = match;
+  const pad = (digits = ''): string => digits.padStart(2, '0');
+  const offset = sign === undefined ? 'Z' : `${sign}${pad(offsetHours)}${offsetMinutes}`;
+  return `${year}-${pad(month)}-${pad(day)}T${pad(hour)}${rest}${fraction ? `.${fraction.slice(0, 9)}` : ''}${offset}`;
+}
+
 /**
  * Appends the zone's offset to a local time or date. Returns null for any other text. A time that DST skips or repeats
  * resolves to the same instant as in a cron expression.

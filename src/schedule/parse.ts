@@ -1,12 +1,18 @@
 import { ok, refused } from '../result.ts';
 import { matchesAnyDay } from './compiled-cron.ts';
 import { parseCronDialect } from './cron-dialect.ts';
-import { refuseImpossibleDate, type ScheduleToken, SINGLE_TIME_HINT, tokenize } from './cron-expression.ts';
+import {
+  refuseImpossibleDate,
+  refuseRecurringPhrase,
+  removeHint,
+  type ScheduleToken,
+  tokenize,
+} from './cron-expression.ts';
 import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { looksLikeInstant, parseInstant, parseIsoUtcFast } from './instant.ts';
-import { addZoneOffset, normalizeInstant } from './instant-formats.ts';
-import { parseDuration } from './interval.ts';
+import { addZoneOffset, normalizeInstant, normalizeYamlTimestamp } from './instant-formats.ts';
+import { parseInterval } from './interval.ts';
 import { SCHEDULE_CHARS_MAX } from './limits.ts';
 import { getZonedCron, nextFireMs } from './next-fire.ts';
 import { normalizeScheduleText } from './normalize-text.ts';
@@ -60,7 +66,7 @@ function addSuggestions(
   });
   if (instead.length === 0) return refusal;
   const lines = instead.map((line) => `"${line}"`).join(' or ');
-  return { ...refusal, instead, message: `${refusal.message.replace(SINGLE_TIME_HINT, '')} Write ${lines}.` };
+  return { ...refusal, instead, message: `${removeHint(refusal.message)} Write ${lines}.` };
 }
 
 function parseAndDiagnose(format: string, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
@@ -140,7 +146,7 @@ const DST_ZONE_BY_ABBREVIATION = new Map([
   ['MST', 'America/Denver'],
 ]);
 
-const HAS_OFFSET = /^\s*\d+\s*$|(?:Z|[+-]\d{2}:\d{2})\s*$/i;
+const HAS_OFFSET = /^\s*\d+\s*$|(?:Z|[+-]\d{2}:\d{2}|:\d{2}(?:\.\d*)?\s*[+-]\d{1,2}(?::\d{2})?)\s*$/i;
 
 const collapseWhitespace = (text: string): string =>
   tokenize(normalizeScheduleText(text))
@@ -201,8 +207,10 @@ function parseText(format: string, context: ScheduleParseContext): ScheduleParse
   if (isRelativeSchedule(words)) return parseRelativeSchedule(words, format.length, input.context);
   const { timezone: effectiveZone } = prefix.value;
   const written = words.map((word) => word.text).join(' ');
-  const isInstant = looksLikeInstant(first, words.length) || normalizeInstant(written, effectiveZone) !== null;
-  if (!isInstant) return parseCron(input, words);
+  const yaml = normalizeYamlTimestamp(written);
+  const isInstant =
+    yaml !== null || looksLikeInstant(first, words.length) || normalizeInstant(written, effectiveZone) !== null;
+  if (!isInstant) return refuseRecurringPhrase(words, text.length) ?? parseCron(input, words);
   const local = words.length === 1 ? localInstant(written, effectiveZone) : null;
   if (local !== null) return parseText(local, { ...context, timezone: effectiveZone });
   if (zoned !== null && HAS_OFFSET.test(written)) {
@@ -211,7 +219,11 @@ function parseText(format: string, context: ScheduleParseContext): ScheduleParse
     return refuseSchedule('schedule_instant', zoned.start, message, { start: zoned.start, end, text: '' });
   }
   const atMs = parseInstant(words, effectiveZone);
-  return atMs.ok ? ok({ kind: 'once', format, atMs: atMs.value }) : atMs;
+  if (atMs.ok) return ok({ kind: 'once', format, atMs: atMs.value });
+  if (yaml === null) return atMs;
+  // A YAML timestamp is stored in RFC 3339 format, which older members can parse.
+  const yamlMs = parseInstant([{ text: yaml, start: first.start }], effectiveZone);
+  return yamlMs.ok ? ok({ kind: 'once', format: yaml, atMs: yamlMs.value }) : yamlMs;
 }
 
 /**
@@ -267,7 +279,7 @@ function stripZonePrefix(words: readonly ScheduleToken[], timezone: string): Sch
 }
 
 function parseEvery({ format, words, context }: ParseInput): ScheduleParseResult<IntervalSchedule> {
-  const everyMs = parseDuration(words, format.length);
+  const everyMs = parseInterval(words, format.length);
   return everyMs.ok ? ok({ kind: 'every', format, everyMs: everyMs.value, anchorMs: context.nowMs }) : everyMs;
 }
 

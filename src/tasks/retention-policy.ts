@@ -1,4 +1,4 @@
-import { parseDuration, serializeDuration } from '../duration.ts';
+import { serializeDuration } from '../duration.ts';
 import {
   DEAD_LETTER_RETENTION_MS,
   EXECUTIONS_PRUNE_MARGIN,
@@ -54,13 +54,6 @@ export const resolveRetention = (settings: RetentionSettings = {}) => ({
 /** The number of surplus runs that are deleted together: a fifth of the retained ones, within limits. */
 export const computePruneMargin = (retainedRuns: number): number =>
   Math.max(1, Math.min(EXECUTIONS_PRUNE_MARGIN, Math.floor(retainedRuns / 5)));
-
-/** Unlike other durations, a retention age can be given in days of 24 hours. */
-export const RETENTION_AGE_PATTERN = '^[0-9]{1,8}[smhd]$';
-
-/** Parses a text that matches `RETENTION_AGE_PATTERN`. */
-export const parseRetentionAge = (text: string): number =>
-  text.endsWith('d') ? Number(text.slice(0, -1)) * DAY_MS : (parseDuration(text) ?? 0);
 
 export const serializeRetentionAge = (ms: number): string =>
   ms % DAY_MS === 0 ? `${ms / DAY_MS}d` : serializeDuration(ms);

@@ -196,7 +196,7 @@ const cases: readonly Case[] = [
   ],
   [
     'a large callback body',
-    withCallback({ body: 'x'.repeat(CALLBACK_BODY_BYTES_MAX) }),
+    withCallback({ body: 'x'.repeat(CALLBACK_BODY_BYTES_MAX + 1) }),
     'callback_body_too_large',
     '/callback/body',
   ],
@@ -254,7 +254,7 @@ test('the size limit of a text body applies to the bytes sent, not to JSON escap
   const response = await createTestServer().inject('POST', '/v1/tasks', {
     text: `{"schedule":"@daily","callback":{"url":"${URL}","body":${long}}}`,
   });
-  assertProblem(response, 'callback_body_too_large', '/callback/body', /has 132002 bytes/);
+  assertProblem(response, 'callback_body_too_large', '/callback/body', /has 132000 bytes/);
 });
 
 test('validation reports all invalid fields in one response, up to a limit', async () => {

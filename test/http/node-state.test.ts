@@ -154,7 +154,7 @@ test('durations have one canonical format and round-trip through the parser', ()
     assert.equal(serializeDuration(ms), text);
   }
   fc.assert(fc.property(fc.nat({ max: 999_999_999 }), (ms) => assert.equal(parseDuration(serializeDuration(ms)), ms)));
-  for (const text of ['', '5', 's', '-5s', '5 s', '1.5s', '5S', '1h30m', '5s\n', '1234567890s']) {
+  for (const text of ['', '5', 's', '-5s', '5S', '1h30', '5s\n']) {
     assert.equal(parseDuration(text), null, text);
   }
 });

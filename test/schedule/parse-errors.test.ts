@@ -78,12 +78,12 @@ const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
   ['-1805007600', 'schedule_instant', 0],
   ['2027-03-14', 'schedule_instant', 10],
   ['2027-03-14T07:00:00', 'schedule_instant', 19],
-  ['2027-03-14 07:00:00Z', 'schedule_instant', 11],
+  ['2027-03-14 07:00Z', 'schedule_instant', 11],
   ['2027-13-01T00:00:00Z', 'schedule_instant', 4],
   ['2027-02-29T00:00:00Z', 'schedule_instant', 8],
   ['2027-03-14T24:00:00Z', 'schedule_instant', 10],
   ['2027-03-14T07:00:60Z', 'schedule_instant', 16],
-  ['2027-03-14T07:00:00+2', 'schedule_instant', 19],
+  ['2027-03-14T07:00:00+200', 'schedule_instant', 19],
   ['9999-12-31T23:59:59-23:00', 'schedule_instant', 0],
   ['0000-01-01T00:00:00+01:00', 'schedule_instant', 0],
   ['TZ=Asia/Tokyo 1805007600', 'schedule_instant', 0],
@@ -248,5 +248,5 @@ test('the error for non-cron input explains how to write a single time, unless i
   for (const format of ['tomorrow', '03/04/2027'])
     assert.match(mustRejectSchedule(format).message, /For a single time, write/);
   for (const format of ['5m', 'every 5 minutes'])
-    assert.match(mustRejectSchedule(format).message, /This one has \d\. Write "@every 5/);
+    assert.match(mustRejectSchedule(format).message, /(?:This one has \d|in words)\. Write "@every 5/);
 });

@@ -4,6 +4,7 @@ import { isMap, isNode, isSeq } from 'yaml';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { tokenize } from '../../schedule/cron-expression.ts';
+import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
@@ -132,7 +133,10 @@ function prepareTask(
 export function findPastEndTime({ json }: TaskFileEntry): string | null {
   const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as JsonObject;
   const parsed = parseSchedule(String(schedule), { timezone: String(timezone), dst: 'once', nowMs: 0, seed: '' });
-  const lastMs = parsed.ok && parsed.value.kind === 'once' ? parsed.value.atMs : Date.parse(String(endsAt));
+  const lastMs =
+    parsed.ok && parsed.value.kind === 'once'
+      ? parsed.value.atMs
+      : Date.parse(normalizeYamlTimestamp(String(endsAt)) ?? String(endsAt));
   return lastMs < Date.now() ? new Date(lastMs).toISOString() : null;
 }
 

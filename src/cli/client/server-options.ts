@@ -1,9 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { parseNodeUrls } from '../../client/node-pool.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
-import { decodeText } from '../../text-encoding.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { readSmallTextFile } from '../read-text-file.ts';
 import { SETTINGS } from '../serve/settings.ts';
 import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 import { type ApiClient, type ApiFailure, createApiClient, DEFAULT_SERVER_URL } from './api-client.ts';
@@ -107,7 +106,9 @@ type TokenResult = { readonly problem: null; readonly value: string | null } | {
 function readToken(options: ServerOptions, environment: CommandContext['environment']): TokenResult {
   const file = options.apiTokenFile ?? (environment.XCRON_API_TOKEN ? undefined : environment.XCRON_API_TOKEN_FILE);
   try {
-    const text = file ? decodeText(readFileSync(file)).trim() : environment.XCRON_API_TOKEN || null;
+    const text = file ? readSmallTextFile(file)?.trim() : environment.XCRON_API_TOKEN || null;
+    if (text === undefined)
+      return { problem: `the token file cannot be read: ${escapeControlCharacters(file ?? '')} does not exist` };
     if (text === null) return { problem: null, value: null };
     const token = SETTINGS.apiToken.read(text);
     if (token !== null) return { problem: null, value: token };

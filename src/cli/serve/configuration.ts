@@ -1,8 +1,7 @@
-import { readFileSync, statSync } from 'node:fs';
 import type { NatsConnectionConfig, NatsCredential } from '../../node/startup/start-node.ts';
 import { ok, type Result, refused } from '../../result.ts';
-import { decodeText, normalizeLineEndings } from '../../text-encoding.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
+import { readSmallTextFile } from '../read-text-file.ts';
 import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
@@ -67,9 +66,14 @@ export const NON_SETTING_VARIABLES: readonly string[] = [CONFIG_VARIABLE, ...CLI
  */
 export const isTaskSecretVariable = (variable: string): boolean =>
   variable.startsWith('XCRON_SECRET_') && variable !== 'XCRON_SECRET_DIR';
+/** The variables that are suggested for an unknown one. */
+export const KNOWN_VARIABLES: readonly string[] = [
+  ...SETTING_NAMES.flatMap(listAcceptedNames).map(toEnvVarName),
+  CONFIG_VARIABLE,
+  ...CLIENT_VARIABLES,
+];
 const WARNED_VARIABLES_MAX = 10;
 const VALUE_SHOWN_CHARS_MAX = 80;
-const FILE_BYTES_MAX = 1_024 * 1_024;
 
 /** Loads the configuration and prints its warnings. If it is invalid, prints all errors and returns null. */
 export function loadConfigurationOrReport(
@@ -82,17 +86,6 @@ export function loadConfigurationOrReport(
   if (loaded.ok) return loaded;
   for (const problem of loaded.problems) terminal.err(`xcron: ${problem}`);
   return null;
-}
-
-/**
- * Reads a text file in any encoding and with any line endings that editors produce. Returns null if it does not exist.
- */
-export function readSmallTextFile(path: string): string | null {
-  const found = statSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return null;
-  // Only a regular file has a size to check. A secret may also be passed as a pipe.
-  if (found.isFile() && found.size > FILE_BYTES_MAX) throw new Error(`larger than ${FILE_BYTES_MAX} bytes`);
-  return normalizeLineEndings(decodeText(readFileSync(path)));
 }
 
 export function loadConfiguration(input: ConfigurationInput): LoadConfigurationResult {
@@ -262,15 +255,14 @@ const findQuotedSecrets = (environment: Environment): string[] =>
 
 /** Reports all unknown variables in a single warning, because container platforms add several for every service. */
 function findUnknownVariables(environment: Environment): string[] {
-  const known = [...SETTING_NAMES.flatMap(listAcceptedNames).map(toEnvVarName), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
   const unknown = Object.keys(environment)
     .filter((name) => name.startsWith('XCRON_') && !isTaskSecretVariable(name))
-    .filter((name) => !known.includes(name) && !LAUNCHER_VARIABLES.includes(name))
+    .filter((name) => !KNOWN_VARIABLES.includes(name) && !LAUNCHER_VARIABLES.includes(name))
     .sort();
   if (unknown.length === 0) return [];
   const named = unknown
     .slice(0, WARNED_VARIABLES_MAX)
-    .map((name) => `${escapeControlCharacters(name)}${formatNameSuggestion(name, known)}`);
+    .map((name) => `${escapeControlCharacters(name)}${formatNameSuggestion(name, KNOWN_VARIABLES)}`);
   const more = unknown.length > named.length ? ` and ${unknown.length - named.length} more` : '';
   return [`these variables are not settings and are ignored: ${named.join(', ')}${more}`];
 }

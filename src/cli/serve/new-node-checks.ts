@@ -1,7 +1,12 @@
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { findClosestName, findPasteArtifact } from '../did-you-mean.ts';
+import { findClosestName, findPasteArtifact, suggestName } from '../did-you-mean.ts';
 import { escapeControlCharacters } from '../terminal.ts';
-import { isTaskSecretVariable, type LoadConfigurationResult, NON_SETTING_VARIABLES } from './configuration.ts';
+import {
+  isTaskSecretVariable,
+  KNOWN_VARIABLES,
+  type LoadConfigurationResult,
+  NON_SETTING_VARIABLES,
+} from './configuration.ts';
 import { type SettingName, toCliFlag, toEnvVarName } from './settings.ts';
 
 /**
@@ -89,7 +94,8 @@ function findMisspelledVariables(
       environment[name] === ''
     )
       return [];
-    const suggestion = findClosestName(name, missing);
+    // The suggestion must be the same as in the warning about unknown variables.
+    const suggestion = findClosestName(name, missing) && suggestName(name, KNOWN_VARIABLES);
     return suggestion === undefined || suggestion === name
       ? []
       : [`${escapeControlCharacters(name)} is not a setting (did you mean ${suggestion}?)`];

@@ -2,12 +2,12 @@ import { existsSync } from 'node:fs';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { readSmallTextFile } from '../read-text-file.ts';
 import {
   formatConfiguration,
   loadConfigurationOrReport,
   loadPeeringSettings,
   type NodeFlags,
-  readSmallTextFile,
 } from './configuration.ts';
 import { checkNewNode } from './new-node-checks.ts';
 

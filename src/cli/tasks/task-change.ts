@@ -45,7 +45,7 @@ export async function applyTaskAction(
     return printUsageError(terminal, 'give either task ids or a filter such as --tag, not both');
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const body = options.body === undefined ? null : readBodyOption(options.body);
+  const body = options.body === undefined ? null : await readBodyOption(options.body);
   if (body?.ok === false) return printUsageError(terminal, body.error);
   let exit: ExitCode = EXIT_CODES.done;
   for (const id of ids) {

@@ -20,7 +20,7 @@ export async function createTask(options: CreateOptions, context: CommandContext
   const { terminal } = context;
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const request = buildTaskRequestBody(options);
+  const request = await buildTaskRequestBody(options);
   if (!request.ok) return printUsageError(terminal, request.error);
   const key = options.idempotencyKey;
   const response = await client.send({

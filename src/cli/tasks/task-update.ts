@@ -15,7 +15,7 @@ export async function updateTask(id: string, options: UpdateOptions, context: Co
   const { terminal } = context;
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const request = buildTaskRequestBody(options, true);
+  const request = await buildTaskRequestBody(options, true);
   if (!request.ok) return printUsageError(terminal, request.error);
   if (request.value === '{}') return printUsageError(terminal, 'give at least one change, such as --schedule @daily');
   const response = await client.send({

@@ -64,9 +64,11 @@ export function parseReportPeriod(
 
 const UTC_OFFSET_MAX_MS = 14 * 3_600_000;
 
-const startOf = (bound: TimeBound, zone: Zone): number =>
+/** The start of a range. A date begins at midnight in `zone`. */
+export const startOf = (bound: TimeBound, zone: Zone): number =>
   bound.kind === 'instant' ? bound.atMs : startOfDayMs(zone, bound.day);
-const endOf = (bound: TimeBound, zone: Zone): number =>
+/** The exclusive end of a range. A date is included in full. */
+export const endOf = (bound: TimeBound, zone: Zone): number =>
   bound.kind === 'instant' ? bound.atMs : startOfDayMs(zone, bound.day + 1);
 
 function splitIntoDays(since: TimeBound, until: TimeBound | undefined, zone: Zone, nowMs: number): ZonedPeriod {

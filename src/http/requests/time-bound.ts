@@ -1,5 +1,6 @@
 import { parseDuration } from '../../duration.ts';
 import { parseInstant } from '../../schedule/instant.ts';
+import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
 
 /** The start or end of a time range in the past. A date becomes an instant only once its time zone is known. */
 export type TimeBound =
@@ -16,11 +17,12 @@ const TIMESTAMP = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{
 
 /** Parses a duration before `nowMs`, a date or a timestamp. Returns null if the text is none of these. */
 export function parseTimeBound(text: string, nowMs: number): TimeBound | null {
-  const agoMs = /^\d{1,9}d$/.test(text) ? Number.parseInt(text, 10) * DAY_MS : parseDuration(text);
+  const agoMs = parseDuration(text);
   if (agoMs !== null) return { kind: 'instant', atMs: Math.max(0, nowMs - agoMs) };
   const isDate = DATE.test(text);
   // In a query string, the unencoded `+` of a UTC offset decodes to a space.
-  const timestamp = isDate ? `${text}T00:00:00Z` : text.replace(' ', '+');
+  const written = isDate ? `${text}T00:00:00Z` : text.replace(/ (?=\d{2}:\d{2}$)/, '+');
+  const timestamp = normalizeYamlTimestamp(written) ?? written;
   const parsed = TIMESTAMP.test(timestamp) ? parseInstant([{ text: timestamp, start: 0 }], 'UTC') : null;
   if (parsed?.ok !== true) return null;
   return isDate ? { kind: 'date', day: parsed.value / DAY_MS } : { kind: 'instant', atMs: parsed.value };

@@ -1,22 +1,23 @@
 import { Type } from 'typebox';
-import { parseDuration } from '../../duration.ts';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../duration.ts';
 import type { Consistency } from '../../node/api.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { type ApiError, apiError } from '../responses/api-error.ts';
+import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
 import type { ApiContext, ApiRequest } from '../route.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from './shared-parameters.ts';
 
 /** The `wait` query parameter, which turns the read of a task or a run into a long poll. */
 
 /** At most 25 seconds, which is below the idle timeout of common proxies and load balancers. */
-const WAIT_PATTERN = '^(?:(?:1?[0-9]|2[0-5])s|(?:1?[0-9]{1,4}|2[0-4][0-9]{3}|25000)ms)$';
+const WAIT_MS_MAX = 25_000;
 
 export const waitQuerySchema = Type.Object(
   {
     ...CONSISTENCY_PARAMETER,
     wait: Type.Optional(
       Type.String({
-        pattern: WAIT_PATTERN,
+        pattern: DURATION_PATTERN,
+        maxLength: DURATION_CHARS_MAX,
         description:
           'a duration of at most 25s, such as 10s or 500ms. The response is delayed until the task or run has finished or the time is over, and has the state at that time.',
       }),
@@ -39,6 +40,7 @@ export async function waitUntilFinished<T extends { readonly taskId: TaskId }>(
   { current, read, isFinished }: Awaited<T>,
 ): Promise<T | ApiError> {
   const waitMs = parseDuration(query.wait ?? '') ?? 0;
+  if (waitMs > WAIT_MS_MAX) return fieldError('validation_failed', '/wait', 'must be a duration of at most 25s');
   if (waitMs === 0 || runWaiting === undefined || isFinished(current)) return current;
   const wasAdmitted = await runWaiting(async (signal) => {
     let isOver = false;

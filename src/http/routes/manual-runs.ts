@@ -2,6 +2,7 @@ import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode, TaskOccurrences } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
+import { findZone, UTC_ZONE } from '../../schedule/time-zone.ts';
 import {
   type BackfillRequest,
   type BackfillScan,
@@ -10,6 +11,7 @@ import {
   scanBackfillDueTimes,
 } from '../../tasks/backfill.ts';
 import { checkConditions } from '../../tasks/conditions.ts';
+import { getScheduleTimeZone } from '../../tasks/decide.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { isFutureRun } from '../../tasks/preclaim.ts';
@@ -21,10 +23,12 @@ import {
   UPDATE_ATTEMPTS_MAX,
 } from '../limits.ts';
 import { IF_MATCH_HEADER, parsePreconditions } from '../requests/preconditions.ts';
+import { endOf, startOf } from '../requests/report-period.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339, parseRunBodyOverride } from '../requests/task-draft.ts';
 import { findTask, toClientView } from '../requests/task-lookup.ts';
 import { emptyBodySchema, instantSchema } from '../requests/task-schema.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX } from '../requests/time-bound.ts';
 import {
   type ApiError,
   apiError,
@@ -230,9 +234,19 @@ const skipResponse = (task: Task, atMs: number) => ({
 
 const backfillBody = Type.Object(
   {
-    from: instantSchema('The beginning of the range (RFC 3339).'),
+    from: Type.String({
+      maxLength: TIME_BOUND_CHARS_MAX,
+      examples: ['7d'],
+      description:
+        "The beginning of the range: a timestamp, a duration before now such as `7d`, or a date in the task's time zone.",
+    }),
     to: Type.Optional(
-      instantSchema('The end of the range (exclusive). Defaults to now. Future due times are ignored.'),
+      Type.String({
+        maxLength: TIME_BOUND_CHARS_MAX,
+        examples: ['1d'],
+        description:
+          'The end of the range, in the same formats. A date is included, and a timestamp is not. Defaults to now. Future due times are ignored.',
+      }),
     ),
     again: Type.Optional(
       Type.Boolean({
@@ -294,16 +308,17 @@ const backfillTask: ApiRoute = {
     const { json } = request;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const body = json.value as Static<typeof backfillBody>;
-    const range = parseBackfillRange(body, clock.nowMs());
-    if (!range.ok) return range.error;
     const conditions = parsePreconditions(request.headers);
     if (!conditions.ok) return conditions.error;
+    const nowMs = clock.nowMs();
     for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
       const occurrences = await findOccurrences(request, node);
       if ('failed' in occurrences) return occurrences;
       const { task } = occurrences;
       const mismatch = checkConditions(conditions.value, task);
       if (mismatch !== null) return refusalToApiError(mismatch);
+      const range = parseBackfillRange(body, task, nowMs);
+      if (!range.ok) return range.error;
       const newest = await readRecentExecutions(task, node);
       if ('failed' in newest) return newest;
       const found = await scanDueTimes(occurrences, newest, range.value, node.planner);
@@ -345,12 +360,15 @@ type BackfillRange = BackfillRequest & { readonly limit: number };
 
 function parseBackfillRange(
   { from, to, again = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
+  task: Task,
   nowMs: number,
 ): Result<BackfillRange, ApiError> {
-  const fromMs = parseRfc3339(from);
-  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
-  const toMs = to === undefined ? nowMs : parseRfc3339(to);
-  if (toMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
+  const start = parseTimeBound(from, nowMs);
+  if (start === null) return refused(fieldError('validation_failed', '/from', INVALID_TIME_BOUND_MESSAGE));
+  const end = to === undefined ? undefined : parseTimeBound(to, nowMs);
+  if (end === null) return refused(fieldError('validation_failed', '/to', INVALID_TIME_BOUND_MESSAGE));
+  const zone = findZone(getScheduleTimeZone(task.definition.schedule) ?? 'UTC') ?? UTC_ZONE;
+  const [fromMs, toMs] = [startOf(start, zone), end === undefined ? nowMs : endOf(end, zone)];
   if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
   return ok({ fromMs, toMs, again, limit });
 }

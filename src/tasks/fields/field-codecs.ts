@@ -1,4 +1,4 @@
-import { DURATION_PATTERN, parseDuration, serializeDuration } from '../../duration.ts';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration, serializeDuration } from '../../duration.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 
@@ -117,12 +117,12 @@ export const integerFieldWithDefault = (
   defaultValue,
 });
 
-const durationBase = (maxLength: number) => ({
-  requestSchema: { type: 'string', pattern: DURATION_PATTERN, maxLength },
+const durationBase = {
+  requestSchema: { type: 'string', pattern: DURATION_PATTERN, maxLength: DURATION_CHARS_MAX },
   isValidStored: isCount,
   parseInput: identity,
   placeholder: 'TIME',
-});
+};
 
 const createDurationParser =
   (minMs: number, maxMs: number) =>
@@ -137,7 +137,7 @@ export const durationFieldWithDefault = (
   maxMs: number,
   defaultValue: number,
 ): FieldCodec<string, number, string> => ({
-  ...durationBase(12),
+  ...durationBase,
   responseSchema: { type: 'string' },
   read: createDurationParser(minMs, maxMs),
   show: (stored = defaultValue) => serializeDuration(stored),
@@ -146,7 +146,7 @@ export const durationFieldWithDefault = (
 
 /** A duration whose range is validated elsewhere. Zero is equivalent to no value. */
 export const unboundedDurationField: FieldCodec<string, number, string | null> = {
-  ...durationBase(40),
+  ...durationBase,
   responseSchema: { type: ['string', 'null'] },
   read: (value) => ok(parseDuration(value) || null),
   show: (stored) => (stored === undefined ? null : serializeDuration(stored)),
@@ -154,12 +154,12 @@ export const unboundedDurationField: FieldCodec<string, number, string | null> =
 
 export const durationField = (minMs: number, maxMs: number): FieldCodec<string, number, string | null> => ({
   ...unboundedDurationField,
-  ...durationBase(12),
+  ...durationBase,
   read: createDurationParser(minMs, maxMs),
 });
 
 /** Matches a local time without a zone, such as `2027-03-05T09:00`. */
-const LOCAL_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d)?$/;
+const LOCAL_TIME = /^\d{4}-\d\d?-\d\d?(?:[Tt]| +)\d\d?:\d\d(?::\d\d(?:\.\d*)?)?$/;
 
 export const instantField: FieldCodec<string, number, string | null> = {
   requestSchema: { type: 'string', format: 'date-time', maxLength: 40 },
@@ -250,7 +250,12 @@ export const successDeadlineField = (
     type: 'object',
     properties: {
       succeeded_by: { type: 'string', pattern: TIME_OF_DAY.source, description: 'a time of day such as 07:00' },
-      within: { type: 'string', pattern: DURATION_PATTERN, maxLength: 12, description: 'a duration such as 2h' },
+      within: {
+        type: 'string',
+        pattern: DURATION_PATTERN,
+        maxLength: DURATION_CHARS_MAX,
+        description: 'a duration such as 2h',
+      },
     },
     minProperties: 1,
     maxProperties: 1,

@@ -1,11 +1,10 @@
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../duration.ts';
 import { ok, refused } from '../../result.ts';
 import {
   describeAgeRange,
   isRetentionAgeInRange,
   mergeRetention,
-  parseRetentionAge,
   RETAINED_RUNS_MAX,
-  RETENTION_AGE_PATTERN,
   type RunRetention,
   serializeRetentionAge,
 } from '../retention-policy.ts';
@@ -32,7 +31,8 @@ export const historyField: FieldCodec<HistoryJson, RunRetention, HistoryJson | n
       },
       age: {
         type: ['string', 'null'],
-        pattern: RETENTION_AGE_PATTERN,
+        pattern: DURATION_PATTERN,
+        maxLength: DURATION_CHARS_MAX,
         description: `a duration such as 12h or 30d. A run is deleted this long after it finished: ${describeAgeRange()}.`,
       },
     },
@@ -44,7 +44,7 @@ export const historyField: FieldCodec<HistoryJson, RunRetention, HistoryJson | n
     additionalProperties: false,
   },
   read({ runs, age }: HistoryPatch, _checks, stored) {
-    const ageMs = age == null ? age : parseRetentionAge(age);
+    const ageMs = age == null ? age : (parseDuration(age) ?? 0);
     if (ageMs != null && !isRetentionAgeInRange(ageMs))
       return refused({ at: '/age', message: `must be from ${describeAgeRange()}` });
     const changes = { ...(runs === undefined ? {} : { runs }), ...(ageMs === undefined ? {} : { ageMs }) };

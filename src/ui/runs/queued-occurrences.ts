@@ -80,7 +80,6 @@ function toOccurrence(task: Task): QueuedOccurrence | null {
 /** Parses a duration before now, a date or a timestamp. */
 function parseTimeBound(text: string): number | null {
   if (text === '') return null;
-  // `parseDuration` has no unit for days.
-  const agoMs = parseDuration(text.replace(/^(\d+)d$/, (_, days: string) => `${24 * Number(days)}h`));
+  const agoMs = parseDuration(text);
   return agoMs === null ? Date.parse(text) : Date.now() - agoMs;
 }

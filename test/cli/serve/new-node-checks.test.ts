@@ -147,3 +147,7 @@ describe('a new node refuses to start if another directory or a cluster was prob
       assert.deepEqual(startupErrors({ flags: { dataDir: path } }), [], path);
   });
 });
+
+test('the check suggests the same variable as the warning about unknown variables', () => {
+  assert.match(startupErrors({ environment: { XCRON_TOKEN: 'x' } }).join(), /did you mean XCRON_API_TOKEN\?/);
+});

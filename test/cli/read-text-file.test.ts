@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { readSmallTextFile } from '../../src/cli/read-text-file.ts';
+import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess, sampleTaskJson, startFakeNode } from './cli-harness.ts';
+
+/** The text is larger than a pipe's buffer, so the reader has to wait for the writer. */
+const TEXT = 'x'.repeat(120_000);
+const WRITE = 'dd if=body bs=1 2>/dev/null';
+const SCRIPTS = {
+  'standard input': `${WRITE} | "$@" task create --schedule @daily --url https://example.com/ --body @-`,
+  'process substitution': `"$@" task update 1 --body @<(${WRITE})`,
+  'a named pipe': `mkfifo pipe; ${WRITE} > pipe & "$@" task run 1 --body @pipe`,
+};
+
+for (const [source, script] of Object.entries(SCRIPTS)) {
+  test(`--body waits for all input from ${source}`, { skip: process.platform === 'win32' }, async (t) => {
+    const cwd = createTemporaryDirectory(t);
+    writeFileSync(join(cwd, 'body'), TEXT);
+    const node = await startFakeNode(t, () => ({ status: 200, body: sampleTaskJson() }));
+    const command = ['-c', `${script} --server ${node.url}`, 'bash', process.execPath, CLI_ENTRY];
+    await once(spawn('bash', command, { cwd, stdio: 'ignore' }), 'exit');
+    assert.ok(node.requests[0]?.body.includes(`"body":"${TEXT}"`));
+  });
+}
+
+test('an endless file is rejected', { skip: process.platform === 'win32' }, async (t) => {
+  const node = await startFakeNode(t, () => null);
+  const { err } = await runCliInProcess(['task', 'update', '1', '--body', '@/dev/zero', '--server', node.url]);
+  assert.match(err, /is larger than 1048576 bytes/);
+  assert.throws(() => readSmallTextFile('/dev/zero'), /larger than 1048576 bytes/);
+});
