@@ -4,6 +4,8 @@
  * become `UNDECODABLE_MARKER`, and callers reject lines that contain it.
  */
 export function decodeText(bytes: Uint8Array): string {
+  // UTF-32 is not supported. Its byte-order mark begins like that of UTF-16, which would decode it without an error.
+  if (bytes[0] === 0xff && bytes[1] === 0xfe && bytes[2] === 0 && bytes[3] === 0) return UNDECODABLE_MARKER;
   const encoding = detectEncoding(bytes);
   try {
     // The decoder removes the byte-order mark.

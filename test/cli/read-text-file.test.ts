@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readSmallTextFile } from '../../src/cli/read-text-file.ts';
+import { readBodyOption } from '../../src/cli/tasks/task-request.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess, sampleTaskJson, startFakeNode } from './cli-harness.ts';
 
 /** The text is larger than a pipe's buffer, so the reader has to wait for the writer. */
@@ -17,7 +18,7 @@ const SCRIPTS = {
 };
 
 for (const [source, script] of Object.entries(SCRIPTS)) {
-  test(`--body waits for all input from ${source}`, { skip: process.platform === 'win32' }, async (t) => {
+  test(`--body waits for all input from ${source}`, async (t) => {
     const cwd = createTemporaryDirectory(t);
     writeFileSync(join(cwd, 'body'), TEXT);
     const node = await startFakeNode(t, () => ({ status: 200, body: sampleTaskJson() }));
@@ -27,9 +28,17 @@ for (const [source, script] of Object.entries(SCRIPTS)) {
   });
 }
 
-test('an endless file is rejected', { skip: process.platform === 'win32' }, async (t) => {
+test('an endless file is rejected', async (t) => {
   const node = await startFakeNode(t, () => null);
   const { err } = await runCliInProcess(['task', 'update', '1', '--body', '@/dev/zero', '--server', node.url]);
   assert.match(err, /is larger than 1048576 bytes/);
   assert.throws(() => readSmallTextFile('/dev/zero'), /larger than 1048576 bytes/);
+});
+
+test('a body file in UTF-16 is decoded, and one in UTF-32 is rejected', async (t) => {
+  const file = join(createTemporaryDirectory(t), 'body');
+  writeFileSync(file, '\ufeffhi', 'utf16le');
+  assert.deepEqual(await readBodyOption(`@${file}`), { ok: true, value: '"hi"' });
+  writeFileSync(file, '\ufeff\0h\0i\0', 'utf16le');
+  assert.match(JSON.stringify(await readBodyOption(`@${file}`)), /is not UTF-8/);
 });

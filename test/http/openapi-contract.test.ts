@@ -37,6 +37,7 @@ interface DocumentedRoute {
  * documents it.
  */
 const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
+  'a wait has a maximum': [/\/wait must be a duration of at most 25s/, /at most 25s/],
   'a schedule parses and fires': [
     /^(schedule_refused|instant_past) /,
     /a cron expression|schedule, in the same format as in a task|The schedule, in the same format as the `schedule` field of a task/,

@@ -239,7 +239,7 @@ test('the error for an invalid instant identifies the invalid part', () => {
     ['2027-01-01T25:00:00Z', /^"25" is not an hour/],
     ['2027-01-01T10:61:00Z', /^"61" is not a minute/],
     ['2027-01-01T10:00:61Z', /^"61" is not a second/],
-    ['2027-01-01T10:00:00+1', /^"\+1" is not an offset/],
+    ['2027-01-01T10:00:00+100', /^"\+100" is not an offset/],
   ];
   for (const [format, named] of wrong) assert.match(mustRejectSchedule(format).message, named);
 });
