@@ -37,6 +37,7 @@ interface DocumentedRoute {
  * documents it.
  */
 const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
+  'a backfill range parses': [/\/(from|to) must be a duration such as 30d/, /a duration before now/],
   'a wait has a maximum': [/\/wait must be a duration of at most 25s/, /at most 25s/],
   'a schedule parses and fires': [
     /^(schedule_refused|instant_past) /,
