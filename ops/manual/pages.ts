@@ -2,9 +2,13 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { machines } from '../../machines/all.ts';
 import { renderMachinesPage, updateDiagrams } from '../../machines/mermaid.ts';
+import { CRONTAB_SETTINGS } from '../../src/cli/import/crontab-settings.ts';
+import { KUBERNETES_SETTINGS } from '../../src/cli/import/kubernetes-settings.ts';
+import { SYSTEMD_SETTINGS } from '../../src/cli/import/systemd-settings.ts';
 import { renderCommandSections } from './commands.ts';
 import { renderErrorsPage } from './errors.ts';
 import { recordExamples } from './examples.ts';
+import { renderImportTable } from './import-tables.ts';
 import { renderAlertsTable, renderMetricsTable } from './metrics.ts';
 import { renderRequestSections } from './requests.ts';
 import { renderResponseTypes } from './response-types.ts';
@@ -18,6 +22,9 @@ import { renderSettingsTable } from './settings.ts';
 const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
   alerts: () => renderAlertsTable(readFileSync(pathOf('ops/prometheus/alerts.yaml'), 'utf8')),
   commands: renderCommandSections,
+  'import-cron': () => renderImportTable(CRONTAB_SETTINGS),
+  'import-kubernetes': () => renderImportTable(KUBERNETES_SETTINGS),
+  'import-systemd': () => renderImportTable(SYSTEMD_SETTINGS),
   metrics: renderMetricsTable,
   requests: async () => renderRequestSections(await recordExamples()),
   settings: renderSettingsTable,

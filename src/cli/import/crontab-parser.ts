@@ -1,4 +1,5 @@
 import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
+import { formatRanges } from '../../schedule/format-values.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { findZone } from '../../schedule/time-zone.ts';
@@ -39,14 +40,15 @@ export interface CrontabFile {
   readonly system: SchedulerDialect | null;
   /** An ambiguity that only the user can resolve. If this is set, `tasks` is empty. */
   readonly ambiguityError?: string;
+  /** A warning about lines that were parsed without a user column, but may have one. */
+  readonly userWarning?: string;
 }
 
 /** crontab(5) sets no limit on the line length. This limit exceeds any line that is written on purpose. */
 export const CRONTAB_LINE_CHARS_MAX = 8_192;
 /** The number of standard schedule fields. Some cron implementations accept a leading sixth field for seconds. */
 const SCHEDULE_FIELD_COUNT = 5;
-/** One day, which is the maximum `jitter`. */
-const DELAY_MINUTES_MAX = 1_440;
+const WARNED_LINES_MAX = 20;
 
 interface CrontabParseOptions {
   readonly path?: string;
@@ -108,7 +110,11 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
       }
     }
   }
-  return { tasks, refused, settings, hasUsers, system };
+  const file = { tasks, refused, settings, hasUsers, system };
+  if (found.kind !== 'suspected') return file;
+  const where = `line${found.lines.length > 1 ? 's' : ''} ${formatRanges(found.lines.slice(0, WARNED_LINES_MAX))}`;
+  const userWarning = `${where}${found.lines.length > WARNED_LINES_MAX ? ' and more' : ''}: "${found.word}" is imported as part of the command. If it is a user name, as in /etc/cron.d, import with --users; otherwise --no-users hides this warning`;
+  return { ...file, userWarning };
 }
 
 function collectHints(lines: readonly string[], path: string): UserColumnHints {
@@ -206,7 +212,7 @@ function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean)
   const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
   if (name !== undefined && unquote(name) === 'CRON_TZ') return { kind: 'zone', zone: readZone(unquote(value), line) };
   if (name === 'RANDOM_DELAY' && /^[0-9]{1,4}$/.test(unquote(value)))
-    return { kind: 'delay', minutes: Math.min(Number(unquote(value)), DELAY_MINUTES_MAX) };
+    return { kind: 'delay', minutes: Number(unquote(value)) };
   if (name !== undefined) return { kind: 'setting', name: unquote(name) };
   if (zone.problem !== null) return rejectLine(zone.problem);
   const read = readEntry(content);

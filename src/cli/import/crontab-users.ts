@@ -13,6 +13,8 @@ export interface UserColumnHints {
 
 export type UserColumnDetection =
   | { readonly kind: 'all' | 'none' }
+  /** The lines are imported without a user column, but these may have one. `word` is from the first of them. */
+  | { readonly kind: 'suspected'; readonly lines: readonly number[]; readonly word: string }
   /** The user must specify whether this word is a user name. */
   | { readonly kind: 'unclear'; readonly line: number; readonly word: string };
 
@@ -41,20 +43,35 @@ const AFTER_COMMAND = /^(?:-(?![nqs]+$)|\d?>|[<|&;])/;
  */
 export function detectUserColumn({ path, comments, commands }: UserColumnHints): UserColumnDetection {
   if (SYSTEM_CRONTAB_PATH.test(path) || comments.some((line) => USER_COLUMN_HEADER.test(line))) return { kind: 'all' };
-  if (commands.some(({ command }) => !mayStartWithUser(command))) return { kind: 'none' };
+  const candidates = commands.filter(({ command }) => mayStartWithUser(command));
+  const likely = candidates.filter(({ command }) => {
+    const [, next = ''] = command.split(/\s+/, 2);
+    return COMMAND_START.test(next) || KNOWN_PROGRAM.test(next);
+  });
+  // A pipe may concatenate crontabs of both kinds.
+  if (candidates.length < commands.length)
+    return suspect(path === '' ? likely.filter(({ command }) => findLeadingUser(command) === null) : []);
   if (
     comments.some((line) => SYSTEM_PATH_COMMENT.test(line)) ||
     commands.some(({ command }) => findLeadingUser(command) !== null)
   )
     return { kind: 'all' };
-  // The output of `crontab -l`, which is typically piped to standard input, has no user column. Neither do the spool
-  // files that it prints.
-  if (path === '' || /(?:^|\/)crontabs\//.test(path)) return { kind: 'none' };
-  for (const { line, command } of commands) {
-    const [word = '', next = ''] = command.split(/\s+/, 2);
-    if (COMMAND_START.test(next) || KNOWN_PROGRAM.test(next)) return { kind: 'unclear', line, word };
-  }
-  return { kind: 'none' };
+  // The spool files of user crontabs have no user column.
+  if (/(?:^|\/)crontabs\//.test(path)) return { kind: 'none' };
+  const [first] = likely;
+  // A pipe usually carries the output of `crontab -l`, which has no user column either, so it only gets a warning.
+  if (path !== '' && first !== undefined)
+    return { kind: 'unclear', line: first.line, word: firstWordOf(first.command) };
+  return suspect(candidates.filter(({ command }) => !/^\S+\s+\d/.test(command)));
+}
+
+const firstWordOf = (command: string): string => command.split(/\s/, 1)[0] ?? '';
+
+function suspect(commands: UserColumnHints['commands']): UserColumnDetection {
+  const [first] = commands;
+  return first === undefined
+    ? { kind: 'none' }
+    : { kind: 'suspected', lines: commands.map(({ line }) => line), word: firstWordOf(first.command) };
 }
 
 /** Whether the first word could be a user name, and the rest a command. */

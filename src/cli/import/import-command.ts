@@ -3,15 +3,15 @@ import { hostname, userInfo } from 'node:os';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../http/limits.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ApiClient } from '../client/api-client.ts';
 import { openClient, printSelectedNode, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
-import { readTextFileWithLimit } from '../read-text-file.ts';
-import { escapeControlCharacters, formatNameList, truncateText } from '../terminal.ts';
+import { escapeControlCharacters, formatNameList, type Terminal, truncateText } from '../terminal.ts';
 import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
-import { parseImportFile } from './import-file.ts';
-import { formatImportOutcomeJson, printImportOutcome } from './import-outcome.ts';
+import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './import-outcome.ts';
 import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
 import { buildImportLines, type ImportLine, type ImportTaskSettings } from './import-requests.ts';
+import { type ImportSource, readImportSources } from './import-sources.ts';
 import { findScheduleDifferences } from './schedule-differences.ts';
 import { getSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
@@ -26,34 +26,97 @@ export interface ImportOptions extends ServerOptions, Omit<ImportTaskSettings, '
   readonly json?: true;
 }
 
-/** Far larger than an import of 100,000 lines needs. */
-const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
-
-export async function importTasks(file: string, options: ImportOptions, context: CommandContext): Promise<ExitCode> {
+export async function importTasks(
+  files: readonly string[],
+  options: ImportOptions,
+  context: CommandContext,
+): Promise<ExitCode> {
   const { terminal } = context;
   const { url, prune: isPruning = false } = options;
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   // A user may pipe in the crontabs of several accounts. Under the same default set name, each import would cancel the
   // tasks of the others.
-  if (isPruning && options.set === undefined && file === '-')
+  if (isPruning && options.set === undefined && files.includes('-'))
     return printUsageError(
       terminal,
-      `--prune needs a set name to identify this crontab: add --set "${escapeControlCharacters(defaultSetName(file))}"`,
+      `--prune needs a set name to identify this crontab: add --set "${escapeControlCharacters(defaultSetName('-'))}"`,
     );
   if (isPruning) printSelectedNode(terminal, client);
-  const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
-  if (!text.ok) return printUsageError(terminal, text.error);
-  const source = file === '-' ? 'standard input' : escapeControlCharacters(file);
-  const parsed = parseImportFile(text.value, { path: file === '-' ? '' : resolve(file), users: options.users });
-  if (!parsed.ok) return printUsageError(terminal, `${source}: ${parsed.error}`);
-  const { kind, entries } = parsed.value;
-  if (url === undefined) return printUsageError(terminal, formatMissingUrlError(entries));
-  const set = options.set ?? defaultSetName(file, kind);
+  const sources = await readImportSources(files, options);
+  if (!sources.ok) {
+    for (const message of sources.error) printUsageError(terminal, message);
+    return EXIT_CODES.usage;
+  }
+  if (url === undefined)
+    return printUsageError(terminal, formatMissingUrlError(sources.value.flatMap(({ parsed }) => parsed.entries)));
+
+  const hasSeveralFiles = files.length > 1;
+  const documents: unknown[] = [];
+  let exit: ExitCode = EXIT_CODES.done;
+  let progress = createSetProgress();
+  for (const source of sources.value) {
+    const { file, label, parsed } = source;
+    const set = options.set ?? defaultSetName(file, parsed.kind);
+    // Each file is its own set, unless --set names one for all of them.
+    if (options.set === undefined) progress = createSetProgress();
+    const isLastOfSet = options.set === undefined || source === sources.value.at(-1);
+    const outcome = await importSource(source, { ...options, url, set }, { client, terminal, progress, isLastOfSet });
+    const outputOptions = { ...options, url, file, set, namespace: client.namespace };
+    if (options.json === true)
+      documents.push({ ...(hasSeveralFiles ? { file } : {}), ...toImportOutcomeJson(outcome, outputOptions) });
+    else if (hasSeveralFiles) {
+      terminal.out(`${source === sources.value[0] ? '' : '\n'}${label}:`);
+      printImportOutcome(outcome, outputOptions, { ...terminal, err: (line) => terminal.err(`${label}: ${line}`) });
+    } else printImportOutcome(outcome, outputOptions, terminal);
+    if (outcome.stopped !== null) {
+      exit = outcome.stopped.exit;
+      const remaining = sources.value.slice(sources.value.indexOf(source) + 1).map((one) => one.label);
+      if (remaining.length > 0) terminal.err(`xcron: not attempted: ${formatNameList(remaining)}`);
+      break;
+    }
+    // Empty input usually means that the command before the pipe failed.
+    const isEmpty = source.text.trim() === '';
+    if (isEmpty) terminal.err(`xcron: ${label} is empty`);
+    if (outcome.unknown.length > 0) exit = EXIT_CODES.unknown;
+    else if (exit === EXIT_CODES.done && (isEmpty || outcome.refused.length > 0)) exit = EXIT_CODES.refused;
+  }
+  if (options.json === true) terminal.out(JSON.stringify(hasSeveralFiles ? { files: documents } : documents[0]));
+  return exit;
+}
+
+/** What the files of a set have contained so far. A task is pruned only if none of them contains it. */
+interface SetProgress {
+  readonly keys: Set<string>;
+  readonly taskIds: Set<string>;
+  readonly rejectedTexts: string[];
+  isComplete: boolean;
+}
+
+const createSetProgress = (): SetProgress => ({
+  keys: new Set(),
+  taskIds: new Set(),
+  rejectedTexts: [],
+  isComplete: true,
+});
+
+interface SourceContext {
+  readonly client: ApiClient;
+  readonly terminal: Terminal;
+  readonly progress: SetProgress;
+  readonly isLastOfSet: boolean;
+}
+
+async function importSource(
+  { text, parsed }: ImportSource,
+  options: ImportOptions & ImportTaskSettings,
+  { client, terminal, progress, isLastOfSet }: SourceContext,
+): Promise<ImportOutcome> {
+  const { url, set } = options;
   // Cron and systemd use the time zone of their machine. A Kubernetes cluster has its own, which is almost always UTC.
-  const timezone = options.timezone ?? (kind === 'cronjob' ? 'UTC' : getSystemTimeZone());
+  const timezone = options.timezone ?? (parsed.kind === 'cronjob' ? 'UTC' : getSystemTimeZone());
   const isRepeat = options.repeat === true;
-  const lines = buildImportLines(parsed.value, { ...options, url, timezone, set }, isRepeat ? randomUUID() : '');
+  const lines = buildImportLines(parsed, { ...options, timezone }, isRepeat ? randomUUID() : '');
 
   const planResult = isRepeat ? planWithoutExistingTasks(lines) : await planImport(client, lines, { url, set });
   const plan = planResult.ok ? planResult : planWithoutExistingTasks(lines);
@@ -64,19 +127,25 @@ export async function importTasks(file: string, options: ImportOptions, context:
       : lookupFailure === null
         ? await createImportedTasks(client, plan.missing, terminal)
         : { ...NOTHING_CREATED, notAttempted: lines.length, stopped: lookupFailure };
-  const refused = [...parsed.value.refused, ...result.refused].sort((one, other) => one.line - other.line);
-  const isComplete = result.stopped === null && result.unknown.length === 0 && lines.length > 0;
+  const refused: readonly RejectedEntry[] = [...parsed.refused, ...result.refused].sort(
+    (one, other) => one.line - other.line,
+  );
+  progress.isComplete &&= result.stopped === null && result.unknown.length === 0 && text.trim() !== '';
+  for (const { key } of lines) progress.keys.add(key);
+  for (const { id } of plan.found.values()) progress.taskIds.add(id);
   // The task of a rejected line is not pruned, and keeps running unchanged.
-  const sourceLines = text.value.split(/\r\n?|\n/);
+  const sourceLines = text.split(/\r\n?|\n/);
   const commands = new Map(lines.map(({ line, job }) => [line, job.command]));
-  const rejectedTexts = refused.flatMap(({ line, command = commands.get(line) ?? '' }: RejectedEntry) => [
-    (sourceLines[line - 1] ?? '').replaceAll('\\%', '%'),
-    command,
-  ]);
+  for (const { line, command = commands.get(line) ?? '' } of refused)
+    progress.rejectedTexts.push((sourceLines[line - 1] ?? '').replaceAll('\\%', '%'), command);
+  const removed = isLastOfSet
+    ? plan.removed.filter(({ id, key }) => !progress.taskIds.has(id) && !progress.keys.has(key))
+    : [];
+  const canPrune = options.prune === true && progress.isComplete && progress.keys.size > 0;
   const removedTasks = toRemovedTasks(
-    plan,
+    { ...plan, removed },
     set,
-    (command) => isPruning && isComplete && !rejectedTexts.some((line) => line.includes(command)),
+    (command) => canPrune && !progress.rejectedTexts.some((line) => line.includes(command)),
   );
   const shouldWrite = options.dryRun !== true && result.stopped === null;
   if (shouldWrite) await addTasksToSet(client, plan.found, set);
@@ -86,29 +155,18 @@ export async function importTasks(file: string, options: ImportOptions, context:
 
   const rejectedLines = new Set(refused.map(({ line }) => line));
   const created = plan.missing.filter(({ line }) => !rejectedLines.has(line));
-  const differences = stopped === null ? findScheduleDifferences(created, parsed.value.system) : [];
-  const outcome = {
+  const differences = stopped === null ? findScheduleDifferences(created, parsed.system) : [];
+  return {
     ...result,
     stopped,
     refused,
     removedTasks: gone,
     plan,
     differences,
-    file: parsed.value,
+    file: parsed,
     timezone,
     lookupFailure,
   };
-  if (options.json === true)
-    terminal.out(formatImportOutcomeJson(outcome, { ...options, set, namespace: client.namespace }));
-  else printImportOutcome(outcome, { ...options, url, file, set, namespace: client.namespace }, terminal);
-  if (stopped !== null) return stopped.exit;
-  if (text.value.trim() === '') {
-    // Empty input usually means that the command before the pipe failed.
-    terminal.err(`xcron: ${source} is empty`);
-    return EXIT_CODES.refused;
-  }
-  if (result.unknown.length > 0) return EXIT_CODES.unknown;
-  return refused.length > 0 ? EXIT_CODES.refused : EXIT_CODES.done;
 }
 
 const JOB_SHOWN_CHARS_MAX = 60;

@@ -1,5 +1,6 @@
 import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
+import type { SettingReport } from './setting-table.ts';
 
 /**
  * A scheduled job of another scheduler that becomes one task: a crontab line, a CronJob, or one trigger of a systemd
@@ -41,14 +42,12 @@ export interface ImportFile {
   readonly system: SchedulerDialect | null;
   readonly entries: readonly ImportEntry[];
   readonly refused: readonly RejectedEntry[];
-  /** Settings that have no effect on tasks. */
-  readonly unused: readonly UnusedSetting[];
+  /** What the import does with each setting and each default of the source. */
+  readonly settings: readonly SettingReport[];
   /** Notes about the file as a whole. */
   readonly notes: readonly string[];
-}
-
-export interface UnusedSetting extends LineDiagnostic {
-  readonly name: string;
+  /** The services that timers start, but whose unit files were not read. */
+  readonly missingServices?: readonly string[];
 }
 
 export interface RejectedEntry extends LineDiagnostic {

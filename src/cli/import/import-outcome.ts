@@ -8,11 +8,12 @@ import type { ImportLinePreview } from './dry-run.ts';
 import { IMPORT_KIND_LABELS, type ImportFile, type LineDiagnostic } from './import-entry.ts';
 import type { ImportedTask, ImportPlan, RemovedTask } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
+import { formatDroppedSettings, formatSettings, groupSettings } from './setting-output.ts';
 import { findConflictingSystemZone } from './system-time-zone.ts';
-import { describeTaskDrift, findTaskDrift } from './task-drift.ts';
+import { describeBackoffDrift, describeTaskDrift, findTaskDrift } from './task-drift.ts';
 import type { ImportCreateResult } from './write-tasks.ts';
 
-interface ImportOutcome extends ImportCreateResult {
+export interface ImportOutcome extends ImportCreateResult {
   readonly file: ImportFile;
   /** Lines that fire at different times than in their source scheduler. */
   readonly differences: readonly LineDiagnostic[];
@@ -39,8 +40,8 @@ function classifyExistingTasks({ found }: ImportPlan, options: Pick<ImportOutput
       const reason = `task ${task.id} was cancelled, so it is not created again (use --repeat to do so)`;
       cancelled.push({ line: line.line, reason });
     } else if (isActive(task)) {
-      for (const reason of describeTaskDrift(findTaskDrift(line, task), task, formatNamespaceFlag(options)))
-        changed.push({ line: line.line, reason });
+      const drift = describeTaskDrift(findTaskDrift(line, task), task, formatNamespaceFlag(options));
+      for (const reason of [...drift, ...describeBackoffDrift(line, task)]) changed.push({ line: line.line, reason });
     }
   }
   const byLine = (one: LineDiagnostic, other: LineDiagnostic): number => one.line - other.line;
@@ -73,10 +74,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
     if (reasons.length > PRINTED_LINES_MAX) terminal.err(`… and ${reasons.length - PRINTED_LINES_MAX} more lines`);
   };
   printDryRunTable(outcome, terminal);
-  printLines(
-    file.unused.map(({ line, name, reason }) => ({ line, reason: `${name}=… is ignored: ${reason}` })),
-    (reason) => reason,
-  );
+  for (const message of formatDroppedSettings(file.settings)) terminal.err(message);
   for (const note of file.notes) terminal.err(escapeControlCharacters(note));
   const { changed, cancelled, existing } = classifyExistingTasks(plan, options);
   printLines(changed, (reason) => reason);
@@ -120,6 +118,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
       );
     }
   }
+  if (isDryRun || outcome.created > 0) for (const row of formatSettings(file.settings, isDryRun)) terminal.out(row);
 }
 
 /** If the dry-run table would be wider than this, the NEXT column is omitted. */
@@ -199,12 +198,12 @@ const describeSimilarTasks = ({ plan, file }: ImportOutcome): readonly LineDiagn
     return { line, reason };
   });
 
-export function formatImportOutcomeJson(
+export function toImportOutcomeJson(
   outcome: ImportOutcome,
   { dryRun, namespace, set }: Pick<ImportOutputOptions, 'dryRun' | 'namespace' | 'set'>,
-): string {
+): Readonly<Record<string, unknown>> {
   const { changed, cancelled, existing } = classifyExistingTasks(outcome.plan, { namespace });
-  return JSON.stringify({
+  return {
     dry_run: dryRun === true,
     namespace,
     set,
@@ -223,7 +222,13 @@ export function formatImportOutcomeJson(
     refused: outcome.refused.map(({ line, reason }) => ({ line, reason })),
     unknown: outcome.unknown,
     other_times: outcome.differences,
-    not_used: outcome.file.unused.map(({ line, name }) => ({ line, name })),
+    not_used: outcome.file.settings
+      .filter(({ handling }) => handling === 'dropped')
+      .map(({ line, name }) => ({ line, name })),
+    settings: groupSettings(outcome.file.settings).map(({ name, isDefault, handling, effect, lines }) => ({
+      ...{ name, default: isDefault, handling, effect, lines },
+    })),
+    notes: outcome.file.notes,
     ...(outcome.stopped === null ? {} : { stopped: outcome.stopped.message }),
-  });
+  };
 }

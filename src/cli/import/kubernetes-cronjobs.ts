@@ -1,41 +1,39 @@
-import { serializeDuration } from '../../duration.ts';
 import { translateDayFields } from '../../schedule/dialect-differences.ts';
-import { ATTEMPT_TIMEOUT_MAX_MS, RETRY_ATTEMPTS_MAX } from '../../tasks/limits.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { type KubernetesManifest, parseKubernetesManifests } from '../kubernetes-manifests.ts';
 import { formatNameList } from '../terminal.ts';
-import {
-  extractImportedCommand,
-  type ImportEntry,
-  type ImportFile,
-  type RejectedEntry,
-  type UnusedSetting,
-} from './import-entry.ts';
+import { extractImportedCommand, type ImportEntry, type ImportFile, type RejectedEntry } from './import-entry.ts';
+import { isTrue, KUBERNETES_SETTINGS, SCOPES } from './kubernetes-settings.ts';
+import { convertSettings, type SettingReport, type SourceSetting } from './setting-table.ts';
 
-const OVERLAP_BY_CONCURRENCY_POLICY: Readonly<Record<string, string>> = { Forbid: 'skip', Replace: 'replace' };
-/** Matches Helm template syntax, which does not occur in container commands. */
-const HELM_TEMPLATE =
-  /\{\{-?\s*(?:\.(?:Values|Release|Chart|Template|Files|Capabilities)\b|(?:include|if|range|with|define|template|toYaml|tpl|end)\b|\/\*)/;
+/** Matches an action in place of a YAML node, or one that uses an object of Helm. It only explains a syntax error. */
+const HELM_ACTION = /(?:^[ \t]*|[:-] )\{\{|\{\{[^}\n]{0,200}\.(?:Values|Release|Chart)\b/m;
+const HELM_MESSAGE = 'this is a Helm template: import the output of "helm template"';
+
+/** Whether a scalar field is a template. YAML parses an unquoted `{{ x }}` as a mapping whose key is a mapping. */
+const isTemplate = (value: unknown): boolean =>
+  typeof value === 'string' ? value.includes('{{') : Object.keys(value ?? {}).some((key) => key.startsWith('{'));
 
 /** Extracts the CronJobs from Kubernetes manifests in YAML or JSON. */
 export function parseCronJobs(source: string): ImportFile {
   const entries: ImportEntry[] = [];
   const refused: RejectedEntry[] = [];
-  const unused: UnusedSetting[] = [];
+  const settings: SettingReport[] = [];
   const skippedKinds = new Set<string>();
-  const file = { kind: 'cronjob', system: 'kubernetes', entries, refused, unused } as const;
-  const helm = HELM_TEMPLATE.exec(source);
-  if (helm !== null) {
-    const line = source.slice(0, helm.index).split('\n').length;
-    const reason = 'this is a Helm template: import the output of "helm template"';
-    return { ...file, refused: [{ line, reason }], notes: [] };
-  }
+  const file = { kind: 'cronjob', system: 'kubernetes', entries, refused, settings } as const;
   const read = parseKubernetesManifests(source);
-  if (!read.ok) return { ...file, refused: [{ line: read.error.line, reason: read.error.message }], notes: [] };
+  if (!read.ok) {
+    const action = HELM_ACTION.exec(source);
+    const rejection =
+      action === null
+        ? { line: read.error.line, reason: read.error.message }
+        : { line: source.slice(0, action.index).split('\n').length, reason: HELM_MESSAGE };
+    return { ...file, refused: [rejection], notes: [] };
+  }
   for (const manifest of read.value) {
     const kind = getStringField(manifest.value, 'kind').trim();
     if (kind === 'CronJob') {
-      const entry = toImportEntry(manifest, unused);
+      const entry = toImportEntry(manifest, settings);
       if ('reason' in entry) refused.push(entry);
       else entries.push(entry);
     } else if (kind !== '') skippedKinds.add(kind);
@@ -47,7 +45,8 @@ export function parseCronJobs(source: string): ImportFile {
   return { ...file, notes };
 }
 
-function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSetting[]): ImportEntry | RejectedEntry {
+function toImportEntry(manifest: KubernetesManifest, reports: SettingReport[]): ImportEntry | RejectedEntry {
+  const { value, lineOf } = manifest;
   const metadata = getJsonField(value, 'metadata');
   const spec = getJsonField(value, 'spec');
   const job = getJsonField(getJsonField(spec, 'jobTemplate'), 'spec');
@@ -56,6 +55,8 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
   const line = lineOf('spec', 'schedule');
   const schedule = getJsonField(spec, 'schedule');
   const name = getStringField(metadata, 'name');
+  if ([schedule, getJsonField(metadata, 'name'), getJsonField(metadata, 'namespace')].some(isTemplate))
+    return { line, reason: HELM_MESSAGE };
   if (typeof schedule !== 'string' || name === '') {
     const missing = name === '' ? 'metadata.name' : 'spec.schedule';
     const reason = `the CronJob has no ${missing}. If this is a Kustomize patch, import the output of "kubectl kustomize"`;
@@ -69,32 +70,50 @@ function toImportEntry({ value, lineOf }: KubernetesManifest, unused: UnusedSett
     },
     ...{ command: getJsonField(container, 'command'), args: getJsonField(container, 'args') },
   };
-  const readSeconds = (from: unknown, field: string): number | null => {
-    const number = Number(getJsonField(from, field) ?? Number.NaN);
-    return number > 0 ? number : null;
-  };
-  const deadlineSec = readSeconds(job, 'activeDeadlineSeconds');
-  const backoff = Number(getJsonField(job, 'backoffLimit') ?? Number.NaN);
-  if (readSeconds(spec, 'startingDeadlineSeconds') !== null) {
-    const reason =
-      'xcron catches up on a missed run, however late it is. give_up_after would limit that delay, but also the duration of a run';
-    unused.push({ line: lineOf('spec', 'startingDeadlineSeconds'), name: 'startingDeadlineSeconds', reason });
-  }
-  if (deadlineSec !== null && deadlineSec * 1_000 > ATTEMPT_TIMEOUT_MAX_MS) {
-    const reason = `xcron waits for a response for ${serializeDuration(ATTEMPT_TIMEOUT_MAX_MS)} at most. For longer jobs, set completion: report and have the job report its completion`;
-    const at = lineOf('spec', 'jobTemplate', 'spec', 'activeDeadlineSeconds');
-    unused.push({ line: at, name: 'activeDeadlineSeconds', reason });
-  }
   const command = extractImportedCommand(body);
+  const converted = convertSettings(KUBERNETES_SETTINGS, listSettings(manifest), line);
+  const [error] = converted.errors;
+  if (error !== undefined) return { ...error, command };
+  reports.push(...converted.reports);
   return {
-    ...{ line, timezone: getStringField(spec, 'timeZone') || null, body },
+    ...{ line, timezone: getStringField(spec, 'timeZone') || null, body, fields: converted.fields },
     job: { schedule: translateDayFields('kubernetes', schedule.trim()), command },
-    fields: {
-      overlap: OVERLAP_BY_CONCURRENCY_POLICY[getStringField(spec, 'concurrencyPolicy')] ?? 'allow',
-      retry: backoff >= 0 ? { attempts: Math.min(backoff + 1, RETRY_ATTEMPTS_MAX) } : undefined,
-      timeout:
-        deadlineSec === null ? undefined : serializeDuration(Math.min(deadlineSec * 1_000, ATTEMPT_TIMEOUT_MAX_MS)),
-    },
-    isPaused: getJsonField(spec, 'suspend') === true,
+    isPaused: isTrue(getJsonField(spec, 'suspend')),
   };
+}
+
+const POD_PATH = ['spec', 'jobTemplate', 'spec', 'template', 'spec'];
+/** For each scope, its path and the fields that are not settings. */
+const SCOPE_PATHS: readonly (readonly [string, readonly string[], readonly string[]])[] = [
+  [SCOPES.root, [], ['apiVersion', 'kind', 'metadata', 'spec']],
+  [SCOPES.metadata, ['metadata'], []],
+  [SCOPES.cronJob, POD_PATH.slice(0, 1), ['jobTemplate']],
+  [SCOPES.jobTemplate, POD_PATH.slice(0, 2), ['spec']],
+  [SCOPES.job, POD_PATH.slice(0, 3), ['template']],
+  [SCOPES.podTemplate, POD_PATH.slice(0, 4), ['spec']],
+  [SCOPES.pod, POD_PATH, ['containers']],
+  [SCOPES.container, [...POD_PATH, 'containers', '0'], ['name']],
+];
+
+function listSettings({ value: root, lineOf }: KubernetesManifest): readonly SourceSetting[] {
+  const readEntries = (path: readonly string[]): readonly (readonly [string, unknown])[] => {
+    const parent = path.reduce<unknown>((object, field) => Object(object)[field], root);
+    // As in Kubernetes, null selects the default.
+    return typeof parent === 'object' ? Object.entries(parent ?? {}).filter(([, value]) => value !== null) : [];
+  };
+  const settings = SCOPE_PATHS.flatMap(([scope, path, structure]) =>
+    readEntries(path)
+      .filter(([name]) => !structure.includes(name))
+      .map(([name, value]) => ({ line: lineOf(...path, name), scope, name, value })),
+  );
+  const containersPath = [...POD_PATH, 'containers'];
+  const otherContainers = readEntries(containersPath)
+    .slice(1)
+    .map(([at, value]) => ({
+      line: lineOf(...containersPath, at),
+      scope: SCOPES.pod,
+      name: `containers[${at}]`,
+      value,
+    }));
+  return [...settings, ...otherContainers];
 }

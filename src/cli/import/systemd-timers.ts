@@ -1,146 +1,127 @@
-import { basename } from 'node:path';
 import { serializeDuration } from '../../duration.ts';
-import { JITTER_MAX_MS } from '../../schedule/limits.ts';
 import { shellQuote } from '../../shell-quote.ts';
-import type { ImportEntry, ImportFile, RejectedEntry, UnusedSetting } from './import-entry.ts';
+import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
+import { convertSettings, type SettingReport } from './setting-table.ts';
 import { convertCalendarEvent } from './systemd-calendar.ts';
+import { SYSTEMD_SETTINGS } from './systemd-settings.ts';
+import { parseTimeSpanMs } from './systemd-time-span.ts';
+import { parseSystemdUnits, type SystemdUnit, type UnitSetting } from './systemd-units.ts';
+
+const TRIGGER = /^On(?:Calendar|(?:Active|Boot|Startup|UnitActive|UnitInactive)Sec)$/;
+const STARTUP_TRIGGER = /^On(?:Boot|Startup|Active)Sec$/;
 
 /**
- * Parses systemd timers from one file, several concatenated files, or the output of `systemctl cat`. Each OnCalendar=
- * becomes one task that starts the timer's unit.
+ * Converts the systemd timers in a text. Each OnCalendar= becomes one task that starts the timer's unit. A service is
+ * looked up in the same text first, and then in `otherUnits`.
  */
-export function parseSystemdTimers(lines: readonly string[], path: string): ImportFile {
-  const units = parseTimerUnits(lines, /\.timer$/.test(path) ? basename(path) : '');
+export function parseSystemdTimers(
+  lines: readonly string[],
+  path: string,
+  otherUnits: readonly SystemdUnit[] = [],
+): ImportFile {
+  const units = parseSystemdUnits(lines, path);
   const entries: ImportEntry[] = [];
   const refused: RejectedEntry[] = [];
-  const unused: UnusedSetting[] = [];
-  for (const unit of units) {
-    const command = startCommandOf(unit);
+  const settings: SettingReport[] = [];
+  const missingServices = new Set<string>();
+  for (const timer of units.filter(({ kind }) => kind === 'timer')) {
+    const command = startCommandOf(timer);
     if (command === null) {
-      const reason = unit.file.includes('@.')
-        ? `${unit.file} is a template: add a line below it with an instance, such as Unit=backup@home.service`
+      const reason = timer.file.includes('@.')
+        ? `${timer.file} is a template: add a line below it with an instance, such as Unit=backup@home.service`
         : 'the unit that this timer starts is not specified: add a line below it, such as Unit=backup.service';
-      refused.push({ line: unit.line, reason });
+      refused.push({ line: timer.line, reason });
       continue;
     }
-    const { triggers, jitterMs, persistent } = readTimerSettings(unit);
-    const isRecurring = triggers.some(({ name }) => RECURRING_TRIGGER.test(name));
-    for (const { line, name, value } of triggers) {
-      const isStartupTrigger = /^On(?:Boot|Startup|Active)Sec$/.test(name);
-      if (isStartupTrigger && isRecurring) {
-        unused.push({ line, name, reason: 'a task is not tied to the startup of a machine' });
-        continue;
-      }
+    const serviceSettings = findServiceSettings(command.unit, timer, units, otherUnits);
+    const triggers = findTriggers(timer);
+    const isRecurring = triggers.some(({ name }) => !STARTUP_TRIGGER.test(name));
+    const ignored = isRecurring ? triggers.filter(({ name }) => STARTUP_TRIGGER.test(name)) : [];
+    const shared = [
+      ...ignored,
+      ...resolveOverrides(timer.settings.filter((setting) => !isTrigger(setting))),
+      ...resolveOverrides(serviceSettings ?? []),
+    ];
+    for (const trigger of triggers.filter((one) => !ignored.includes(one))) {
+      const { line, name, value } = trigger;
       const read = name === 'OnCalendar' ? convertCalendarEvent(value) : convertInterval(name, value);
       if (!read.ok) {
         refused.push({ line, reason: `${name}=${value}: ${read.error}`, command: command.text });
         continue;
       }
       const { schedule, timezone } = read.value;
+      const { fields, reports } = convertSettings(SYSTEMD_SETTINGS, [trigger, ...shared], line);
+      settings.push(...reports);
+      if (serviceSettings === null && command.unit.endsWith('.service')) missingServices.add(command.unit);
       entries.push({
-        ...{ line, timezone, job: { schedule, command: command.text } },
+        ...{ line, timezone, job: { schedule, command: command.text }, fields },
         body: { command: command.text, unit: command.unit },
-        fields: {
-          // systemd does not start a unit that is still active.
-          overlap: 'skip',
-          misfire: persistent === null ? undefined : persistent ? 'latest' : 'skip',
-          jitter: jitterMs === null ? undefined : serializeDuration(Math.min(jitterMs, JITTER_MAX_MS)),
-        },
       });
     }
     if (triggers.length === 0)
       refused.push({
-        line: unit.line,
+        line: timer.line,
         reason: 'this timer has no OnCalendar=, so it has no schedule',
         command: command.text,
       });
   }
-  return { kind: 'timer', system: 'systemd', entries, refused, unused, notes: [] };
+  return {
+    kind: 'timer',
+    system: 'systemd',
+    entries,
+    refused,
+    settings,
+    notes: [],
+    missingServices: [...missingServices],
+  };
 }
 
-interface TimerSetting {
-  readonly line: number;
-  readonly name: string;
-  readonly value: string;
+/** Returns the names of the files that can define a unit: its own, and that of its template. */
+export const listUnitFileNames = (unit: string): readonly string[] => [
+  ...new Set([unit, unit.replace(/@.*(?=\.[a-z]+$)/, '@')]),
+];
+
+function findServiceSettings(
+  name: string,
+  timer: SystemdUnit,
+  units: readonly SystemdUnit[],
+  otherUnits: readonly SystemdUnit[],
+): readonly UnitSetting[] | null {
+  const find = (candidates: readonly SystemdUnit[]): SystemdUnit | undefined =>
+    listUnitFileNames(name)
+      .map((file) => candidates.find((unit) => unit.kind === 'service' && unit.file === file))
+      .find((unit) => unit !== undefined);
+  // Concatenation loses the file names, but a single timer and a single service belong together.
+  const [only, ...more] = units.filter((unit) => unit !== timer && unit.kind !== 'other');
+  const local = find(units) ?? (only?.kind === 'service' && only.file === '' && more.length === 0 ? only : undefined);
+  // The settings of another file are reported on the line of the timer.
+  return local?.settings ?? find(otherUnits)?.settings.map((setting) => ({ ...setting, line: timer.line })) ?? null;
 }
 
-interface TimerUnit {
-  /** The line number of the `[Timer]` section. */
-  readonly line: number;
-  readonly file: string;
-  readonly settings: TimerSetting[];
+const isTrigger = ({ scope, name }: UnitSetting): boolean => scope === '[Timer]' && TRIGGER.test(name);
+
+function findTriggers({ settings }: SystemdUnit): readonly UnitSetting[] {
+  const triggers = settings.filter(isTrigger);
+  // An empty value resets all preceding triggers.
+  return triggers.slice(triggers.findLastIndex(({ value }) => value === '') + 1);
 }
 
-/** Matches the file name that `systemctl cat` and `tail` print above each file. */
-const FILE_HEADING = /^(?:#|==>)\s*(\S+\.(?:timer|service|conf|path|socket|target|mount))(?:\s*<==)?$/;
-
-function parseTimerUnits(lines: readonly string[], name: string): readonly TimerUnit[] {
-  const units: TimerUnit[] = [];
-  let file = name;
-  let hasHeadings = false;
-  let unit: TimerUnit | null = null;
-  let section = '';
-  for (let index = 0; index < lines.length; index += 1) {
-    const line = index + 1;
-    let content = (lines[index] ?? '').slice(0, LINE_CHARS_MAX).trim();
-    const [, path] = FILE_HEADING.exec(content) ?? [];
-    if (path !== undefined) {
-      // A drop-in file in backup.timer.d overrides backup.timer.
-      const headingFile = basename(path.replace(/\.d\/[^/]+$/, ''));
-      if (headingFile !== file) unit = null;
-      [file, hasHeadings] = [headingFile, true];
-    }
-    while (content.endsWith('\\') && index + 1 < lines.length && content.length < LINE_CHARS_MAX) {
-      index += 1;
-      content = `${content.slice(0, -1)} ${(lines[index] ?? '').trim()}`;
-    }
-    if (content === '' || /^(?:[#;]|==>)/.test(content)) continue;
-    if (content.startsWith('[')) {
-      section = content;
-      // Without file headings, a `[Unit]` section marks the start of the next file.
-      if (section === '[Unit]' && unit !== null && !hasHeadings) [unit, file] = [null, ''];
-      if (section !== '[Timer]' || unit !== null) continue;
-      unit = { line, file, settings: [] };
-      units.push(unit);
-      continue;
-    }
-    const equalsAt = content.indexOf('=');
-    if (section !== '[Timer]' || equalsAt < 0) continue;
-    unit?.settings.push({
-      line,
-      name: content.slice(0, equalsAt).trim(),
-      value: content.slice(equalsAt + 1).trim(),
-    });
-  }
-  return units;
+/** Keeps the last assignment of each setting. TimeoutSec= also assigns TimeoutStartSec=. */
+function resolveOverrides(settings: readonly UnitSetting[]): readonly UnitSetting[] {
+  const byName = new Map(
+    settings.map((one) => [`${one.scope}${one.name === 'TimeoutSec' ? 'TimeoutStartSec' : one.name}`, one]),
+  );
+  return [...byName.values()];
 }
-/** Longer than any setting that xcron reads. */
-const LINE_CHARS_MAX = 4_096;
 
 /** A valid unit name according to systemd.unit(5). A template without an instance after the @ cannot be started. */
 const UNIT_NAME = /^[\w:.\\@-]+(?<!@)\.[a-z]+$/;
 
-function startCommandOf({ file, settings }: TimerUnit): { readonly unit: string; readonly text: string } | null {
+function startCommandOf({ file, settings }: SystemdUnit): { readonly unit: string; readonly text: string } | null {
   const [, instance = '%i'] = /@(.+)\.timer$/.exec(file) ?? [];
   const named = settings.findLast(({ name }) => name === 'Unit')?.value ?? file.replace(/\.timer$/, '.service');
   const unit = named.replace(/%[iI]/g, instance);
   return UNIT_NAME.test(unit) ? { unit, text: `systemctl start ${shellQuote(unit)}` } : null;
-}
-
-const RECURRING_TRIGGER = /^On(?:Calendar|UnitActiveSec|UnitInactiveSec)$/;
-
-function readTimerSettings({ settings }: TimerUnit) {
-  let triggers: TimerSetting[] = [];
-  let jitterMs: number | null = null;
-  let persistent: boolean | null = null;
-  for (const setting of settings) {
-    const { name, value } = setting;
-    // An empty value resets all preceding triggers.
-    if (/^On\w+Sec$|^OnCalendar$/.test(name)) triggers = value === '' ? [] : [...triggers, setting];
-    else if (name === 'RandomizedDelaySec') jitterMs = parseTimeSpanMs(value);
-    else if (name === 'Persistent') persistent = /^(?:1|yes|y|true|t|on)$/i.test(value);
-  }
-  return { triggers, jitterMs, persistent };
 }
 
 type Interval = ReturnType<typeof convertCalendarEvent>;
@@ -156,30 +137,4 @@ function convertInterval(name: string, value: string): Interval {
   return ms === null
     ? reject('this is not a time span: see systemd.time(7)')
     : { ok: true, value: { schedule: `@every ${serializeDuration(ms)}`, timezone: null } };
-}
-
-const TIME_UNITS_MS: readonly (readonly [RegExp, number])[] = [
-  [/^(?:usec|us|µs|μs)$/, 0.001],
-  [/^(?:msec|ms)$/, 1],
-  [/^(?:seconds?|sec|s|)$/, 1_000],
-  [/^(?:minutes?|min|m)$/, 60_000],
-  [/^(?:hours?|hr|h)$/, 3_600_000],
-  [/^(?:days?|d)$/, 86_400_000],
-  [/^(?:weeks?|w)$/, 7 * 86_400_000],
-  [/^(?:months?|M)$/, 30.44 * 86_400_000],
-  [/^(?:years?|y)$/, 365.25 * 86_400_000],
-];
-
-const TIME_SPAN_PART = /(\d+(?:\.\d+)?)\s*([a-zA-Zµμ]*)/g;
-
-/** Parses a systemd.time(7) time span, such as `1h 30min`, or `90` for seconds. Returns null if it is invalid. */
-function parseTimeSpanMs(text: string): number | null {
-  if (text === '' || text.replace(TIME_SPAN_PART, '').trim() !== '') return null;
-  let ms = 0;
-  for (const [, number, unit = ''] of text.matchAll(TIME_SPAN_PART)) {
-    const unitMs = TIME_UNITS_MS.find(([name]) => name.test(unit))?.[1];
-    if (unitMs === undefined) return null;
-    ms += Number(number) * unitMs;
-  }
-  return Math.round(ms);
 }

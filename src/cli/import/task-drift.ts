@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import { parseDuration, serializeDuration } from '../../duration.ts';
 import { shellQuote } from '../../shell-quote.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { formatNameList } from '../terminal.ts';
 import { type ImportedTask, normalizeSchedule } from './import-plan.ts';
@@ -46,7 +48,12 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
   if (timezone !== '' && task.timezone !== '' && !/^(?:CRON_)?TZ=/.test(job.schedule))
     compare('timezone', task.timezone, timezone, isSameZone(timezone, task.timezone));
   if (dst !== '' && getStringField(task.item, 'dst') !== '') compare('dst', getStringField(task.item, 'dst'), dst);
-  const attempts = getStringField(getJsonField(requested, 'retry'), 'attempts');
+  // Earlier releases imported backoffLimit: 0 as one attempt, which does not wait for a target that is down.
+  const hasSingleAttempt = getStringField(getJsonField(task.item, 'retry'), 'attempts') === '1';
+  const attempts =
+    hasSingleAttempt && getStringField(requested, 'delivery') === 'at_most_once'
+      ? String(DEFAULT_RETRY_POLICY.attempts)
+      : getStringField(getJsonField(requested, 'retry'), 'attempts');
   if (attempts !== '')
     compare(
       'attempts',
@@ -78,6 +85,21 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
   if (isPaused !== null && isPaused !== (task.state === 'paused'))
     changes.push({ current: isPaused ? 'not paused' : 'paused', desired: '', option: null });
   return changes;
+}
+
+/** Describes a different retry backoff, which only the HTTP API can change. */
+export function describeBackoffDrift({ body }: ImportLine, { id, item }: ImportedTask): readonly string[] {
+  const desired = getJsonField(JSON.parse(body), 'retry');
+  const current = getJsonField(item, 'retry');
+  const format = (retry: unknown): string =>
+    ['backoff', 'backoff_max']
+      .map((name) => serializeDuration(parseDuration(getStringField(retry, name)) ?? 0))
+      .join(' to ');
+  if (desired === undefined || getStringField(current, 'backoff') === '' || format(current) === format(desired))
+    return [];
+  return [
+    `the task exists, with a backoff from ${format(current)} instead of ${format(desired)}. To change that: PATCH /v1/tasks/${id} with ${JSON.stringify({ retry: desired })}`,
+  ];
 }
 
 /** Validation is the node's job. Here, both sides only need to be normalized in the same way. */

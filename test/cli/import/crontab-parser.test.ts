@@ -343,6 +343,7 @@ describe('buildImportLines', () => {
       tags: ['set:web1:/etc/crontab'],
       schedule: '0 1 * * *',
       timezone: 'UTC',
+      ...{ timeout: '1h', delivery: 'at_most_once', misfire: 'skip' },
       callback: { url: options.url, body: { command: 'a\tb' } },
     });
   });

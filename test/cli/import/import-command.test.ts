@@ -107,7 +107,10 @@ describe('task import', () => {
       '--server',
       node.url,
     ]);
-    assert.deepEqual([good.code, good.err], [0, 'line 1: MAILTO=… is ignored: xcron does not run the command']);
+    assert.deepEqual(
+      [good.code, good.err],
+      [0, 'line 1: MAILTO is ignored: xcron sends no mail; use on_failure for notifications'],
+    );
     const bad = await runCliInProcess([
       'task',
       'import',

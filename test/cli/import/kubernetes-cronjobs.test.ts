@@ -40,7 +40,8 @@ describe('importing Kubernetes CronJobs', () => {
     const [task] = buildTasks(INVOICES);
     assert.deepEqual(task, {
       ...{ name: 'billing/invoices', schedule: '15 6 * * 1-5', timezone: 'Europe/Lisbon', dst: 'skip' },
-      ...{ overlap: 'skip', retry: { attempts: 4 }, timeout: '10m' },
+      ...{ overlap: 'skip', retry: { attempts: 4, backoff: '10s', backoff_max: '6m' }, timeout: '10m' },
+      ...{ delivery: 'at_least_once', misfire: 'latest' },
       callback: {
         url: 'http://a.test/',
         body: {

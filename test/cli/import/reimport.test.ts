@@ -37,9 +37,10 @@ async function setUpImport(t: TestContext) {
 
 const summarize = ({ code, first, err }: Record<'code' | 'first' | 'err', unknown>) => [code, first, err];
 
-/** Creates the task for a line in the way that xcron 0.1.0 did. */
+/** Creates the task for a line without a key, as xcron 0.1.0 did, but with the policies of a current import. */
 const createAsVersion010 = async ({ inject }: TestServer, schedule: string, command: string): Promise<string> => {
-  const json = { name: command, schedule, callback: { url: TARGET, body: { command } } };
+  const policies = { timeout: '1h', misfire: 'skip', delivery: 'at_most_once' };
+  const json = { name: command, schedule, ...policies, callback: { url: TARGET, body: { command } } };
   const response = await inject('POST', '/v1/tasks', { json });
   assert.equal(response.status, 201, response.text);
   return String(jsonBodyOf(response).id);
@@ -255,10 +256,10 @@ test('reimporting reports every difference between a task and its line, with a c
   const { run, server } = await setUpImport(t);
   const job = (spec: string, inner: string) =>
     `apiVersion: batch/v1\nkind: CronJob\nmetadata: { name: stock }\nspec:\n  schedule: "30 2 * * *"\n${spec}  jobTemplate: { spec: { ${inner} } }\n`;
-  const timer = (settings: string) => `[Timer]\nOnCalendar=*-*-* 04:00\nUnit=backup.service\n${settings}`;
+  const timer = (settings: string) => `[Timer]\nOnCalendar=*-*-* 04:00\nUnit=backup.service\n${settings}[Service]\n`;
   const daily = '@daily report\n*/5 * * * * tick\nCRON_TZ=Asia/Tokyo\n0 9 * * * z\n';
   const cases: readonly (readonly [string, readonly string[], string, readonly string[], string])[] = [
-    [daily, [], daily, ['--signature', 'cron', '--timeout', '60m'], 'timeout 30s, no signature'],
+    [daily, [], daily, ['--signature', 'cron', '--timeout', '60m'], 'no signature'],
     [daily, ['--timezone', 'Asia/Seoul'], daily, ['--timezone', 'UTC'], 'timezone Asia/Seoul'],
     [timer('RandomizedDelaySec=5m\n'), [], timer('RandomizedDelaySec=600\n'), [], 'jitter 5m'],
     [timer('RandomizedDelaySec=5m\n'), [], timer('RandomizedDelaySec=0\n'), [], 'jitter 5m'],
@@ -315,7 +316,7 @@ test('reimporting does not report fields that the user set on the task and the l
   const { api, run, server } = await setUpImport(t);
   await run('@daily a\n', '--timezone', 'UTC');
   const [id = ''] = [...api.node.tasks.keys()];
-  const own = ['--name', 'Mine', '--tag', 'ops', '--timeout', '5m', '--overlap', 'skip', '--server', server];
+  const own = ['--name', 'Mine', '--tag', 'ops', '--jitter', '5m', '--overlap', 'skip', '--server', server];
   assert.equal((await runCliInProcess(['task', 'update', id, ...own])).code, 0);
   assert.equal((await runCliInProcess(['task', 'pause', id, '--server', server])).code, 0);
   assert.equal((await run('@daily a\n', '--timezone', 'UTC')).err, '');

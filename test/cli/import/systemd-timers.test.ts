@@ -18,7 +18,7 @@ describe('importing systemd timers', () => {
       {
         ...{ line: 5, timezone: null, job: { schedule: '0 9 * * 1-5', command: 'systemctl start report.service' } },
         body: { command: 'systemctl start report.service', unit: 'report.service' },
-        fields: { overlap: 'skip', misfire: 'skip', jitter: '90m' },
+        fields: { overlap: 'skip', misfire: 'skip', jitter: '90m', timeout: '1h', delivery: 'at_most_once' },
       },
     ]);
   });
@@ -63,7 +63,10 @@ describe('importing systemd timers', () => {
     );
     assert.match(parseErrors('[Timer]\nOnCalendar=daily', 'a@.timer')[0] ?? '', /^1: a@\.timer is a template/);
     const both = read('[Timer]\nOnBootSec=5min\nOnUnitActiveSec=1d', 'a.timer');
-    assert.deepEqual([both.entries[0]?.job.schedule, both.unused[0]?.line], ['@every 24h', 2]);
+    assert.deepEqual(
+      [both.entries[0]?.job.schedule, both.settings.find(({ handling }) => handling === 'dropped')?.line],
+      ['@every 24h', 2],
+    );
   });
 });
 

@@ -1,0 +1,95 @@
+import { dirname, join, resolve } from 'node:path';
+import { ok, type Result, refused } from '../../result.ts';
+import { normalizeLineEndings } from '../../text-encoding.ts';
+import { readTextFileWithLimit } from '../read-text-file.ts';
+import { escapeControlCharacters, formatNameList } from '../terminal.ts';
+import type { ImportFile } from './import-entry.ts';
+import { parseImportFile } from './import-file.ts';
+import type { SettingReport } from './setting-table.ts';
+import { listUnitFileNames } from './systemd-timers.ts';
+import { parseSystemdUnits, type SystemdUnit } from './systemd-units.ts';
+
+/** A file that was given on the command line. */
+export interface ImportSource {
+  /** The argument: a path, or `-`. */
+  readonly file: string;
+  /** The name of the file in messages. */
+  readonly label: string;
+  readonly text: string;
+  readonly parsed: ImportFile;
+}
+
+interface SourceOptions {
+  readonly users?: boolean;
+  readonly timeout?: string;
+}
+
+/** Far larger than an import of 100,000 lines needs. */
+const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
+
+/**
+ * Reads and parses all files before anything is created. A systemd service is not a source of its own: it supplies
+ * settings to the timers. The error has one message for each file that cannot be imported.
+ */
+export async function readImportSources(
+  files: readonly string[],
+  { users, timeout }: SourceOptions,
+): Promise<Result<readonly ImportSource[], readonly string[]>> {
+  const errors: string[] = [];
+  const texts = new Map<string, string>();
+  for (const file of new Set(files)) {
+    const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
+    if (text.ok) texts.set(file, text.value);
+    else errors.push(text.error);
+  }
+  const units: SystemdUnit[] = [];
+  if ([...texts.values()].some(hasTimer)) {
+    for (const [file, text] of texts) {
+      if (hasTimer(text) || !/^[ \t]*\[Service\]/m.test(text)) continue;
+      units.push(...parseUnitFile(text, file));
+      texts.delete(file);
+    }
+  }
+  const sources: ImportSource[] = [];
+  for (const [file, text] of texts) {
+    const [label, path] = file === '-' ? ['standard input', ''] : [escapeControlCharacters(file), resolve(file)];
+    let parsed = parseImportFile(text, { path, users, units });
+    const adjacent = parsed.ok && path !== '' ? await readUnits(dirname(path), parsed.value.missingServices ?? []) : [];
+    if (adjacent.length > 0) parsed = parseImportFile(text, { path, users, units: [...units, ...adjacent] });
+    if (!parsed.ok) {
+      errors.push(`${label}: ${parsed.error}`);
+      continue;
+    }
+    const { settings, notes, missingServices = [] } = parsed.value;
+    const missing = `Not found, so systemd's defaults for the time limit and retries apply: ${formatNameList(missingServices)}`;
+    sources.push({
+      ...{ file, label, text },
+      parsed: {
+        ...parsed.value,
+        settings: timeout === undefined ? settings : settings.map((report) => overrideTimeout(report, timeout)),
+        notes: missingServices.length === 0 ? notes : [...notes, missing],
+      },
+    });
+  }
+  return errors.length > 0 ? refused(errors) : ok(sources);
+}
+
+const hasTimer = (text: string): boolean => /^[ \t]*\[Timer\]/m.test(text);
+
+const parseUnitFile = (text: string, path: string): readonly SystemdUnit[] =>
+  parseSystemdUnits(normalizeLineEndings(text).split('\n'), path);
+
+/** Reads those of the named units that are in a directory. */
+async function readUnits(directory: string, names: readonly string[]): Promise<readonly SystemdUnit[]> {
+  const units: SystemdUnit[] = [];
+  for (const path of names.flatMap(listUnitFileNames).map((name) => join(directory, name))) {
+    const text = await readTextFileWithLimit(path, FILE_BYTES_MAX);
+    if (text.ok) units.push(...parseUnitFile(text.value, path));
+  }
+  return units;
+}
+
+const overrideTimeout = (report: SettingReport, timeout: string): SettingReport =>
+  report.fields?.timeout === undefined
+    ? report
+    : { ...report, handling: 'mapped', effect: `\`timeout: ${timeout}\`, from --timeout` };
