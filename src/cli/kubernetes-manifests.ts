@@ -30,6 +30,8 @@ export function parseKubernetesManifests(source: string): Result<readonly Kubern
   const { documents, lineAt } = read.value;
   const manifests: KubernetesManifest[] = [];
   for (const document of documents) {
+    // An unquoted `{{ x }}` would make the parser print a process warning.
+    document.options.logLevel = 'error';
     const value = documentToValue(document);
     if (!value.ok) return refused({ line: 1, message: value.error });
     manifests.push(...expandList({ value: value.value, lineOf: (...path) => lineAt(document.contents, path) }));

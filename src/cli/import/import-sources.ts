@@ -61,7 +61,7 @@ export async function readImportSources(
       continue;
     }
     const { settings, notes, missingServices = [] } = parsed.value;
-    const missing = `Not found, so systemd's defaults for the time limit and retries apply: ${formatNameList(missingServices)}`;
+    const missing = `The import did not find these services, and assumes no time limit and no retry: ${formatNameList(missingServices)}`;
     sources.push({
       ...{ file, label, text },
       parsed: {

@@ -37,6 +37,8 @@ export function parseCronJobs(source: string): ImportFile {
       if ('reason' in entry) refused.push(entry);
       else entries.push(entry);
     } else if (kind !== '') skippedKinds.add(kind);
+    else if (getJsonField(manifest.value, 'spec') !== undefined)
+      refused.push({ line: manifest.lineOf('kind'), reason: 'the manifest has no kind: add "kind: CronJob"' });
   }
   const notes =
     skippedKinds.size === 0

@@ -27,10 +27,7 @@ export function parseSystemdTimers(
   for (const timer of units.filter(({ kind }) => kind === 'timer')) {
     const command = startCommandOf(timer);
     if (command === null) {
-      const reason = timer.file.includes('@.')
-        ? `${timer.file} is a template: add a line below it with an instance, such as Unit=backup@home.service`
-        : 'the unit that this timer starts is not specified: add a line below it, such as Unit=backup.service';
-      refused.push({ line: timer.line, reason });
+      refused.push({ line: timer.line, reason: describeMissingUnit(timer) });
       continue;
     }
     const serviceSettings = findServiceSettings(command.unit, timer, units, otherUnits);
@@ -112,6 +109,14 @@ function resolveOverrides(settings: readonly UnitSetting[]): readonly UnitSettin
     settings.map((one) => [`${one.scope}${one.name === 'TimeoutSec' ? 'TimeoutStartSec' : one.name}`, one]),
   );
   return [...byName.values()];
+}
+
+function describeMissingUnit({ file, settings }: SystemdUnit): string {
+  if (file.includes('@.'))
+    return `${file} is a template: add a line below it with an instance, such as Unit=backup@home.service`;
+  return settings.some(({ name }) => name === 'Unit')
+    ? 'Unit= is not a unit name: write it without quotes or comments, such as Unit=backup.service'
+    : 'the unit that this timer starts is not specified: add a line below it, such as Unit=backup.service';
 }
 
 /** A valid unit name according to systemd.unit(5). A template without an instance after the @ cannot be started. */

@@ -94,6 +94,7 @@ describe('importing Kubernetes CronJobs', () => {
       /^5: .*no spec\.schedule.*kubectl kustomize/,
     );
     assert.match(parseErrors('{"kind": "CronJob", // mine\n}')[0] ?? '', /^1: this is not JSON: a comment/);
+    assert.match(parseErrors(INVOICES.replace('kind: CronJob', ''))[0] ?? '', /the manifest has no kind/);
     const format = INVOICES.replace('--all', "'{{.Names}}'");
     assert.deepEqual(parseErrors(format), [], 'a container command may contain template braces');
   });

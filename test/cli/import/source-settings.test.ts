@@ -103,7 +103,7 @@ test('a timer takes its time limit from a service in its directory, in the argum
     write('units.txt', `# /etc/c.service\n${service('3min')}# /etc/c.timer\n${daily}`),
   );
   assert.equal(code, 0);
-  assert.match(err, /^\S+d\.timer: Not found, .*: d\.service$/);
+  assert.match(err, /^\S+d\.timer: The import did not find .*: d\.service$/);
   assert.deepEqual((await list()).map(({ timeout }) => timeout).sort(), ['1h', '1m', '2m', '3m']);
 });
 

@@ -62,6 +62,7 @@ describe('importing systemd timers', () => {
       /^1: the unit that this timer starts is not specified/,
     );
     assert.match(parseErrors('[Timer]\nOnCalendar=daily', 'a@.timer')[0] ?? '', /^1: a@\.timer is a template/);
+    assert.match(parseErrors('[Timer]\nOnCalendar=daily\nUnit="a.service"')[0] ?? '', /^1: Unit= is not a unit name/);
     const both = read('[Timer]\nOnBootSec=5min\nOnUnitActiveSec=1d', 'a.timer');
     assert.deepEqual(
       [both.entries[0]?.job.schedule, both.settings.find(({ handling }) => handling === 'dropped')?.line],
