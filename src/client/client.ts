@@ -107,6 +107,27 @@ export interface PutResult {
 export interface CalendarChange extends Calendar, Changed {
   /** The pending runs that the change has dropped. Absent if there are none. */
   readonly dropped_runs?: DroppedRuns;
+  /** The runs of the next year that move, by task and day. A null time means skipped. Absent if there are none. */
+  readonly moved_runs?: {
+    readonly count: number;
+    readonly items: readonly {
+      readonly task: DroppedRuns['items'][number]['task'];
+      readonly nominal_at: string;
+      readonly from: string | null;
+      readonly to: string | null;
+    }[];
+    readonly incomplete?: true;
+  };
+  /** Patterns that match no event, and content that was not stored. */
+  readonly warnings?: readonly string[];
+}
+
+/** A pattern is a case-insensitive substring of an event's name, description or category. */
+export interface SetCalendarOptions extends DryRunOptions {
+  /** Only matching events are days off. */
+  readonly include?: readonly string[] | undefined;
+  /** Matching events are omitted. */
+  readonly exclude?: readonly string[] | undefined;
 }
 
 export interface Xcron {
@@ -227,8 +248,12 @@ export interface Xcron {
   calendars(options?: CallOptions): Promise<readonly Calendar[]>;
   /** Returns the calendar, or null if it does not exist. */
   calendar(name: string, options?: CallOptions): Promise<Calendar | null>;
-  /** Creates or replaces a calendar. `days` is a list of days or the text of an .ics file. */
-  setCalendar(name: string, days: readonly string[] | string, options?: CallOptions): Promise<CalendarChange>;
+  /** Creates or replaces a calendar. `days` is a list of days off, an object with `workdays`, or the text of a file. */
+  setCalendar(
+    name: string,
+    days: readonly string[] | string | Pick<Calendar, 'days' | 'workdays' | 'events'>,
+    options?: SetCalendarOptions,
+  ): Promise<CalendarChange>;
   /**
    * Removes a calendar. The call is rejected while a task references it. Returns false if the calendar did not exist.
    */
@@ -463,7 +488,11 @@ export function connect(options: ConnectOptions = {}): Xcron {
       const isFile = typeof days === 'string';
       const headers = isFile ? { 'content-type': 'text/calendar' } : {};
       const text = isFile ? days : serializeBody(days);
-      const apiRequest = { method: 'PUT', path: calendarPath(name), text, headers, isIdempotent: true } as const;
+      const query = new URLSearchParams(options?.dryRun === true ? { dry_run: 'true' } : {});
+      for (const option of ['include', 'exclude'] as const)
+        for (const pattern of options?.[option] ?? []) query.append(option, pattern);
+      const path = `${calendarPath(name)}${query.size === 0 ? '' : `?${query}`}`;
+      const apiRequest = { method: 'PUT', path, text, headers, isIdempotent: true } as const;
       return (await call(apiRequest, options)).json as CalendarChange;
     },
     removeCalendar: async (name, options) =>

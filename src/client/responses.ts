@@ -723,9 +723,22 @@ export interface Calendar {
   readonly name: string;
   /** The namespace whose tasks can use the calendar. Null if all tasks can use it. */
   readonly namespace: string | null;
-  /** Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`. */
+  /** Days off such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`. */
   readonly days: readonly string[];
-  /** The last excluded day in the calendar. */
+  /** Extra workdays, such as a working Saturday. Absent if there are none. */
+  readonly workdays?: readonly string[];
+  /** The named and the omitted events. Absent if there are none. */
+  readonly events?: readonly {
+    /** The name in the uploaded file. */
+    readonly name: string;
+    /** An omitted event does not affect any task. */
+    readonly kind: 'day_off' | 'workday' | 'omitted';
+    /** Why the event was omitted. */
+    readonly reason?: string;
+    /** The days of all events with this name. */
+    readonly days: readonly string[];
+  }[];
+  /** The last day off or extra workday in the calendar. */
   readonly last_day: string;
 }
 

@@ -17,11 +17,32 @@ test('xcron calendar sets a calendar from a file, and shows, lists and removes i
     (await setFrom('2027-05-17\n2027-12-24/2027-12-26\n')).out,
     /^de has 2 days and ranges, the last on 2027-12-26/,
   );
-  assert.match((await setFrom('2027-05-17 Whit Monday\r\n2027-12-24/2027-12-26')).out, /^de already had 2 days/);
+  assert.match((await setFrom('2027-05-17\r\n2027-12-24/2027-12-26')).out, /^de already had 2 days/);
   const empty = await setFrom('\n \n');
   assert.deepEqual([empty.code, empty.err.trim()], [2, `xcron: ${file} is empty`]);
   assert.equal((await calendar('show', 'de')).out.trim(), '2027-05-17\n2027-12-24/2027-12-26');
   assert.match((await calendar('list')).out, /^de +- +2 +2027-12-26$/m);
   assert.equal((await calendar('remove', 'de')).out.trim(), 'removed de');
   assert.equal((await calendar('show', 'de')).code, 1);
+});
+
+test('xcron calendar set previews the events and the moved runs, and show prints the names as text', async (t) => {
+  const { url } = await startInMemoryNode(t);
+  const file = join(createTemporaryDirectory(t), 'days.txt');
+  const xcron = (...args: readonly string[]) => runCliInProcess([...args, '--server', url]);
+  writeFileSync(file, '2027-12-24');
+  await xcron('calendar', 'set', 'de', file);
+  const schedule = ['--schedule', '0 9 7 5 *', '--timezone', 'UTC', '--except', 'de', '--otherwise', 'next_workday'];
+  assert.equal((await xcron('task', 'create', ...schedule, '--url', 'https://example.com/')).code, 0);
+  writeFileSync(file, '2027-05-07 Spring\u202e day\n2027-05-08 workday\n2027-05-11, Kite Day, Observance\n');
+  const preview = await xcron('calendar', 'set', 'de', file, '--dry-run', '--exclude', 'Easter');
+  assert.match(preview.out, /^de would have 1 day or range, and 1 extra workday/);
+  assert.match(preview.out, /Omitted:\n {2}Kite Day \(marked "Observance"\): 2027-05-11/);
+  assert.match(preview.out, /: 2027-05-07T09:00:00.000Z -> 2027-05-08T09:00:00.000Z/);
+  assert.match(preview.err, /the exclude pattern "Easter" matches no event/);
+  assert.equal((await xcron('calendar', 'show', 'de')).out.trim(), '2027-12-24');
+  writeFileSync(file, '2027-05-07 Spring\u00ad day\n2027-05-08 workday');
+  await xcron('calendar', 'set', 'de', file);
+  const shown = await xcron('calendar', 'show', 'de');
+  assert.equal(shown.out.trim(), '2027-05-07  # Spring\\u{ad} day\nworkday 2027-05-08');
 });

@@ -12,7 +12,7 @@ const dayOf = (date: string): number => Date.parse(date) / DAY_MS;
 async function read(sent: string | Uint8Array, nowMs = NOW_MS): Promise<readonly string[] | string> {
   const days = await parseCalendar(typeof sent === 'string' ? Buffer.from(sent) : sent, nowMs);
   if (!days.ok) return days.error.message;
-  return days.value.map(({ fromDay, throughDay }) =>
+  return days.value.daysOff.map(({ fromDay, throughDay }) =>
     fromDay === throughDay ? dateOf(fromDay) : `${dateOf(fromDay)}/${dateOf(throughDay)}`,
   );
 }

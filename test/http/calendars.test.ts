@@ -88,3 +88,58 @@ test('viewer and tag-scoped tokens cannot change calendars, and namespace tokens
   }
   assert.equal((await server.inject('GET', '/v1/calendars/de', { headers: viewer })).status, 200);
 });
+
+const NAMED = [
+  '2027-05-17 Whit Monday',
+  '2027-05-08 workday, Bridge',
+  '2027-05-11, Kite Day, Observance',
+  '2027-06-01',
+];
+
+test('the response of GET has workdays and events, and can be uploaded again', async () => {
+  const server = createTestServer();
+  await putCalendar(server, '/calendars/de', NAMED);
+  const read = jsonBodyOf(await server.inject('GET', '/v1/calendars/de'));
+  assert.deepEqual([read.days, read.workdays], [['2027-05-17', '2027-06-01'], ['2027-05-08']]);
+  assert.deepEqual(read.events, [
+    { name: 'Bridge', kind: 'workday', days: ['2027-05-08'] },
+    { name: 'Whit Monday', kind: 'day_off', days: ['2027-05-17'] },
+    { name: 'Kite Day', kind: 'omitted', reason: 'marked "Observance"', days: ['2027-05-11'] },
+  ]);
+  const put = async (query: string) =>
+    jsonBodyOf(await server.inject('PUT', `/v1/calendars/de${query}`, { json: read }));
+  assert.deepEqual(await put(''), { ...read, changed: false });
+  assert.deepEqual((await put('?exclude=whit&exclude=easter')).days, ['2027-06-01']);
+});
+
+test('conditional headers hold on calendars, also for concurrent writes', async () => {
+  const server = createTestServer();
+  const put = (day: string, headers: object) => putCalendar(server, '/calendars/de', [day], headers);
+  assertProblem(await put('2027-05-01', { 'if-match': '*' }), 'version_mismatch');
+  assertProblem(await put('2027-05-01', { 'if-match': 'x' }), 'if_match_refused');
+  const etag = String((await put('2027-05-01', { 'if-none-match': '*' })).headers.etag);
+  assertProblem(await put('2027-05-02', { 'if-none-match': '*' }), 'version_mismatch');
+  const read = () => server.inject('GET', '/v1/calendars/de', { headers: { 'if-none-match': etag } });
+  assert.equal((await read()).status, 304);
+  await create(server, ['de']);
+  const writes = await Promise.all(['2027-05-03', '2027-05-04'].map((day) => put(day, { 'if-match': `W/${etag}` })));
+  assert.deepEqual(writes.map(({ status }) => status).sort(), [200, 412]);
+  assert.equal((await read()).status, 200);
+  assertProblem(
+    await server.inject('DELETE', '/v1/calendars/de', { headers: { 'if-match': etag } }),
+    'version_mismatch',
+  );
+});
+
+test('below feature level 10, the days off are stored and the response names the rest', async (t) => {
+  const server = createTestServer();
+  const operate = server.node.operate.bind(server.node);
+  t.mock.method(server.node, 'operate', async (...args: Parameters<typeof operate>) =>
+    args[0].type === 'set-calendar' && args[0].days?.includes(';') === true
+      ? { outcome: 'refused', code: 'feature_level_too_low', message: 'too old' }
+      : operate(...args),
+  );
+  const { days, workdays, warnings } = jsonBodyOf(await putCalendar(server, '/calendars/de', NAMED));
+  assert.deepEqual([days, workdays], [['2027-05-17', '2027-06-01'], undefined]);
+  assert.match(String(warnings), /extra workdays and event names were not stored/);
+});

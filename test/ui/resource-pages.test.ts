@@ -52,7 +52,12 @@ describe('the resource pages in a browser', () => {
       delayMs: path.startsWith('/reports') ? 1_100 : 0,
     }));
     await send('POST', 'cluster/set-limit', { name: 'warehouse-db', concurrency: 1 });
-    await send('PUT', 'calendars/holidays', [`${NEXT_YEAR}-05-01`, `${NEXT_YEAR}-12-24/${NEXT_YEAR}-12-26`]);
+    await send('PUT', 'calendars/holidays', [
+      `${NEXT_YEAR}-05-01 <b>May Day`,
+      `${NEXT_YEAR}-05-08 workday`,
+      `${NEXT_YEAR}-05-11, Kite Day, Observance`,
+      `${NEXT_YEAR}-12-24/${NEXT_YEAR}-12-26`,
+    ]);
     await runTask('Report', `${sink.url}/reports/42?key=hidden`, { except: ['holidays'] });
     await runTask('Vacuum', `${sink.url}/vacuum`, { limit: 'warehouse-db', completion: 'report' });
     await runTask('Export', `${sink.url}/export`, { limit: 'warehouse-db' }, 'namespaces/mail/');
@@ -110,6 +115,8 @@ describe('the resource pages in a browser', () => {
     await row(page, 'Tasks', 'Report').waitFor();
     assert.equal(await row(page, 'Tasks', /./).count(), 1);
     assert.deepEqual(await page.locator('.day-excluded').allInnerTexts(), ['1', '24', '25', '26']);
+    assert.deepEqual(await page.locator('.day-workday').allInnerTexts(), ['8']);
+    assert.deepEqual(await page.locator('.day-name').allInnerTexts(), ['<b>May Day', 'Kite Day (marked "Observance")']);
     await assertAccessible(page, 'a calendar');
   });
 

@@ -32,3 +32,13 @@ export function toEpochDay(year: string, month: string, day: string): number | n
 export const refuseTooManyEntries = (what: string) =>
   refuseCalendar(`the calendar has more than ${CALENDAR_ENTRIES_MAX} ${what}: remove the days that are in the past`);
 export const truncateForMessage = (text: string): string => text.slice(0, ERROR_EXCERPT_CHARS_MAX).toWellFormed();
+
+const PROBLEMS_LISTED_MAX = 50;
+
+/** Reports all unreadable events or lines in one error. */
+export function refuseAll(problems: readonly string[], what: 'events' | 'lines') {
+  if (problems.length === 1) return refuseCalendar(problems.join());
+  const listed = problems.slice(0, PROBLEMS_LISTED_MAX).map((problem, index) => `(${index + 1}) ${problem}`);
+  const more = problems.length > listed.length ? `; and ${problems.length - listed.length} more` : '';
+  return refuseCalendar(`${problems.length} ${what} cannot be read: ${listed.join('; ')}${more}`);
+}

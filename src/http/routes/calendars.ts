@@ -1,14 +1,23 @@
 import { Type } from 'typebox';
 import type { Clock } from '../../clock.ts';
 import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
-import { serializeCalendarDays } from '../../schedule/calendar-content.ts';
+import {
+  type CalendarContent,
+  decodeCalendar,
+  encodeCalendar,
+  stripCalendarEvents,
+} from '../../schedule/calendar-content.ts';
 import { qualifyCalendarName, stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
 import { createMissingNamespaceRefusal } from '../../service/scoped-node.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';
+import { calendarFields as calendar, movedRunsSchema, toCalendarJson } from '../calendar/calendar-json.ts';
+import { checkCalendarPreconditions, computeCalendarEtag, serializeWrite } from '../calendar/calendar-preconditions.ts';
+import { findMovedRuns } from '../calendar/moved-runs.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';
+import { CREATE_ONLY_HEADER, IF_MATCH_HEADER, IF_NONE_MATCH_HEADER } from '../requests/preconditions.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import {
   type ApiError,
@@ -19,25 +28,12 @@ import {
   unavailableError,
 } from '../responses/api-error.ts';
 import { droppedRunsSchema } from '../responses/schemas.ts';
-import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
 import { findRunsDroppedByCalendar } from './write-effects.ts';
 
 /** /v1/calendars: calendars of excluded days that tasks can reference. */
 
 const noAdditionalProperties = { additionalProperties: false } as const;
-const name = Type.String({ description: 'The name of the calendar.' });
-const days = Type.Array(Type.String(), {
-  description: 'Days such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`.',
-});
-const calendar = {
-  name,
-  namespace: Type.Unsafe<string | null>({
-    type: ['string', 'null'],
-    description: 'The namespace whose tasks can use the calendar. Null if all tasks can use it.',
-  }),
-  days,
-  last_day: Type.String({ description: 'The last excluded day in the calendar.' }),
-};
 const params = {
   name: Type.String({
     pattern: CALENDAR_NAME_PATTERN,
@@ -45,12 +41,30 @@ const params = {
   }),
 };
 
-const calendarJson = (qualifiedName: string, text: string) => ({
-  name: stripCalendarNamespace(qualifiedName),
-  namespace: qualifiedName.includes('/') ? qualifiedName.slice(0, qualifiedName.indexOf('/')) : null,
-  days: text.split(','),
-  last_day: text.slice(-10),
-});
+const ETAG_HEADER = { ETag: 'The version of the calendar, for If-Match.' };
+const WRITE_HEADERS = [
+  {
+    ...IF_MATCH_HEADER,
+    description: 'Optional. The ETag of the calendar. The request is rejected if the calendar has changed.',
+  },
+  { ...CREATE_ONLY_HEADER, description: 'Optional. With `*`, the request is rejected if the calendar exists.' },
+];
+
+const PRECONDITION_ERRORS = ['if_match_refused', 'version_mismatch'] as const;
+
+const PATTERNS_MAX = 50;
+const pattern = { minLength: 1, maxLength: 200, pattern: '\\S' };
+/** A query parameter that can be repeated. */
+const patternsSchema = (description: string) =>
+  Type.Optional(
+    Type.Unsafe<string | string[]>({
+      type: ['string', 'array'],
+      ...pattern,
+      items: { type: 'string', ...pattern },
+      maxItems: PATTERNS_MAX,
+      description: `${description} Case-insensitive, and can be repeated.`,
+    }),
+  );
 
 /** Reads the calendars after a read barrier, so that a lagging node also returns every acknowledged change. */
 async function readCalendars(node: SchedulerNode): Promise<Calendars | ApiError> {
@@ -86,49 +100,122 @@ const setCalendar: ApiRoute = {
   path: '/v1/calendars/{name}',
   params,
   summary: 'Create or replace a holiday calendar; the tasks that use it are rescheduled immediately',
+  query: Type.Object({
+    include: patternsSchema('Only events with this text in their name, description or category are days off.'),
+    exclude: patternsSchema('Omits events with this text in their name, description or category.'),
+    dry_run: Type.Optional(enumSchema(['true', 'false'], '`true` returns the result without storing the calendar.')),
+  }),
+  headers: WRITE_HEADERS,
   body: Type.Array(Type.String({ pattern: DATE_OR_RANGE_PATTERN }), {
     minItems: 1,
     maxItems: 1_000,
     description:
-      'Valid dates, such as `2027-01-01`, and ranges with the earlier day first, such as `2027-12-24/2027-12-26`. At least one must be in the future.',
+      'Valid dates, such as `2027-01-01`, and ranges with the earlier day first, such as `2027-12-24/2027-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted.',
   }),
   file: {
-    'text/calendar': 'An .ics file with all-day events. Recurring events are expanded for ten years.',
-    'text/plain': 'One day or range per line.',
+    'text/calendar':
+      'An .ics file with all-day events. Recurring events are expanded for ten years, and marked observances are omitted.',
+    'text/plain': 'One day or range per line, optionally with a name. The label `workday` marks an extra workday.',
   },
   success: {
     status: 200,
     description: 'The stored calendar. Days before last year are dropped.',
+    headers: ETAG_HEADER,
     schema: Type.Object(
       {
         ...calendar,
-        changed: Type.Boolean({ description: 'False if the calendar already had these days.' }),
+        changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
+        warnings: Type.Optional(
+          Type.Array(Type.String(), { description: 'Patterns that match no event, and content that was not stored.' }),
+        ),
+        moved_runs: Type.Optional(movedRunsSchema),
         dropped_runs: Type.Optional(droppedRunsSchema),
       },
       noAdditionalProperties,
     ),
   },
-  errors: ['operation_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle({ params: { name: localName = '', namespace }, file }, context) {
-    const { node, requestContext, clock } = context;
+  errors: [...PRECONDITION_ERRORS, 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
+  async handle(request, context) {
+    const { file, query } = request;
+    const { name: localName = '', namespace } = request.params;
     const refusal = validateName(localName) ?? authorizeChange(context, namespace);
     if (refusal !== null) return refusal;
     if (file === undefined || file.length === 0)
       return apiError('body_missing', 'Send a list of days, or an .ics file, as the body.');
-    const read = parseCalendar(file, clock.nowMs());
+    const filters = { include: [query.include ?? []].flat(), exclude: [query.exclude ?? []].flat() };
+    const read = parseCalendar(file, context.clock.nowMs(), filters);
     if (!read.ok) return fieldError('validation_failed', '', read.error.message);
     const qualifiedName = qualifyCalendarName(namespace, localName);
-    const text = serializeCalendarDays(read.value);
-    const isSame = node.calendars().days[qualifiedName] === text;
-    const effects = isSame ? {} : await findRunsDroppedByCalendar(qualifiedName, text, context);
-    const outcome = await node.operate({ type: 'set-calendar', name: qualifiedName, days: text }, requestContext, null);
-    if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
-    await waitForReschedule(node, clock, qualifiedName);
-    const { changed } = outcome;
-    const body = { ...calendarJson(qualifiedName, text), changed, ...(changed ? effects : {}) };
-    return { status: 200, body: JSON.stringify(body) };
+    const written = await serializeWrite(qualifiedName, () =>
+      writeCalendar(qualifiedName, read.value, request, context),
+    );
+    if ('failed' in written) return written;
+    const { stored, changed, effects } = written;
+    const isDryRun = query.dry_run === 'true';
+    if (!isDryRun) await waitForReschedule(context.node, context.clock, qualifiedName);
+    const warnings = [...read.value.warnings, ...describeUnstored(read.value, stored)];
+    const body = {
+      ...toCalendarJson(qualifiedName, stored, read.value.events),
+      changed,
+      ...(warnings.length === 0 ? {} : { warnings }),
+      ...(changed ? effects : {}),
+    };
+    const headers = isDryRun ? {} : { etag: computeCalendarEtag(qualifiedName, stored) };
+    return { status: 200, body: JSON.stringify(body), headers };
   },
 };
+
+interface WrittenCalendar {
+  readonly stored: string;
+  readonly changed: boolean;
+  readonly effects: object;
+}
+
+async function writeCalendar(
+  name: string,
+  content: CalendarContent,
+  request: ApiRequest,
+  context: ApiContext,
+): Promise<WrittenCalendar | ApiError> {
+  const { node, requestContext } = context;
+  const calendars = await readCalendars(node);
+  if (isError(calendars)) return calendars;
+  const current = Object.hasOwn(calendars, name) ? calendars[name] : undefined;
+  const mismatch = checkCalendarPreconditions(request.headers, name, current);
+  if (mismatch !== null) return mismatch;
+  const days = encodeCalendar(content);
+  const withoutEvents = stripCalendarEvents(days);
+  const effects =
+    stripCalendarEvents(current ?? '') === withoutEvents
+      ? {}
+      : { ...(await findMovedRuns(name, days, context)), ...(await findRunsDroppedByCalendar(name, days, context)) };
+  if (request.query.dry_run === 'true') return { stored: days, changed: current !== days, effects };
+  const outcome = await node.operate({ type: 'set-calendar', name, days }, requestContext, null);
+  // During an upgrade, the days off can be stored although the workdays cannot.
+  const isTooOld = outcome.outcome === 'refused' && outcome.code === 'feature_level_too_low';
+  if (isTooOld && content.workdays.length > 0 && content.daysOff.length > 0)
+    return writeCalendar(name, { ...content, workdays: [], events: [] }, request, context);
+  if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
+  // The leader drops the events if it cannot store them.
+  const applied = days === withoutEvents ? calendars : await readCalendars(node);
+  const stored = !isError(applied) && applied[name] === withoutEvents ? withoutEvents : days;
+  return { stored, changed: outcome.changed, effects };
+}
+
+function describeUnstored(uploaded: CalendarContent, stored: string): readonly string[] {
+  const { workdays, events } = decodeCalendar(stored);
+  if (workdays.length < uploaded.workdays.length)
+    return [
+      'the extra workdays and event names were not stored, because a member runs an older version: upload the calendar again after the upgrade',
+    ];
+  const missing = uploaded.events.length - events.length;
+  if (missing === 0) return [];
+  const cause =
+    events.length === 0
+      ? 'a member runs an older version, or the space for the names of all calendars is full'
+      : 'the calendar has too many';
+  return [`all days were stored, but ${missing} of ${uploaded.events.length} event names were not: ${cause}`];
+}
 
 const validateName = (localName: string): ApiError | null =>
   new RegExp(CALENDAR_NAME_PATTERN).test(localName)
@@ -193,7 +280,7 @@ const listCalendars: ApiRoute = {
     }
     const items = Object.entries(calendars)
       .map(([qualifiedName, text]) => ({
-        ...calendarJson(qualifiedName, text),
+        ...toCalendarJson(qualifiedName, text),
         ...(inventory === null ? {} : { tasks: counts.get(qualifiedName) ?? 0 }),
       }))
       .filter((item) => listsAll || item.namespace === null || item.namespace === namespace)
@@ -212,7 +299,13 @@ const readOneCalendar: ApiRoute = {
   path: '/v1/calendars/{name}',
   params,
   summary: 'Show the days of a calendar',
-  success: { status: 200, description: 'The calendar.', schema: Type.Object(calendar, noAdditionalProperties) },
+  headers: [IF_NONE_MATCH_HEADER],
+  success: {
+    status: 200,
+    description: 'The calendar.',
+    headers: ETAG_HEADER,
+    schema: Type.Object(calendar, noAdditionalProperties),
+  },
   errors: ['calendar_not_found', 'validation_failed'],
   async handle({ params: { name: localName = '', namespace } }, { node }) {
     const calendars = await readCalendars(node);
@@ -222,7 +315,8 @@ const readOneCalendar: ApiRoute = {
     );
     const text = qualifiedName === undefined ? undefined : calendars[qualifiedName];
     if (qualifiedName === undefined || text === undefined) return notFound(localName);
-    return { status: 200, body: JSON.stringify(calendarJson(qualifiedName, text)) };
+    const headers = { etag: computeCalendarEtag(qualifiedName, text) };
+    return { status: 200, body: JSON.stringify(toCalendarJson(qualifiedName, text)), headers };
   },
 };
 
@@ -232,25 +326,40 @@ const removeCalendar: ApiRoute = {
   path: '/v1/calendars/{name}',
   params,
   summary: 'Remove a calendar that no task references',
+  headers: WRITE_HEADERS,
   success: {
     status: 200,
     description: 'The calendar was removed.',
-    schema: Type.Object({ name, removed: Type.Boolean({ description: 'Always true.' }) }, noAdditionalProperties),
+    schema: Type.Object(
+      { name: calendar.name, removed: Type.Boolean({ description: 'Always true.' }) },
+      noAdditionalProperties,
+    ),
   },
-  errors: ['calendar_not_found', 'validation_failed', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
-  async handle({ params: { name: localName = '', namespace } }, context): Promise<ApiResponse | ApiError> {
+  errors: [
+    ...PRECONDITION_ERRORS,
+    'calendar_not_found',
+    'validation_failed',
+    'operation_refused',
+    'feature_level_too_low',
+    'outcome_unknown',
+  ],
+  async handle({ params: { name: localName = '', namespace }, headers }, context): Promise<ApiResponse | ApiError> {
     const { node, requestContext } = context;
     const refusal = authorizeChange(context, namespace);
     if (refusal !== null) return refusal;
     const qualifiedName = qualifyCalendarName(namespace, localName);
-    const calendars = await readCalendars(node);
-    if (isError(calendars)) return calendars;
-    if (!Object.hasOwn(calendars, qualifiedName)) return notFound(localName);
-    const inUseError = await checkNotInUse(qualifiedName, calendars, node);
-    if (inUseError !== null) return inUseError;
-    const outcome = await node.operate({ type: 'remove-calendar', name: qualifiedName }, requestContext, null);
-    if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
-    return { status: 200, body: JSON.stringify({ name: localName, removed: true }) };
+    return serializeWrite(qualifiedName, async () => {
+      const calendars = await readCalendars(node);
+      if (isError(calendars)) return calendars;
+      if (!Object.hasOwn(calendars, qualifiedName)) return notFound(localName);
+      const mismatch = checkCalendarPreconditions(headers, qualifiedName, calendars[qualifiedName]);
+      if (mismatch !== null) return mismatch;
+      const inUseError = await checkNotInUse(qualifiedName, calendars, node);
+      if (inUseError !== null) return inUseError;
+      const outcome = await node.operate({ type: 'remove-calendar', name: qualifiedName }, requestContext, null);
+      if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
+      return { status: 200, body: JSON.stringify({ name: localName, removed: true }) };
+    });
   },
 };
 

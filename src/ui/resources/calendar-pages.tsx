@@ -1,4 +1,4 @@
-import { CalendarDays, ChevronLeft, ChevronRight, List } from 'lucide-preact';
+import { Briefcase, CalendarDays, CalendarOff, ChevronLeft, ChevronRight, List } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { CalendarListResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -147,14 +147,26 @@ function CalendarDetails({ calendar }: { readonly calendar: Calendar }) {
   const nextDay = nextDayOf(calendar);
   const [year, setYear] = useState(yearOf(nextDay ?? calendar.last_day));
   const { tone } = describeExpiry(calendar.last_day, today);
-  const inYear = ranges.filter(({ from, through }) => yearOf(from) <= year && year <= yearOf(through));
+  const isInYear = ({ from, through }: DayRange): boolean => yearOf(from) <= year && year <= yearOf(through);
+  const inYear = ranges.filter(isInYear);
+  const workdays = (calendar.workdays ?? []).map(parseDayRange);
+  const workdaysInYear = workdays.filter(isInYear);
+  const events = (calendar.events ?? []).map((event) => ({ ...event, ranges: event.days.map(parseDayRange) }));
+  const withNames = (kind: string) => (range: DayRange) => {
+    const overlaps = ({ from, through }: DayRange): boolean => from <= range.through && range.from <= through;
+    const names = events.filter((event) => event.kind === kind && event.ranges.some(overlaps)).map(({ name }) => name);
+    return { range, label: names.join(', ') };
+  };
+  const omitted = events
+    .filter(({ kind }) => kind === 'omitted')
+    .flatMap(({ name, reason, ranges }) =>
+      ranges.filter(isInYear).map((range) => ({ range, label: `${name} (${reason ?? 'omitted'})` })),
+    )
+    .sort((one, other) => one.range.from.localeCompare(other.range.from));
+  const firstYear = Math.min(...[ranges, workdays].map(([first]) => yearOf(first?.from ?? calendar.last_day)));
   const yearButtons = (
     <>
-      <Button
-        label="Previous year"
-        disabled={year <= yearOf(ranges[0]?.from ?? today)}
-        onClick={() => setYear(year - 1)}
-      >
+      <Button label="Previous year" disabled={year <= firstYear} onClick={() => setYear(year - 1)}>
         <ChevronLeft size={14} aria-hidden="true" />
       </Button>
       <Button label="Next year" disabled={year >= yearOf(calendar.last_day)} onClick={() => setYear(year + 1)}>
@@ -180,44 +192,77 @@ function CalendarDetails({ calendar }: { readonly calendar: Calendar }) {
       />
       <div class="calendar-layout">
         <Panel title={String(year)} icon={CalendarDays} actions={yearButtons}>
-          <YearGrid year={year} ranges={inYear} today={today} />
+          <YearGrid year={year} ranges={inYear} workdays={workdaysInYear} today={today} />
         </Panel>
         <Panel title={`Excluded days in ${year}`} icon={List}>
           {inYear.length === 0 ? <p class="card-body quiet">None.</p> : null}
-          <ul class="day-list">
-            {inYear.map((range) => (
-              <li key={range.from} class={range.through < today ? 'quiet' : undefined}>
-                {formatDay(range.from)}
-                {range.from === range.through ? null : ` – ${formatDay(range.through)}`}{' '}
-                <span class="quiet small">{pluralize(countDays(range), 'day', 'days')}</span>
-              </li>
-            ))}
-          </ul>
+          <DayList items={inYear.map(withNames('day_off'))} today={today} />
         </Panel>
       </div>
+      {workdaysInYear.length === 0 ? null : (
+        <Panel title={`Extra workdays in ${year}`} icon={Briefcase}>
+          <DayList items={workdaysInYear.map(withNames('workday'))} today={today} />
+        </Panel>
+      )}
+      {omitted.length === 0 ? null : (
+        <Panel title={`Omitted events in ${year}`} icon={CalendarOff}>
+          <DayList items={omitted} today={today} />
+        </Panel>
+      )}
     </>
+  );
+}
+
+interface DayListProps {
+  readonly items: readonly { readonly range: DayRange; readonly label: string }[];
+  readonly today: string;
+}
+
+function DayList({ items, today }: DayListProps) {
+  return (
+    <ul class="day-list">
+      {items.map(({ range, label }) => (
+        <li key={`${range.from} ${label}`} class={range.through < today ? 'quiet' : undefined}>
+          <span>
+            {formatDay(range.from)}
+            {range.from === range.through ? null : ` – ${formatDay(range.through)}`}{' '}
+            {label === '' ? null : <bdi class="day-name">{label}</bdi>}
+          </span>{' '}
+          <span class="quiet small">{pluralize(countDays(range), 'day', 'days')}</span>
+        </li>
+      ))}
+    </ul>
   );
 }
 
 interface YearGridProps {
   readonly year: number;
   readonly ranges: readonly DayRange[];
+  readonly workdays: readonly DayRange[];
   readonly today: string;
 }
 
 /** Screen readers get the list beside the grid instead of 365 cells. */
-function YearGrid({ year, ranges, today }: YearGridProps) {
+function YearGrid({ year, ranges, workdays, today }: YearGridProps) {
   const renderDay = (day: string | null) => {
     if (day === null) return <span />;
-    const isExcluded = ranges.some(({ from, through }) => from <= day && day <= through);
+    const hasDay = ({ from, through }: DayRange): boolean => from <= day && day <= through;
+    const workdayClass = workdays.some(hasDay) ? 'day-workday' : '';
     return (
-      <span key={day} class={`${isExcluded ? 'day-excluded' : ''} ${day === today ? 'day-today' : ''}`}>
+      <span
+        key={day}
+        class={`${ranges.some(hasDay) ? 'day-excluded' : workdayClass} ${day === today ? 'day-today' : ''}`}
+      >
         {Number(day.slice(8))}
       </span>
     );
   };
   return (
-    <div class="year-grid" role="img" aria-label={`The months of ${year}, with the excluded days marked`}>
+    <div
+      class="year-grid"
+      role="img"
+      aria-label={`The months of ${year}, with the excluded days and extra workdays marked`}
+    >
       {MONTHS.map((name, month) => (
         <div key={name} class="month-grid">
           <span class="month-name">{name}</span>

@@ -1,0 +1,117 @@
+import { ok } from '../../result.ts';
+import { formatEpochDay } from '../../schedule/calendar-content.ts';
+import type { DaySpan } from '../../schedule/types.ts';
+import { UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import type { CalendarEntry } from './calendar-entry.ts';
+import {
+  CALENDAR_ENTRIES_MAX,
+  type CalendarResult,
+  refuseAll,
+  refuseCalendar,
+  refuseTooManyEntries,
+  toEpochDay,
+} from './calendar-error.ts';
+import { findMarker, isWorkdayLabel } from './event-markers.ts';
+
+/** Parser for plain lists and CSV files with one day or range per line. */
+
+const LABELS_CHARS_MAX = 1_000;
+
+export function parseDayList(text: string): CalendarResult<readonly CalendarEntry[]> {
+  const entries: CalendarEntry[] = [];
+  const problems: string[] = [];
+  const lines = text.split('\n');
+  if (lines.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('lines');
+  for (const [index, line] of lines.entries()) {
+    // Spreadsheets save empty rows as `;;;`.
+    if (/^\s*(?:#|\/\/)/.test(line) || !/[\p{L}\p{N}]/u.test(line)) continue;
+    const location = `line ${index + 1}`;
+    const entry = parseLine(line, location);
+    if (!entry.ok) problems.push(entry.error.message);
+    else if (entry.value !== null) entries.push(entry.value);
+    else if (entries.length > 0 || !isHeading(line))
+      problems.push(
+        line.includes(UNDECODABLE_MARKER)
+          ? `${location} is not UTF-8: save the file as UTF-8`
+          : `${location} has no date: write it as 2027-12-24, and begin a comment with #`,
+      );
+  }
+  return problems.length === 0 ? ok(entries) : refuseAll(problems, 'lines');
+}
+
+/** Whether a line is a title or a row of column names. The only number that it may contain is a year. */
+const isHeading = (line: string): boolean => !/\d/.test(line.replace(/(?<!\d)20\d\d(?!\d)/g, ''));
+
+/**
+ * Matches a year-first date, optionally with the midnight that spreadsheets and databases append, or a year-last date,
+ * whose day and month are ambiguous. 2027/1/1 (from spreadsheets) matches, but 2027-12-2 does not, because it indicates
+ * a truncated file.
+ */
+const DATE =
+  /(?<!\d)(?!\d{4}-(?:\d-|\d\d-\d(?!\d)))(?:(\d{4})([-/.])(\d{1,2})\2(\d{1,2})(?:[T\s]00:00(?::00(?:\.0+)?)?(?:Z|[+-]\d\d:\d\d)?)?|(\d{1,2})[-/.](\d{1,2})[-/.](\d{4}))(?!\d)/g;
+const TIME = /^["'T\s,;]*(?!00:00)\d{1,2}:\d\d/;
+/** Matches the separator between the two days of a range. */
+const RANGE_SEPARATOR = /^["'\s]*(?:\/|--?|\.\.)["'\s]*$/;
+/**
+ * Matches a range end that is not a full date, such as `/31`, `/P7D` or `to 31.12.`, but not a holiday name that starts
+ * with a number.
+ */
+const PARTIAL_RANGE_END =
+  /^\s*(?:\/(?!\s*\p{L}\p{L})|(?:to|until|through|bis)\s+\d|(?:--?|\.\.)\s*\d{1,2}(?:[-.]\d{1,2})?\.?\s*(?:["',;]|$))/iu;
+
+/** Parses the day or range in a line, and its labels. The value is null if the line has no date. */
+export function parseLine(rawLine: string, location: string): CalendarResult<CalendarEntry | null> {
+  const [line = ''] = rawLine
+    // Word processors turn hyphens into dashes and put invisible marks around dates.
+    .replace(/[\u2010-\u2015\u2212]/g, '-')
+    .replace(/[\u200b-\u200f\u202a-\u202e\u2060-\u2069]/g, '')
+    .split(/\s#/, 1);
+  const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31, and other days on separate lines`;
+  const days: number[] = [];
+  let [start, end] = [0, 0];
+  for (const match of line.matchAll(DATE)) {
+    const [date, year, , month = '', day = '', one = '', other = '', lastYear = ''] = match;
+    if (year === undefined)
+      return refuseCalendar(
+        describeYearLastDate(date, location, [toEpochDay(lastYear, other, one), toEpochDay(lastYear, one, other)]),
+      );
+    const at = toEpochDay(year, month, day);
+    if (at === null) return refuseCalendar(`${date} in ${location} does not exist: correct the date`);
+    if (days.length > 1 || (days.length === 1 && !RANGE_SEPARATOR.test(line.slice(end, match.index))))
+      return refuseCalendar(multipleDaysMessage);
+    if (days.length === 0) start = match.index;
+    days.push(at);
+    end = match.index + date.length;
+    if (TIME.test(line.slice(end)))
+      return refuseCalendar(`${date} in ${location} has a time of day: only full days are supported`);
+  }
+  const [fromDay, throughDay = fromDay] = days;
+  if (fromDay === undefined || throughDay === undefined) return ok(null);
+  if (PARTIAL_RANGE_END.test(line.slice(end))) return refuseCalendar(multipleDaysMessage);
+  if (throughDay < fromDay)
+    return refuseCalendar(
+      `the range in ${location} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
+    );
+  const [, comment = ''] = /\s#(.*)$/s.exec(rawLine) ?? [];
+  const labels = `${line.slice(0, start).replace(/"$/, '')}\n${line.slice(end).replace(/^"/, '')}`;
+  return ok(toEntry({ fromDay, throughDay }, labels.slice(0, LABELS_CHARS_MAX), comment.trim()));
+}
+
+/** Reads the text around the date as columns: the name, and then categories. A comment can only supply the name. */
+function toEntry(span: DaySpan, labels: string, comment: string): CalendarEntry {
+  // A comma is part of a name if the column next to the date has another separator.
+  const cellPattern = /[;|\t] *\n|\n *[;|\t]/.test(labels) ? /"[^"\n]*"|[^;|\t\n"]+/g : /"[^"\n]*"|[^,;|\t\n"]+/g;
+  const cells = (labels.match(cellPattern) ?? [])
+    .map((cell) => cell.replace(/^[\s"':*-]+|[\s"':]+$/g, ''))
+    .filter((cell) => /[\p{L}\p{N}]/u.test(cell));
+  const [name = comment] = cells.filter((cell) => !isWorkdayLabel(cell));
+  const marker = findMarker({ name: cells[0] ?? '', description: '', categories: cells }, [span]);
+  return { name, description: '', categories: cells, marker, days: [span] };
+}
+
+function describeYearLastDate(date: string, location: string, candidates: readonly (number | null)[]): string {
+  const days = [...new Set(candidates.flatMap((day) => (day === null ? [] : [formatEpochDay(day)])))];
+  if (days.length === 0) return `${date} in ${location} does not exist: write the day as 2027-12-24`;
+  if (days.length === 1) return `${date} in ${location} has the year last: write ${days[0]}`;
+  return `${date} in ${location} is ambiguous: write ${days.join(' or ')}`;
+}

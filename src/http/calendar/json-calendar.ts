@@ -1,0 +1,113 @@
+import { ok } from '../../result.ts';
+import { mergeDaySpans } from '../../schedule/days-off.ts';
+import type { DaySpan } from '../../schedule/types.ts';
+import { tryParseJson } from '../../try-parse-json.ts';
+import { describeJsonError, extractRawJsonItems, findJsonSpan } from '../requests/json-body.ts';
+import type { CalendarEntry, Marker } from './calendar-entry.ts';
+import {
+  CALENDAR_ENTRIES_MAX,
+  type CalendarResult,
+  refuseAll,
+  refuseCalendar,
+  refuseTooManyEntries,
+  truncateForMessage,
+} from './calendar-error.ts';
+import { parseLine } from './day-list.ts';
+
+/** Parses a list of days, or an object as the API returns it. Only `days` and `workdays` affect scheduling. */
+export function parseJsonCalendar(sent: string): CalendarResult<readonly CalendarEntry[]> {
+  const value = tryParseJson(sent);
+  if (value === undefined) return refuseCalendar(describeJsonError(sent));
+  const text = Array.isArray(value) ? `{"days":${sent}}` : sent;
+  const { days, workdays, events } = (Array.isArray(value) ? { days: value } : value) as Record<string, unknown>;
+  if (!Array.isArray(days) && !(days === undefined && Array.isArray(workdays)))
+    return refuseCalendar('the JSON has no list of days: send {"days": ["2027-12-24"]}');
+  if (typeof workdays === 'string' && /\d{4}/.test(workdays))
+    return refuseCalendar('"workdays" is not a list of days: send {"workdays": ["2027-05-08"]}');
+  const off = Array.isArray(days) ? parseDays(text, 'days') : ok([]);
+  if (!off.ok) return off;
+  const extra = Array.isArray(workdays) ? parseDays(text, 'workdays') : ok([]);
+  if (!extra.ok) return extra;
+  const entries = [...off.value, ...extra.value.map((entry) => ({ ...entry, marker: WORKDAY }))];
+  if (!Array.isArray(events)) return ok(entries);
+  if (events.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('events');
+  return ok(nameDays(entries, events.flatMap(parseEvent)));
+}
+
+const WORKDAY: Marker = { kind: 'workday' };
+
+function parseDays(text: string, field: string): CalendarResult<readonly CalendarEntry[]> {
+  const items = extractRawJsonItems(text, [field]);
+  if (items.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries(field);
+  const entries: CalendarEntry[] = [];
+  const problems: string[] = [];
+  let at = findJsonSpan(text, [field])?.start ?? 0;
+  let line = text.slice(0, at).split('\n').length;
+  for (const item of items) {
+    const start = text.indexOf(item, at);
+    line += text.slice(at, start).split('\n').length - 1;
+    at = start + item.length;
+    const day = tryParseJson(item);
+    const entry = typeof day === 'string' ? parseLine(day, `line ${line}`) : ok(null);
+    if (!entry.ok) problems.push(entry.error.message);
+    else if (entry.value !== null) entries.push(entry.value);
+    else problems.push(`${truncateForMessage(item)} in line ${line} is not a date: write it as "2027-12-24"`);
+  }
+  return problems.length === 0 ? ok(entries) : refuseAll(problems, 'lines');
+}
+
+/** Skips an item of another shape, because the JSON of other programs can have its own `events`. */
+function parseEvent(item: unknown): readonly CalendarEntry[] {
+  const { name, kind, reason, days } = (item ?? {}) as Record<string, unknown>;
+  if (typeof name !== 'string' || !Array.isArray(days)) return [];
+  if (kind !== 'day_off' && kind !== 'workday' && kind !== 'omitted') return [];
+  const spans = days.slice(0, CALENDAR_ENTRIES_MAX).flatMap((day) => {
+    const entry = parseLine(String(day), '');
+    return entry.ok ? (entry.value?.days ?? []) : [];
+  });
+  const omitted: Marker = { kind: 'omitted', reason: typeof reason === 'string' ? reason : '' };
+  const marker = { day_off: null, workday: WORKDAY, omitted }[kind];
+  return [{ name, description: '', categories: [], marker, days: mergeDaySpans(spans) }];
+}
+
+/** Restricts the events to the listed days, and removes their days from the unnamed entries, so that filters apply. */
+function nameDays(entries: readonly CalendarEntry[], events: readonly CalendarEntry[]): readonly CalendarEntry[] {
+  const omitted = events.filter(({ marker }) => marker?.kind === 'omitted');
+  const named = [undefined, 'workday'].flatMap((kind) => {
+    const isKind = ({ marker }: CalendarEntry): boolean => marker?.kind === kind;
+    const [listed, own] = [entries.filter(isKind), events.filter(isKind)];
+    const unlisted = subtractSpans([EVERY_DAY], mergeDaySpans(listed.flatMap(({ days }) => days)));
+    // A range that includes an unlisted day is out of date, so it loses its name.
+    const current = own.map((event) => ({ ...event, days: event.days.filter((span) => !overlaps(span, unlisted)) }));
+    const covered = mergeDaySpans(current.flatMap(({ days }) => days));
+    const unnamed = mergeDaySpans(listed.flatMap(({ name, days }) => (name === '' ? days : [])));
+    const marker = kind === undefined ? null : WORKDAY;
+    return [
+      ...current,
+      ...listed.filter(({ name }) => name !== ''),
+      { name: '', description: '', categories: [], marker, days: subtractSpans(unnamed, covered) },
+    ];
+  });
+  return [...named, ...omitted];
+}
+
+const EVERY_DAY: DaySpan = { fromDay: -Infinity, throughDay: Infinity };
+
+const overlaps = (span: DaySpan, others: readonly DaySpan[]): boolean =>
+  others.some(({ fromDay, throughDay }) => fromDay <= span.throughDay && span.fromDay <= throughDay);
+
+/** Both lists must be sorted and merged. */
+function subtractSpans(spans: readonly DaySpan[], removed: readonly DaySpan[]): readonly DaySpan[] {
+  const remaining: DaySpan[] = [];
+  let index = 0;
+  for (const { fromDay, throughDay } of spans) {
+    let day = fromDay;
+    for (let next = removed[index]; next !== undefined && next.fromDay <= throughDay; next = removed[++index]) {
+      if (next.fromDay > day) remaining.push({ fromDay: day, throughDay: next.fromDay - 1 });
+      day = Math.max(day, next.throughDay + 1);
+      if (next.throughDay > throughDay) break;
+    }
+    if (day <= throughDay) remaining.push({ fromDay: day, throughDay });
+  }
+  return remaining;
+}
