@@ -86,7 +86,8 @@ async function createTasks(cluster: ChaosCluster, sink: Sink, leadMs: number): P
   const inSeconds = (ms: number): number => Math.ceil((Date.now() + ms) / 1_000) * 1_000;
 
   const dueAtMs = inSeconds(leadMs);
-  await send(cluster, 'PUT', CALENDAR, [dayOf(dueAtMs - DAY_MS)]);
+  // A calendar needs a day that is not over. From noon UTC, yesterday is over in every time zone.
+  await send(cluster, 'PUT', CALENDAR, [dayOf(dueAtMs - DAY_MS), '2099-12-19']);
   const moved = await put('moved', {
     schedule: yearlyAt(dueAtMs - DAY_MS),
     except: ['office'],
