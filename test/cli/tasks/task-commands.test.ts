@@ -290,7 +290,7 @@ describe('task list, get, history', () => {
       '289057701458138645  scheduled  2027-01-01T09:00:00.000Z  0 9 * * 1-5  \\u{1b}[2Jx\\u{202e}  failing  failed 503',
       '2                   scheduled  -                         0 9 * * 1-5  -                   -        -',
     ]);
-    assert.equal(node.requests[0]?.url, '/v1/tasks?state=paused&tag=a+b&name=n&limit=2');
+    assert.equal(node.requests[0]?.url, '/v1/tasks?state=paused&runs=1&tag=a+b&name=n&limit=2');
   });
   test('task list --health follows the cursor of an empty page', async (t) => {
     const node = await startFakeNode(t, ({ url }) =>
@@ -307,7 +307,7 @@ describe('task list, get, history', () => {
       node.url,
     ]);
     assert.match(out, /^289057701458138645 .* blocked /m);
-    assert.equal(node.requests[1]?.url, '/v1/tasks?health=blocked&limit=5&cursor=c');
+    assert.equal(node.requests[1]?.url, '/v1/tasks?health=blocked&runs=1&limit=5&cursor=c');
   });
   test('task get prints the health with its cause', async (t) => {
     const health = {
