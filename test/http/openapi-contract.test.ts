@@ -83,6 +83,7 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
     /^validation_failed .*(does not exist|are in the past|runs backwards)/,
     /Valid dates.*earlier day first.*in the future/,
   ],
+  'patterns leave a future day in a calendar': [/all future events are omitted/, /if no future day remains/],
   'a token expires in the future': [/\/expires_at must be in the future/, /in the future/],
   'a range has its end after its beginning': [/\/to must be later than from/, /The end of the range/],
   'a period is in the past, and its bounds parse': [

@@ -13,9 +13,6 @@ import { createMissingNamespaceRefusal } from '../../service/scoped-node.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';
-import { calendarFields as calendar, movedRunsSchema, toCalendarJson } from '../calendar/calendar-json.ts';
-import { checkCalendarPreconditions, computeCalendarEtag, serializeWrite } from '../calendar/calendar-preconditions.ts';
-import { findMovedRuns } from '../calendar/moved-runs.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';
 import { CREATE_ONLY_HEADER, IF_MATCH_HEADER, IF_NONE_MATCH_HEADER } from '../requests/preconditions.ts';
 import { enumSchema } from '../requests/task-schema.ts';
@@ -29,6 +26,9 @@ import {
 } from '../responses/api-error.ts';
 import { droppedRunsSchema } from '../responses/schemas.ts';
 import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
+import { calendarFields as calendar, movedRunsSchema, toCalendarJson } from './calendar-json.ts';
+import { findMovedRuns } from './calendar-moved-runs.ts';
+import { checkCalendarPreconditions, computeCalendarEtag, serializeWrite } from './calendar-preconditions.ts';
 import { findRunsDroppedByCalendar } from './write-effects.ts';
 
 /** /v1/calendars: calendars of excluded days that tasks can reference. */
@@ -62,7 +62,7 @@ const patternsSchema = (description: string) =>
       ...pattern,
       items: { type: 'string', ...pattern },
       maxItems: PATTERNS_MAX,
-      description: `${description} Case-insensitive, and can be repeated.`,
+      description: `${description} Case-insensitive, and can be repeated. The upload is rejected if no future day remains.`,
     }),
   );
 

@@ -2,9 +2,9 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { Schedule } from '../../schedule/types.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
+import { DAY_MS } from '../calendar/calendar-error.ts';
 import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext } from '../route.ts';
-import { DAY_MS } from './calendar-error.ts';
 
 /** Predicts how a calendar update changes the future runs of its tasks. */
 

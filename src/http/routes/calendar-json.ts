@@ -8,7 +8,7 @@ import {
 import { stripCalendarNamespace } from '../../schedule/calendars.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { taskReferenceSchema } from '../responses/schemas.ts';
-import { MOVED_RUNS_DAYS, MOVED_RUNS_LISTED_MAX } from './moved-runs.ts';
+import { MOVED_RUNS_DAYS, MOVED_RUNS_LISTED_MAX } from './calendar-moved-runs.ts';
 
 /** The JSON form of a calendar, and its schemas. */
 
