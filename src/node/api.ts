@@ -527,6 +527,7 @@ export type OperationRefusalCode =
   | 'would_leave_no_sender'
   | 'feature_level_too_low'
   | 'token_exists'
+  | 'version_mismatch'
   /** Raft cannot execute the operation now. The message gives the reason. */
   | 'operation_refused';
 

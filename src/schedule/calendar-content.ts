@@ -41,7 +41,7 @@ const parseEpochDay = (date: string): number => Date.parse(`${date}T00:00:00Z`) 
 export const formatDaySpan = ({ fromDay, throughDay }: DaySpan): string =>
   fromDay === throughDay ? formatEpochDay(fromDay) : `${formatEpochDay(fromDay)}/${formatEpochDay(throughDay)}`;
 
-export const serializeCalendarDays = (days: readonly DaySpan[]): string => days.map(formatDaySpan).join(',');
+const serializeCalendarDays = (days: readonly DaySpan[]): string => days.map(formatDaySpan).join(',');
 
 export const parseCalendarDays = (days: string): readonly DaySpan[] =>
   splitList(days, ',').map((span) => {

@@ -74,8 +74,9 @@ export type ClusterOperation =
    * Creates or replaces a holiday calendar. `days` is the result of `encodeCalendar`, and the audit log omits it. The
    * events are dropped during an upgrade from entry version 9, and if they exceed `CALENDARS_EVENTS_CHARS_MAX`.
    */
-  | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string }
-  | { readonly type: 'remove-calendar'; readonly name: string }
+  | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string; readonly expected?: string }
+  /** Both operations require the stored form `expected`, if given. It is empty for a calendar that must not exist. */
+  | { readonly type: 'remove-calendar'; readonly name: string; readonly expected?: string }
   /** Creates an API token. The audit log omits `hash`. */
   | ({ readonly type: 'create-token'; readonly name: string; readonly hash?: string } & TokenGrant)
   | { readonly type: 'revoke-token'; readonly name: string }
@@ -121,7 +122,8 @@ export const isNodeLocalOperation = (
  * still contain them.
  */
 export function redactForAudit(operation: ClusterOperation): ClusterOperation {
-  if (operation.type === 'set-calendar') return { type: operation.type, name: operation.name };
+  if (operation.type === 'set-calendar' || operation.type === 'remove-calendar')
+    return { type: operation.type, name: operation.name };
   if (operation.type !== 'create-token') return operation;
   const { hash: _, cursorKey: __, ...rest } = operation;
   return rest;

@@ -143,3 +143,13 @@ test('below feature level 10, the days off are stored and the response names the
   assert.deepEqual([days, workdays], [['2027-05-17', '2027-06-01'], undefined]);
   assert.match(String(warnings), /extra workdays and event names were not stored/);
 });
+
+test('the leader rejects a conditional write if another node changed the calendar after the check', async (t) => {
+  const server = createTestServer();
+  const operate = server.node.operate.bind(server.node);
+  t.mock.method(server.node, 'operate', async (...[operation, ...rest]: Parameters<typeof operate>) => {
+    await operate({ type: 'set-calendar', name: 'de', days: '2027-06-01' }, ...rest);
+    return operate(operation, ...rest);
+  });
+  assertProblem(await putCalendar(server, '/calendars/de', DAYS, { 'if-none-match': '*' }), 'version_mismatch');
+});

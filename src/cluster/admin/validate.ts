@@ -62,6 +62,11 @@ export function validateOperation(
   view: OperationValidationContext,
 ): OperationValidationResult {
   const { members, meta, self, isAlive } = view;
+  if ('expected' in operation) {
+    const { calendars = {} } = meta;
+    if (operation.expected !== (Object.hasOwn(calendars, operation.name) ? calendars[operation.name] : ''))
+      return refuse('version_mismatch', 'the calendar has changed since you read it');
+  }
   const named = 'nodeId' in operation ? members.filter(({ nodeId }) => nodeId === operation.nodeId) : [];
   const memberNotFound = (nodeId: string): OperationValidationResult =>
     refuse(

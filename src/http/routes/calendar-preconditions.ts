@@ -35,6 +35,10 @@ export function checkCalendarPreconditions(
   return null;
 }
 
+/** Makes the leader repeat the check, so that a write through another node cannot come between. */
+export const expectStored = (headers: IncomingHttpHeaders, stored: string | undefined) =>
+  (headers['if-match'] ?? headers['if-none-match']) === undefined ? {} : { expected: stored ?? '' };
+
 /** The last queued write of each calendar. */
 const lastWrites = new Map<string, Promise<unknown>>();
 

@@ -28,7 +28,12 @@ import { droppedRunsSchema } from '../responses/schemas.ts';
 import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
 import { calendarFields as calendar, movedRunsSchema, toCalendarJson } from './calendar-json.ts';
 import { findMovedRuns } from './calendar-moved-runs.ts';
-import { checkCalendarPreconditions, computeCalendarEtag, serializeWrite } from './calendar-preconditions.ts';
+import {
+  checkCalendarPreconditions,
+  computeCalendarEtag,
+  expectStored,
+  serializeWrite,
+} from './calendar-preconditions.ts';
 import { findRunsDroppedByCalendar } from './write-effects.ts';
 
 /** /v1/calendars: calendars of excluded days that tasks can reference. */
@@ -190,7 +195,11 @@ async function writeCalendar(
       ? {}
       : { ...(await findMovedRuns(name, days, context)), ...(await findRunsDroppedByCalendar(name, days, context)) };
   if (request.query.dry_run === 'true') return { stored: days, changed: current !== days, effects };
-  const outcome = await node.operate({ type: 'set-calendar', name, days }, requestContext, null);
+  const outcome = await node.operate(
+    { type: 'set-calendar', name, days, ...expectStored(request.headers, current) },
+    requestContext,
+    null,
+  );
   // During an upgrade, the days off can be stored although the workdays cannot.
   const isTooOld = outcome.outcome === 'refused' && outcome.code === 'feature_level_too_low';
   if (isTooOld && content.workdays.length > 0 && content.daysOff.length > 0)
@@ -356,7 +365,11 @@ const removeCalendar: ApiRoute = {
       if (mismatch !== null) return mismatch;
       const inUseError = await checkNotInUse(qualifiedName, calendars, node);
       if (inUseError !== null) return inUseError;
-      const outcome = await node.operate({ type: 'remove-calendar', name: qualifiedName }, requestContext, null);
+      const outcome = await node.operate(
+        { type: 'remove-calendar', name: qualifiedName, ...expectStored(headers, calendars[qualifiedName]) },
+        requestContext,
+        null,
+      );
       if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
       return { status: 200, body: JSON.stringify({ name: localName, removed: true }) };
     });
