@@ -72,6 +72,9 @@ function toImportEntry(manifest: KubernetesManifest, reports: SettingReport[]): 
     },
     ...{ command: getJsonField(container, 'command'), args: getJsonField(container, 'args') },
   };
+  // Quoted template syntax is an ordinary argument. Unquoted, it is not the text that its author wrote.
+  if ([body.command, body.args].flat().some((word) => typeof word !== 'string' && isTemplate(word)))
+    return { line, reason: HELM_MESSAGE };
   const command = extractImportedCommand(body);
   const converted = convertSettings(KUBERNETES_SETTINGS, listSettings(manifest), line);
   const [error] = converted.errors;

@@ -144,7 +144,7 @@ test('a task that was imported with the defaults of xcron is not changed, and it
   );
 });
 
-test('template syntax in a manifest is Helm only in the name or the schedule, or if the YAML is invalid', () => {
+test('template syntax in a manifest is Helm only in the name or the schedule, or if it is not quoted', () => {
   for (const argument of ['go-template={{range .items}}{{end}}', '{{- with secret "a" }}', '{{ .Values.a }}']) {
     const [entry] = parse(cronJob('', '', `containers: [{ args: ['${argument}'] }]`)).entries;
     assert.deepEqual(entry?.body.args, [argument]);
@@ -152,6 +152,7 @@ test('template syntax in a manifest is Helm only in the name or the schedule, or
   for (const chart of [
     cronJob().replace('export', '"{{ .Release.Name }}-a"'),
     cronJob().replace('"0 3 * * *"', '{{ $schedule }}'),
+    cronJob('', '', 'containers: [{ args: [{{ .Values.a }}] }]'),
     `{{- if .Values.enabled }}\n${cronJob()}{{- end }}\n`,
   ])
     assert.match(parse(chart).refused[0]?.reason ?? '', /Helm template/, chart);
