@@ -17,3 +17,7 @@ export const STATE_REPAIR_POLL_INTERVAL_MS = 20;
 export const STATE_COPY_RETRY_MS = 10_000;
 /** The maximum number of online backups in the data directory. At this limit, the node refuses further backups. */
 export const BACKUP_FILES_MAX = 8;
+/** The range of `--backup-interval`, and the maximum of `--backup-keep`. */
+export const BACKUP_INTERVAL_MIN_MS = 1_000;
+export const BACKUP_INTERVAL_MAX_MS = 30 * 86_400_000;
+export const BACKUP_KEEP_MAX = 10_000;

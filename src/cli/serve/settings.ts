@@ -10,6 +10,8 @@ import {
   STOP_TIMEOUT_MAX_MS,
   STOP_TIMEOUT_MS,
 } from '../../node/limits.ts';
+import { parseBackupLocation } from '../../recovery/backup-location.ts';
+import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from '../../recovery/limits.ts';
 import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
@@ -216,6 +218,22 @@ const hostOrNetwork = stringType(
   (input) => parseCidrs([input]).ok || HOST_NAME.test(input.replace(/^\*?\./, '')),
 );
 
+const backupLocation = stringType(
+  'DIR|s3://BUCKET/PREFIX',
+  'a directory, or a bucket such as s3://backups/xcron whose prefix consists of letters, digits and "._-/"',
+  (input) => path.read(input) !== null && parseBackupLocation(input) !== null,
+);
+const backupInterval = defineType('DURATION', '1s to 30 days, such as 15m or 1h', (input) => {
+  const ms = parseDuration(input);
+  return ms !== null && ms >= BACKUP_INTERVAL_MIN_MS && ms <= BACKUP_INTERVAL_MAX_MS ? ms : null;
+});
+const s3Endpoint = stringType(
+  'URL',
+  'an http or https URL such as https://s3.example:9000, without user and path',
+  (input) => proxyUrl.read(input) !== null,
+);
+const s3Region = stringType('REGION', 'a region such as eu-central-1', (input) => /^[A-Za-z0-9_-]{1,64}$/.test(input));
+
 const setting = <T>(allowed: SettingType<T>, fallback: T, help: string): Setting<T> => ({ ...allowed, fallback, help });
 const optional = <T>(allowed: SettingType<T>, help: string): Setting<T | null> => ({
   ...allowed,
@@ -307,6 +325,14 @@ export const SETTINGS = {
     'how long a graceful shutdown waits for in-flight callbacks; systemd or Docker should wait longer before they kill the node',
   ),
   dataDir: setting(path, './data', 'directory for all data of the node'),
+  backupTo: optional(
+    backupLocation,
+    'directory or S3 bucket for scheduled backups, which the leader takes; set the same on every node',
+  ),
+  backupInterval: setting(backupInterval, 3_600_000, 'time between scheduled backups'),
+  backupKeep: setting(wholeNumber('N', 1, BACKUP_KEEP_MAX), 24, 'how many scheduled backups of this cluster are kept'),
+  backupS3Endpoint: optional(s3Endpoint, 'URL of the S3-compatible server for backups; by default Amazon S3'),
+  backupS3Region: setting(s3Region, 'us-east-1', 'region of the bucket for backups'),
   apiToken: secret(token, 'bearer token that clients must send'),
   apiTokenFile: file('file that holds the API token'),
   insecureOpen: setting(
