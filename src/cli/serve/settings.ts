@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { LOG_LEVELS, type LogLevel } from '../../admin/operation.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
+import { TRACE_CONTEXT_MODES, type TraceContextMode } from '../../delivery/trace-context.ts';
 import { parseCidrs, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
 import { parseDuration, serializeDuration } from '../../duration.ts';
 import {
@@ -303,6 +304,11 @@ export const SETTINGS = {
   natsCaFile: file('CA certificates for verifying the NATS server, in PEM format'),
   natsCertFile: file('client certificate that this node presents to the NATS server, in PEM format'),
   natsKeyFile: file('private key of the NATS client certificate, in PEM format'),
+  natsTlsFirst: setting(
+    booleanType,
+    false,
+    'start TLS before the NATS protocol, for servers with handshake_first or behind a proxy that terminates TLS',
+  ),
   clusterSecret: secret(clusterSecret, 'secret that signs the messages between the nodes of the cluster'),
   clusterSecretFile: file('file that holds the cluster secret'),
   featureLevel: setting(
@@ -371,6 +377,11 @@ export const SETTINGS = {
   heartbeatUrl: optional(
     callbackUrl,
     'URL to call with GET each minute while callbacks can be sent, so that an external monitor detects when they cannot; set the same on every node',
+  ),
+  traceContext: setting<TraceContextMode>(
+    oneOf(TRACE_CONTEXT_MODES),
+    'always',
+    'which callbacks carry a traceparent: all, or with "continue" only those that continue the trace of an API request',
   ),
   notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),

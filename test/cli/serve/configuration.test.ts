@@ -72,6 +72,8 @@ describe('configuration sources', () => {
       natsCaFile: ['a1', 'a2', 'a3'],
       natsCertFile: ['e1', 'e2', 'e3'],
       natsKeyFile: ['k1', 'k2', 'k3'],
+      natsTlsFirst: ['true', 'false', 'true'],
+      traceContext: ['continue', 'always', 'continue'],
       clusterSecret: ['a-secret-of-flags', 'a-secret-of-environment', 'a-secret-of-the-file'],
       clusterSecretFile: ['x1', 'x2', 'x3'],
       featureLevel: ['1', '2', '1'],
