@@ -267,6 +267,8 @@ function describeOperation(operation: ClusterOperation, inflect: Inflector): str
       return `${inflect('set')} the limit ${operation.name}`;
     case 'remove-limit':
       return `${inflect('remove')} the limit ${operation.name}`;
+    case 'set-quota':
+      return `${inflect('change')} the quotas of the namespace ${operation.namespace}`;
     case 'set-retention':
       return `${inflect('change')} the retention settings`;
     case 'set-target':

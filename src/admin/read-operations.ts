@@ -3,6 +3,7 @@ import type { ClusterStatus, SchedulerNode } from '../node/api.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
 import { toLimitJson } from '../tasks/named-limits.ts';
 import type { OperationRecord } from '../tasks/operation.ts';
+import { toQuotaJson } from '../tasks/quotas.ts';
 import { toRetentionJson } from '../tasks/retention-policy.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
@@ -56,6 +57,17 @@ export const clusterStatusSchema = Type.Object(
       },
       description: 'Limits that tasks can share, by their names.',
     }),
+    quotas: Type.Record(
+      Type.String(),
+      Type.Object(
+        {
+          tasks: nullable('integer', 'The maximum number of unfinished tasks.'),
+          in_flight: nullable('integer', 'The maximum number of requests in flight.'),
+        },
+        noAdditionalProperties,
+      ),
+      { description: 'The quotas by namespace. Null is unlimited.' },
+    ),
     retention: Type.Object(
       {
         runs: Type.Integer({ description: 'How many finished runs each task retains.' }),
@@ -91,6 +103,7 @@ export function toClusterStatusJson(node: SchedulerNode, host: HostProcessContro
     applied_index: status.appliedIndex,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
+    quotas: Object.fromEntries(Object.entries(status.quotas ?? {}).map(([name, quota]) => [name, toQuotaJson(quota)])),
     retention: toRetentionJson(status.retention),
     members: status.members.map(toMemberJson),
     join_command: host.joinCommand ?? null,

@@ -25,7 +25,7 @@ export function buildClusterStatus(
   { core, identity, replica, meta }: StatusSource,
   peerStatuses: PeerStatusTracker,
 ): ClusterStatus {
-  const { schedulingPaused, limits, retention, drained = [] } = meta();
+  const { schedulingPaused, limits, retention, quotas, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
   return {
@@ -39,6 +39,7 @@ export function buildClusterStatus(
     schedulingPaused: schedulingPaused === true,
     ...(limits === undefined ? {} : { limits }),
     ...(retention === undefined ? {} : { retention }),
+    ...(quotas === undefined ? {} : { quotas }),
     members: core.configuration.members.map((member) => {
       const { nodeId, instance, kind } = member;
       const id = memberIdOf(member);

@@ -1,3 +1,4 @@
+import { NAMESPACE_PATTERN } from '../tasks/namespaced-key.ts';
 import type { ApiRoute } from './route.ts';
 
 /**
@@ -5,7 +6,7 @@ import type { ApiRoute } from './route.ts';
  * an xcron version without namespaces responds with 404 instead of using another task with the same key.
  */
 
-export const NAMESPACE_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
+export { NAMESPACE_PATTERN };
 export const NAMESPACE_FORMAT_MESSAGE =
   'must have 1 to 64 letters, digits, dots, hyphens and underscores, and begin with a letter or a digit';
 

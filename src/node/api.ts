@@ -38,6 +38,7 @@ import type { OccurrenceHistory } from '../tasks/ledger-history.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
 import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationRecord } from '../tasks/operation.ts';
 import type { TaskDraftKey } from '../tasks/put.ts';
+import type { Quotas } from '../tasks/quotas.ts';
 import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
@@ -580,6 +581,8 @@ export interface ClusterStatus {
   readonly limits?: Readonly<Record<string, NamedLimit>>;
   /** The retention settings that an operator has set. Absent if there are none. */
   readonly retention?: RetentionSettings;
+  /** Quotas by namespace. Absent if there are none. */
+  readonly quotas?: Quotas;
   readonly members: readonly {
     readonly nodeId: string;
     readonly instance: string;

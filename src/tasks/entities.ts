@@ -4,6 +4,7 @@ import type { Execution } from './execution.ts';
 import type { StoredToken } from './grant.ts';
 import type { NamedLimit, OperationRecord, TargetSettings } from './operation.ts';
 import type { Outage } from './outage.ts';
+import type { Quotas } from './quotas.ts';
 import type { RetentionSettings } from './retention-policy.ts';
 import type { Task, TaskId } from './task.ts';
 
@@ -63,6 +64,8 @@ export interface StateMeta {
   readonly healthChecks?: Readonly<Record<string, string>>;
   /** The retention settings that an operator has set. Absent if there are none. Since entry version 10. */
   readonly retention?: RetentionSettings;
+  /** Quotas by namespace, sorted by name. Absent if there are none. Since entry version 10. */
+  readonly quotas?: Quotas;
   /** Targets that have been down long enough to be recorded, sorted by name. Absent if there are none. */
   readonly outages?: readonly RecordedOutage[];
   /** Current outages that are not in `outages` yet, oldest first. Absent if there are none. Since entry version 10. */

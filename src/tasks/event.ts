@@ -6,6 +6,7 @@ import type { TokenGrant } from './grant.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
 import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from './operation.ts';
 import type { TargetChanges } from './outage.ts';
+import type { Quota } from './quotas.ts';
 import type { RetentionChanges } from './retention-policy.ts';
 import type {
   BodyOverride,
@@ -437,6 +438,12 @@ export interface LimitRemoved {
   readonly type: 'LimitRemoved';
   readonly name: string;
 }
+/** Replaces the quotas of a namespace. Null removes them. Since entry version 10. */
+export interface QuotaSet {
+  readonly type: 'QuotaSet';
+  readonly namespace: string;
+  readonly quota: Quota | null;
+}
 /** Changes the cluster's retention settings. Since entry version 10. */
 export interface RetentionSet {
   readonly type: 'RetentionSet';
@@ -566,6 +573,7 @@ export type TaskEvent =
   | LimitSet
   | LimitRemoved
   | RetentionSet
+  | QuotaSet
   | TargetSet
   | CalendarSet
   | CalendarRemoved

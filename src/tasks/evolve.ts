@@ -62,6 +62,7 @@ import {
   setCalendar,
   setHealthCheck,
   setNamedLimit,
+  setQuota,
   setTargetSettings,
 } from './named-limits.ts';
 import { getNamespacedKey } from './namespaced-key.ts';
@@ -388,6 +389,9 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       return;
     case 'LimitRemoved':
       state.putMeta(setNamedLimit(state.meta(), event.name, null));
+      return;
+    case 'QuotaSet':
+      state.putMeta(setQuota(state.meta(), event.namespace, event.quota));
       return;
     case 'RetentionSet': {
       const { retention: before, ...meta } = state.meta();

@@ -1,5 +1,6 @@
 import type { StateMeta } from './entities.ts';
 import type { NamedLimit, TargetSettings } from './operation.ts';
+import type { Quota } from './quotas.ts';
 
 /**
  * Calendars are limited, because all of them are stored in one row of the state. Ten years of public holidays take
@@ -19,6 +20,11 @@ export const TARGET_CONCURRENCY_MAX = 10_000;
 export function setNamedLimit({ limits, ...meta }: StateMeta, name: string, limit: NamedLimit | null): StateMeta {
   const all = replaceEntry(limits, name, limit);
   return all === null ? meta : { ...meta, limits: all };
+}
+
+export function setQuota({ quotas, ...meta }: StateMeta, namespace: string, quota: Quota | null): StateMeta {
+  const all = replaceEntry(quotas, namespace, quota);
+  return all === null ? meta : { ...meta, quotas: all };
 }
 
 export function setTargetSettings(

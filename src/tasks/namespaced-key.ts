@@ -1,5 +1,7 @@
 import type { Brand } from '../brand.ts';
 
+export const NAMESPACE_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
+
 /**
  * A task key prefixed with its namespace, because keys are unique per namespace. The separator is a line break, which
  * neither part can contain.

@@ -1,5 +1,6 @@
 import type { CommandId } from './command.ts';
 import type { TokenGrant } from './grant.ts';
+import type { QuotaChanges } from './quotas.ts';
 import type { RetentionChanges } from './retention-policy.ts';
 
 /** A limit that several tasks share. At least one of the two fields is set. */
@@ -61,6 +62,7 @@ export type ClusterOperation =
   | { readonly type: 'set-limit'; readonly name: string; readonly limit: NamedLimit }
   | { readonly type: 'remove-limit'; readonly name: string }
   | { readonly type: 'set-retention'; readonly changes: RetentionChanges }
+  | { readonly type: 'set-quota'; readonly namespace: string; readonly changes: QuotaChanges }
   /** Changes a target's settings. An absent setting stays unchanged. */
   | {
       readonly type: 'set-target';

@@ -28,6 +28,7 @@ const SPECS = {
   calendars: { label: 'calendars', isExported: true, fields: ['calendars', 'calendarsChanged'] },
   limits: { label: 'limits', isExported: true, fields: ['limits'] },
   targets: { label: 'target settings', isExported: true, fields: ['targets', 'healthChecks'] },
+  quotas: { label: 'quotas', isExported: true, fields: ['quotas'] },
   retention: { label: 'retention settings', isExported: true, fields: ['retention'] },
   schedulingPause: { label: 'the pause of all scheduling', isExported: false, fields: ['schedulingPaused'] },
   tokens: { label: 'tokens', isExported: false, fields: ['tokens'] },

@@ -381,6 +381,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       ...STATUS,
       schedulingPaused: state.meta().schedulingPaused === true,
       retention: state.meta().retention ?? {},
+      quotas: state.meta().quotas ?? {},
     }),
     metrics: () => METRICS,
     workerMetrics: () => selectWorkerMetrics(sumWorkerBacklogs(queues, {}), clock.nowMs()),

@@ -98,6 +98,17 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
   addSubcommand('remove-limit', 'remove a limit; its tasks then run without it')
     .argument('<NAME>', 'name of the limit')
     .action(actionWithInput('remove-limit', (name) => ({ name })));
+  addSubcommand('set-quota', 'limit the tasks and the requests in flight of a namespace')
+    .argument('<NAMESPACE>', 'name of the namespace')
+    .option('--tasks <N>', 'maximum number of unfinished tasks, or "none"')
+    .option('--in-flight <N>', 'maximum number of requests in flight, or "none"')
+    .action(
+      actionWithInput('set-quota', (namespace, { tasks, inFlight }) => ({
+        namespace,
+        ...(tasks === undefined ? {} : { tasks: parseQuota(tasks) }),
+        ...(inFlight === undefined ? {} : { in_flight: parseQuota(inFlight) }),
+      })),
+    );
   addSubcommand('set-retention', 'set how long runs, dead letters and finished tasks are retained')
     .option('--runs <N>', 'number of finished runs that each task retains, or "default" (50)')
     .option('--age <TIME>', 'how long finished runs are retained, such as 90d, or "default" (no limit)')
@@ -148,7 +159,13 @@ export interface ClusterOptions extends ServerOptions {
   readonly age?: string;
   readonly deadLetters?: string;
   readonly finishedTasks?: string;
+  readonly tasks?: string;
+  readonly inFlight?: string;
 }
+
+/** Text that is neither a number nor `none` stays text, so that the node rejects it. */
+const parseQuota = (text: string): number | string | null =>
+  text === 'none' ? null : /^\d+$/.test(text) ? Number(text) : text;
 
 /** Converts the options of `set-retention`. The node validates the values. */
 function toRetentionInput({

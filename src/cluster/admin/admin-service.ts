@@ -329,6 +329,7 @@ const requiredFeatureLevel = (operation: ClusterOperation): number => {
   if (type === 'set-target')
     return operation.healthCheck === undefined ? FEATURE_LEVELS.targetConcurrency : FEATURE_LEVELS.healthChecks;
   if (type === 'set-retention') return FEATURE_LEVELS.retention;
+  if (type === 'set-quota') return FEATURE_LEVELS.quotas;
   if (type === 'set-calendar' && hasWorkdaysOrEvents(operation.days ?? '')) return FEATURE_LEVELS.calendarContent;
   if (type === 'set-calendar' || type === 'remove-calendar') return FEATURE_LEVELS.calendars;
   if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined)
@@ -347,6 +348,7 @@ const takesEffectOnApply = ({ type }: ClusterOperation): boolean =>
     'set-limit',
     'remove-limit',
     'set-retention',
+    'set-quota',
     'set-target',
     'set-calendar',
     'remove-calendar',

@@ -66,6 +66,7 @@ export class AdminExecutor {
       case 'set-limit':
       case 'remove-limit':
       case 'set-retention':
+      case 'set-quota':
       case 'set-target':
       case 'set-calendar':
       case 'remove-calendar':

@@ -13,6 +13,7 @@ import {
   CONFIGURED_LIMITS_MAX,
 } from '../../tasks/named-limits.ts';
 import type { ClusterOperation } from '../../tasks/operation.ts';
+import { findQuota, mergeQuota, QUOTAS_MAX } from '../../tasks/quotas.ts';
 import { mergeRetention, type RetentionChanges, validateRetentionAges } from '../../tasks/retention-policy.ts';
 import { findStoredToken, TOKENS_MAX } from '../../tasks/tokens.ts';
 
@@ -139,6 +140,8 @@ export function validateOperation(
         : NO_CHANGE;
     case 'set-retention':
       return validateSetRetention(operation.changes, meta);
+    case 'set-quota':
+      return validateSetQuota(operation, meta);
     case 'set-target':
       return validateSetTarget(operation, meta);
     case 'set-calendar':
@@ -172,6 +175,19 @@ function validateSetRetention(changes: RetentionChanges, { retention }: StateMet
   return JSON.stringify(mergeRetention(retention, changes)) === JSON.stringify(retention)
     ? NO_CHANGE
     : approve({ type: 'RetentionSet', changes });
+}
+
+function validateSetQuota(
+  { namespace, changes }: Extract<ClusterOperation, { type: 'set-quota' }>,
+  { quotas = {} }: StateMeta,
+): OperationValidationResult {
+  if (Object.keys(changes).length === 0) return refuse('operation_refused', 'set at least one of tasks and in_flight');
+  const current = findQuota(quotas, namespace);
+  const quota = mergeQuota(current, changes);
+  if (quota?.tasks === current?.tasks && quota?.inFlight === current?.inFlight) return NO_CHANGE;
+  if (current === undefined && Object.keys(quotas).length >= QUOTAS_MAX)
+    return refuse('operation_refused', `${QUOTAS_MAX} namespaces already have quotas, which is the maximum`);
+  return approve({ type: 'QuotaSet', namespace, quota });
 }
 
 function validateSetTarget(

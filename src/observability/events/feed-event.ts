@@ -249,6 +249,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'ExecutionFellDue':
     case 'CalendarFollowed':
     case 'RetentionSet':
+    case 'QuotaSet':
     case 'SuccessExpected':
       return null;
     default:
@@ -304,6 +305,7 @@ const INTERNAL_EVENT_TYPES = [
   'ExecutionFellDue',
   'CalendarFollowed',
   'RetentionSet',
+  'QuotaSet',
   'SuccessExpected',
 ] as const;
 type InternalEventType = (typeof INTERNAL_EVENT_TYPES)[number];

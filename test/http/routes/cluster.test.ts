@@ -19,6 +19,7 @@ test('admin routes return responses that match their output schemas', async () =
     'set-limit': { name: 'mail', rate: '10/s' },
     'remove-limit': { name: 'mail' },
     'set-retention': { runs: 5 },
+    'set-quota': { namespace: 'mail', tasks: 5 },
     'set-target': { url: 'https://api.example', concurrency: 400 },
     'retry-target': { url: 'https://api.example' },
   };
