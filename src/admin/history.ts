@@ -1,7 +1,12 @@
 import { type Static, Type } from 'typebox';
 import { unreachable } from '../invariant.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import { type ClusterRecord, LEADERSHIP_CAUSES, type MemberChange } from '../tasks/cluster-history.ts';
+import {
+  type ClusterRecord,
+  LEADERSHIP_CAUSES,
+  type MemberChange,
+  UNNAMED_OPERATOR,
+} from '../tasks/cluster-history.ts';
 import type { ClusterOperation, OperationRecord } from '../tasks/operation.ts';
 import { type AdminOperation, adminSuccess } from './operation.ts';
 
@@ -119,6 +124,7 @@ interface HistoryDescription {
 /** Formats the `by` field of the audit log. Without named tokens, the actor cannot be identified. */
 function describeActor(by: string): string {
   if (by === 'anonymous') return 'an anonymous client';
+  if (by === UNNAMED_OPERATOR) return 'an operator';
   if (by === 'nats') return 'a client via NATS';
   return by === 'token' ? 'the root token' : by.replace(/^token:/, '');
 }

@@ -366,7 +366,7 @@ export class Dispatcher {
   #send(task: Task, execution: Execution, entry: InFlightAttempt): void {
     const { sender, clock, replica, lease, health, planner } = this.#options;
     const { taskId, run, attempt } = entry;
-    const { callback, timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS, limit } = task.definition;
+    const { callback, timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS, limit, namespace } = task.definition;
     const signature = task.definition.signature ?? this.#options.signature ?? undefined;
     const report = this.#reportEndpointOf(task, execution, attempt);
     const { headers, body } = toWirePayload(overrideCallbackBody(callback, execution.own));
@@ -395,6 +395,7 @@ export class Dispatcher {
         method: callback.method,
         headers,
         body,
+        ...(namespace === undefined ? {} : { namespace }),
         ...(signature === undefined ? {} : { signature }),
         ...(limit === undefined ? {} : { limit }),
         ...(report === undefined ? {} : { report }),

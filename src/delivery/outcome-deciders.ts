@@ -13,6 +13,7 @@ import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
 import type { TargetHealthView } from '../tasks/retry-policy.ts';
 import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import type { EndedRun } from '../tasks/unsent-runs.ts';
+import type { SecretStore } from './http/secrets.ts';
 
 interface DeciderOptions {
   readonly core: RaftCore;
@@ -20,6 +21,7 @@ interface DeciderOptions {
   readonly random: () => number;
   readonly meta: () => StateMeta;
   readonly group: number;
+  readonly secrets?: SecretStore | undefined;
   readonly onFailureUrl?: string | null;
   readonly onTargetUrl?: string | null;
   readonly notificationFormat?: NotificationFormat;
@@ -65,15 +67,16 @@ export function createTaskIdGenerator({
 }
 
 export function createNotificationAppender(
-  { core, clock, onFailureUrl = null, notificationFormat = 'json' }: DeciderOptions,
+  { core, clock, onFailureUrl = null, notificationFormat = 'json', secrets }: DeciderOptions,
   taskIdAt: (nowMs: number) => TaskId,
 ): NotificationAppender {
+  const isSharedSecret = (name: string): boolean => secrets?.read(name).ok === true;
   return (pair, task, run) => {
     // Members on an older version cannot read notification events.
     if (featureLevelOf(core.configuration) < FEATURE_LEVELS.runs) return pair;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: notificationFormat };
-    return addNotifications(pair, task, run, { nowMs, common, nextTaskId: () => taskIdAt(nowMs) });
+    return addNotifications(pair, task, run, { nowMs, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs) });
   };
 }
 

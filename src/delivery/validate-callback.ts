@@ -2,11 +2,12 @@ import { type Clock, systemClock } from '../clock.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
 import { validateSecretReferences } from './http/interpolate-secrets.ts';
-import { EMPTY_SECRET_STORE, type SecretStore } from './http/secrets.ts';
+import { SECRET_REFERENCE_PREFIX } from './http/redact-secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/secrets.ts';
 import { parseSigningKeys } from './http/signatures.ts';
 import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/ssrf-guard.ts';
 
-export { createSecretStore, SECRET_NAME_REGEX, toSecretEnvVarName } from './http/secrets.ts';
+export { createSecretStore, isNamespaceDirectory, SECRET_NAME_REGEX, toSecretEnvVarName } from './http/secrets.ts';
 export { parseSigningKeys } from './http/signatures.ts';
 export { isLoopback, parseCidrs } from './http/ssrf-guard.ts';
 
@@ -20,7 +21,12 @@ export interface CallbackRules {
   ): readonly { readonly path: string; readonly message: string }[];
   /** Returns why the named secret cannot sign callbacks, or null if it can. */
   validateSignature(secret: string): string | null;
+  /** Returns the rules for the tasks of a namespace. Absent if the rules do not depend on the namespace. */
+  forNamespace?(namespace: string | undefined): CallbackRules;
 }
+
+export const scopeCallbackRules = (rules: CallbackRules, namespace: string | undefined): CallbackRules =>
+  rules.forNamespace?.(namespace) ?? rules;
 
 interface CallbackGuardOptions {
   /** True if this node's own HTTP server listens only on loopback. */
@@ -56,27 +62,31 @@ export function createCallbackGuard({
     ownAddresses,
   });
   const allowed = createAllowedUrlCache(ownAddresses);
-  return {
-    guard,
-    rules: {
+  const createRules = (namespace: string | undefined): CallbackRules => {
+    const usable = scopeSecrets(secrets, namespace);
+    return {
       validateUrl(url) {
-        if (allowed.has(url)) return null;
-        const checked = checkCallbackUrl(url, guard.rules());
-        const refusal = checked.ok ? validateSecretReferences(url, secrets) : checked.error.message;
-        if (refusal === null) allowed.add(url);
-        return refusal;
+        if (!allowed.has(url)) {
+          const checked = checkCallbackUrl(url, guard.rules());
+          if (!checked.ok) return checked.error.message;
+          allowed.add(url);
+        }
+        // All namespaces share the cache, so it does not cover secrets.
+        return url.includes(SECRET_REFERENCE_PREFIX) ? validateSecretReferences(url, usable) : null;
       },
       validateHeaders(headers) {
-        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, secrets));
+        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, usable));
         return checked.ok ? [] : checked.error;
       },
       validateSignature(name) {
-        const found = secrets.read(name);
+        const found = usable.read(name);
         const keys = found.ok ? parseSigningKeys(name, found.value) : found;
         return keys.ok ? null : keys.error;
       },
-    },
+      forNamespace: createRules,
+    };
   };
+  return { guard, rules: createRules(undefined) };
 }
 
 /**

@@ -13,6 +13,7 @@ import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { TargetsChanged, TaskCreated, WaitingTold } from '../tasks/event.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { RECORDED_OUTAGES_MAX } from '../tasks/limits.ts';
+import { toNamespacedKey } from '../tasks/namespaced-key.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/outage.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../tasks/outage-notification.ts';
 import type { TaskDefinition, TaskId } from '../tasks/task.ts';
@@ -198,7 +199,7 @@ export class OutageNotifier implements LeaderService {
       if (origin !== null) times.set(origin, Math.max(times.get(origin) ?? nowMs, nowMs));
   }
 
-  /** Notifies the owners of runs that have waited a long time, once per notification URL and outage. */
+  /** Notifies the owners of runs that have waited a long time, once per namespace, notification URL and outage. */
   #notifyOwners(stored: readonly RecordedOutage[], nowMs: number): Promise<NextDelayMs> | undefined {
     if (Math.abs(nowMs - this.#ownersCheckedAtMs) < OUTAGE_NOTIFICATION_INTERVAL_MS) return undefined;
     this.#ownersCheckedAtMs = nowMs;
@@ -266,8 +267,8 @@ function parentsOf(target: string): readonly string[] {
 const PARENTS_MAX = 16;
 
 /**
- * Creates the backlog notifications, keyed by URL. Once one run has waited a long time, the notification covers all
- * runs with the same URL.
+ * Creates the backlog notifications, keyed by namespace and URL. Once one run has waited a long time, the notification
+ * covers all runs with the same key. Namespaces share no notification, because each has its own secrets.
  */
 function createBacklogNotifications(
   { name, state, sinceMs, reason }: TrackedTarget,
@@ -277,21 +278,17 @@ function createBacklogNotifications(
 ): ReadonlyMap<string, TaskDefinition> {
   const hasWaitedLong = ({ waitingSinceMs }: NotifiableWaitingRun): boolean =>
     nowMs - waitingSinceMs >= BACKLOG_NOTIFY_AFTER_MS;
-  const due = [...Map.groupBy(watched, ({ alarm }) => alarm.receiver.url)].filter(
-    ([url, runs]) => !notified.has(url) && runs.some(hasWaitedLong),
-  );
+  const due = [
+    ...Map.groupBy(watched, ({ alarm }): string => toNamespacedKey(alarm.labels.namespace, alarm.receiver.url)),
+  ].filter(([url, runs]) => !notified.has(url) && runs.some(hasWaitedLong));
   return new Map(
     due.slice(0, Math.max(0, BACKLOG_RECIPIENTS_MAX - notified.size)).map(([url, runs]) => {
       const { receiver, labels } = (runs[0] as NotifiableWaitingRun).alarm;
       const tags = labels.tags.filter((tag) => runs.every(({ alarm }) => alarm.labels.tags.includes(tag)));
-      const isSingleNamespace = runs.every(({ alarm }) => alarm.labels.namespace === labels.namespace);
       const oldestDueAtMs = runs.reduce((oldestMs, run) => Math.min(oldestMs, run.scheduledAtMs), nowMs);
       const target = { target: name, sinceMs: state === 'down' ? sinceMs : oldestDueAtMs, reason };
       const waiting = { target, waiting: runs.length, oldestDueAtMs };
-      return [
-        url,
-        buildBacklogNotification(waiting, receiver, isSingleNamespace ? { ...labels, tags } : { tags }, nowMs),
-      ];
+      return [url, buildBacklogNotification(waiting, receiver, { ...labels, tags }, nowMs)];
     }),
   );
 }

@@ -158,7 +158,7 @@ export function createSubsystems(deps: NodeDeps) {
   const taskIdAt = createTaskIdGenerator({ meta, group });
   const health = new TargetHealthTracker(isSingleNode);
   const deciding = { core, clock, meta, health, random, group, onFailureUrl, onTargetUrl, notificationFormat };
-  const appendNotifications = createNotificationAppender(deciding, taskIdAt);
+  const appendNotifications = createNotificationAppender({ ...deciding, secrets: deps.secrets }, taskIdAt);
   const decideResult = createOutcomeDecider(deciding, appendNotifications);
   const receiverCapacity = new ReceiverCapacity({
     receivers: deps.receivers,

@@ -2,7 +2,7 @@ import type { Clock } from '../clock.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
 import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
 import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts';
-import { EMPTY_SECRET_STORE, type SecretStore } from '../delivery/http/secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/secrets.ts';
 import { type ReportTokenSubject, verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { ReportOutcome, UnavailableReason } from '../node/api.ts';
@@ -95,7 +95,7 @@ export class JobReportHandler {
     const { url = '', headers = {} } = sent ?? definition?.callback ?? {};
     const revealed = collectExposedSecrets(
       { url, headers, signature: definition?.signature ?? signature ?? undefined },
-      secrets,
+      scopeSecrets(secrets, definition?.namespace),
     );
     revealed.set(REPORT_TOKEN_HEADER, [token]);
     const text = (original: string): string => redactResult(original, revealed);

@@ -13,6 +13,7 @@ import { type AccessScope, type Command, createRefusal, type Refusal } from '../
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import { refusedOutcome, toBulkItemOutcome } from './command-handler.ts';
+import { redactClusterHistory, scopeAuditLog } from './scoped-audit.ts';
 
 /**
  * Authorization by tag and namespace: wraps a node so that tasks outside the caller's scope appear not to exist. Every
@@ -204,14 +205,15 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     },
     statistics: (...args) => node.statistics(...args),
     readTrace: (...args) => node.readTrace(...args),
-    // Token and target operations would reveal the tags, namespaces and targets of other callers.
-    operations: () =>
-      node.operations().filter(({ operation: { type } }) => !type.endsWith('-token') && type !== 'set-target'),
+    operations: () => scopeAuditLog(node.operations(), namespace),
     // The route for an attempt reads its run through this wrapper first.
     readActors: (...args) => node.readActors(...args),
-    history: () => node.history(),
+    history: () => redactClusterHistory(node.history()),
     health: () => node.health(),
-    status: () => node.status(),
+    status() {
+      const { quotas = {}, ...status } = node.status();
+      return { ...status, quotas: Object.fromEntries(Object.entries(quotas).filter(([name]) => name === namespace)) };
+    },
     metrics: () => node.metrics(),
     workerMetrics: () => node.workerMetrics(),
     calendarMetrics: () => node.calendarMetrics(),

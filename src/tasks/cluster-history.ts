@@ -60,3 +60,6 @@ export interface RecordedMember {
   /** Set while the member does not respond to the leader. */
   readonly away?: 'stopped' | 'silent';
 }
+
+/** Replaces `by` in the records that a scoped token reads. It is never stored. */
+export const UNNAMED_OPERATOR = 'operator';

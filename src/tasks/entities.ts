@@ -74,7 +74,7 @@ export interface StateMeta {
   readonly tokens?: Readonly<Record<string, StoredToken>>;
   /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
   readonly drained?: readonly string[];
-  /** The audit log of admin operations, newest last. At most AUDIT_LOG_RECORDS_MAX are retained. */
+  /** The audit log of admin operations, newest last. `trimAuditLog` limits its size. */
   readonly operations?: readonly OperationRecord[];
   /**
    * The cluster history (elections, node starts and membership changes), newest last. Absent before the first record.
@@ -95,7 +95,7 @@ export interface StateMeta {
 }
 
 export interface RecordedOutage extends Outage {
-  /** The URLs that were notified about runs that have waited a long time for this target. */
+  /** The URLs, each with its namespace, that were notified about runs that have waited a long time for this target. */
   readonly waitingTold?: readonly string[];
 }
 

@@ -415,6 +415,8 @@ export interface OperationRequested {
   readonly type: 'OperationRequested';
   readonly requestId: CommandId;
   readonly operation: ClusterOperation;
+  /** The namespace of the caller's token, if it has one. Since entry version 10. */
+  readonly tenant?: string;
 }
 /** Records the outcome of an admin operation in the audit log. Since entry version 5. */
 export interface OperationEnded {

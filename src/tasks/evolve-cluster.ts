@@ -3,7 +3,12 @@ import type { ClusterRecord } from './cluster-history.ts';
 import type { CommandId } from './command.ts';
 import type { StateMeta } from './entities.ts';
 import type { MembersRecorded, OperationEnded, OperationRequested } from './event.ts';
-import { AUDIT_LOG_RECORDS_MAX, CLUSTER_HISTORY_RECORDS_MAX } from './limits.ts';
+import {
+  AUDIT_LOG_RECORDS_MAX,
+  CLUSTER_HISTORY_RECORDS_MAX,
+  FORMER_TENANT_AUDIT_RECORDS_MAX,
+  TENANT_AUDIT_RECORDS_MAX,
+} from './limits.ts';
 import type { OperationRecord } from './operation.ts';
 
 /** State transitions of the cluster history and the audit log. */
@@ -56,12 +61,32 @@ export function findOpenOperation(meta: StateMeta, requestId: CommandId): Operat
 
 export function recordOperationRequest(
   meta: StateMeta,
-  { requestId, operation }: OperationRequested,
+  { requestId, operation, tenant }: OperationRequested,
   by: string,
   atMs: number,
 ): StateMeta {
-  const operations = [...(meta.operations ?? []), { requestId, operation, by, atMs }].slice(-AUDIT_LOG_RECORDS_MAX);
-  return { ...meta, operations };
+  const record = { requestId, operation, by, atMs, ...(tenant === undefined ? {} : { tenant }) };
+  return { ...meta, operations: trimAuditLog([...(meta.operations ?? []), record], meta) };
+}
+
+/**
+ * Limits the size of the audit log. Each tenant's records evict only its own. The number of tokens limits the number of
+ * tenants, so the namespaces that no longer have a token share one limit. Before entry version 10, no record has a
+ * tenant.
+ */
+function trimAuditLog(records: readonly OperationRecord[], { tokens = {} }: StateMeta): readonly OperationRecord[] {
+  const current = new Set(Object.values(tokens).map(({ namespace }) => namespace));
+  const ofTenants = records.filter(({ tenant }) => tenant !== undefined);
+  const ofCurrent = Map.groupBy(
+    ofTenants.filter(({ tenant }) => current.has(tenant)),
+    ({ tenant }) => tenant,
+  );
+  const retained = new Set([
+    ...records.filter(({ tenant }) => tenant === undefined).slice(-AUDIT_LOG_RECORDS_MAX),
+    ...[...ofCurrent.values()].flatMap((group) => group.slice(-TENANT_AUDIT_RECORDS_MAX)),
+    ...ofTenants.filter(({ tenant }) => !current.has(tenant)).slice(-FORMER_TENANT_AUDIT_RECORDS_MAX),
+  ]);
+  return records.filter((record) => retained.has(record));
 }
 
 export function recordOperationEnd(meta: StateMeta, { requestId, end }: OperationEnded, atMs: number): StateMeta {

@@ -25,6 +25,8 @@ interface NotificationContext {
   readonly nowMs: number;
   /** The default notification for tasks without an `on_failure`. */
   readonly common: NotificationConfig;
+  /** Whether tasks without a namespace can use this secret. By default, all secrets are shared. */
+  readonly isSharedSecret?: (name: string) => boolean;
   readonly nextTaskId: () => TaskId;
 }
 
@@ -63,7 +65,7 @@ export function addNotifications(
   const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
   if (calls.length + requires.length === 0) return decision;
   const notifications = calls.map((call): TaskCreated => {
-    const definition = buildRunNotification(task, execution, end, call, context.nowMs);
+    const definition = buildRunNotification(task, execution, end, call, context);
     return { type: 'TaskCreated', taskId: context.nextTaskId(), definition, nextAtMs: context.nowMs };
   });
   return {
@@ -84,6 +86,8 @@ const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in 
 
 interface NotificationRequest extends NotificationRecipient {
   readonly isRecovery?: true;
+  /** The notification goes to the node's default URL. */
+  readonly isDefault?: boolean;
 }
 
 interface NotificationPlan {
@@ -100,7 +104,10 @@ function planFailureNotification(
 ): NotificationPlan {
   const { url, ...options } = definition.onFailure ?? common;
   if (url === null || failureTold === true) return NO_NOTIFICATIONS;
-  return { calls: [{ ...options, url }], requires: [{ type: 'failure-untold', taskId }] };
+  return {
+    calls: [{ ...options, url, isDefault: definition.onFailure === undefined }],
+    requires: [{ type: 'failure-untold', taskId }],
+  };
 }
 
 function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwed }: Task): NotificationPlan {
@@ -143,16 +150,35 @@ function buildRunNotification(
   execution: EndedRun,
   end: RunEndEvent,
   call: NotificationRequest,
-  atMs: number,
+  { nowMs: atMs, isSharedSecret = () => true }: NotificationContext,
 ): TaskDefinition {
+  const { definition } = task;
+  const { recipient, labels } =
+    call.isDefault === true
+      ? addressToOperator(call, definition, isSharedSecret)
+      : { recipient: toRecipient(call, definition), labels: labelsOf(definition) };
   const what = call.isRecovery === true ? 'recovery' : end.type === 'ExecutionSucceeded' ? 'success' : 'failure';
-  return buildNotificationTask(toRecipient(call, task.definition), {
+  return buildNotificationTask(recipient, {
     name: `${what} of ${nameOf(task)}`,
-    ...labelsOf(task.definition),
+    ...labels,
     body: bodyOf(task, execution, end, call),
     text: textOf(task, end, call),
     atMs,
   });
+}
+
+/**
+ * The node's default URL can be a credential. Its notification inherits neither the namespace nor the tags, so no scoped
+ * token can read, change or rerun it. Outside the namespace, only a shared secret can sign it.
+ */
+function addressToOperator(
+  call: NotificationRecipient,
+  definition: TaskDefinition,
+  isSharedSecret: (name: string) => boolean,
+): { readonly recipient: NotificationRecipient; readonly labels: NotificationLabels } {
+  const { namespace, signature } = definition;
+  const canSign = namespace === undefined || signature === undefined || isSharedSecret(signature);
+  return { recipient: canSign ? toRecipient(call, definition) : call, labels: { tags: [] } };
 }
 
 /** Limits the task name inside a notification's name, which has a length limit too. */
@@ -170,8 +196,8 @@ export interface NotificationRecipient {
 }
 
 /**
- * A notification inherits its task's namespace and tags, so that any caller who can see the task can see the
- * notification.
+ * A notification to a task's own URL inherits the task's namespace and tags, so that any caller who can see the task can
+ * see the notification.
  */
 export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
 

@@ -91,6 +91,8 @@ export interface OperationRecord {
   readonly requestId: CommandId;
   readonly operation: ClusterOperation;
   readonly by: string;
+  /** The namespace of the caller's token, if it has one. Since entry version 10. */
+  readonly tenant?: string;
   /** Log time of the request. */
   readonly atMs: number;
   /**

@@ -13,7 +13,12 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../clock.ts';
-import { createSecretStore, parseSigningKeys, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
+import {
+  createSecretStore,
+  isNamespaceDirectory,
+  parseSigningKeys,
+  SECRET_NAME_REGEX,
+} from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import type { NodeHealth } from '../../node/api.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
@@ -133,6 +138,14 @@ function checkDirectory(dataDir: string): CheckResult {
 const SECRETS_SHOWN_MAX = 20;
 const SECRET_WARNINGS_SHOWN_MAX = 5;
 
+/** Lists the shared secrets as `NAME`, and those of namespaces as `NAMESPACE/NAME`. */
+function listSecretFiles(directory: string): string[] {
+  const list = (path: string): string[] => readdirSync(path).filter((name) => SECRET_NAME_REGEX.test(name));
+  return list(directory).flatMap((name) =>
+    isNamespaceDirectory(directory, name) ? list(resolve(directory, name)).map((file) => `${name}/${file}`) : name,
+  );
+}
+
 /** Checks the task secrets. Only their names are printed, never their values (invariant I11). */
 function checkSecrets(
   { secretsDir, signature }: SettingValues,
@@ -145,15 +158,17 @@ function checkSecrets(
   const onWarning = (_: string, warning: string): unknown => warnings.add(warning);
   const secrets = createSecretStore({ clock: systemClock, directory, environment, onWarning });
   try {
-    const names = directory === null ? [] : readdirSync(directory).filter((name) => SECRET_NAME_REGEX.test(name));
+    const names = directory === null ? [] : listSecretFiles(directory);
     if (signature !== null) {
       const found = secrets.read(signature);
       const keys = found.ok ? parseSigningKeys(signature, found.value) : found;
       if (!keys.ok) warnings.add(`callbacks cannot be signed, so all of them fail: ${keys.error}`);
     }
     for (const name of names.sort()) {
-      const found = secrets.read(name);
-      if (!found.ok && name !== signature) warnings.add(found.error);
+      const [file = '', namespace] = name.split('/').reverse();
+      const found = secrets.read(file, namespace);
+      if (!found.ok && name !== signature)
+        warnings.add(namespace === undefined ? found.error : `in the namespace ${namespace}, ${found.error}`);
     }
     const shown = names.length === 0 && signature !== null ? [signature] : names;
     if (warnings.size > 0)

@@ -174,7 +174,8 @@ export class AdminService {
     }
     const { events } = verdict;
     const operation = redactForAudit(verdict.operation);
-    const audited = await this.#commit({ type: 'OperationRequested', requestId, operation }, events, by, settled);
+    const audit = { type: 'OperationRequested', requestId, operation, ...this.#findTenant(by) } as const;
+    const audited = await this.#commit(audit, events, by, settled);
     switch (audited.kind) {
       case 'applied':
         return this.#execute(operation, by, requestId, audited.index);
@@ -187,6 +188,14 @@ export class AdminService {
       case 'unknown':
         return OPERATION_UNKNOWN;
     }
+  }
+
+  /** Returns the namespace of the caller's token for the audit record, once all members can apply it. */
+  #findTenant(by: string): { readonly tenant?: string } {
+    const { replica, meta } = this.#options;
+    if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.tenantAudit) return {};
+    const [, token] = Object.entries(meta().tokens ?? {}).find(([name]) => by === `token:${name}`) ?? [];
+    return token?.namespace === undefined ? {} : { tenant: token.namespace };
   }
 
   async #execute(

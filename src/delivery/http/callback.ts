@@ -9,6 +9,8 @@ export interface CallbackRequest {
   /** The same for all attempts of a run (invariant I6), so that the target can recognise duplicates. */
   readonly executionId: string;
   readonly taskId: string;
+  /** The task's namespace, whose secrets the request can use. */
+  readonly namespace?: string;
   readonly scheduledAtMs: number;
   /** The scheduled time before jitter. Absent if no jitter has delayed the run. */
   readonly plannedAtMs?: number;

@@ -13,7 +13,7 @@ import {
   PARTIAL_SECRET_CHARS_MIN,
   SECRET_REFERENCE_PREFIX,
 } from './redact-secrets.ts';
-import { SECRET_NAME_REGEX, type SecretStore } from './secrets.ts';
+import { SECRET_NAME_REGEX, SECRET_PATH_MESSAGE, type SecretStore, scopeSecrets } from './secrets.ts';
 import { parseSigningKeys, signCallback } from './signatures.ts';
 
 /**
@@ -39,8 +39,9 @@ export function interpolateAndSign(
   path: string,
   startedAtMs: number,
   userAgent: string,
-  secrets: SecretStore,
+  store: SecretStore,
 ): Result<PreparedRequest, string> {
+  const secrets = scopeSecrets(store, request.namespace);
   const exposed: ExposedSecrets = new Map();
   const headers = interpolateHeaders(request.headers, secrets, exposed);
   if (!headers.ok) return headers;
@@ -73,6 +74,8 @@ const secretNamesIn = (value: string): readonly string[] =>
 /** Validates the secret references in a value. Returns the error, or null if all of them resolve. */
 export function validateSecretReferences(value: string, secrets: SecretStore): string | null {
   const names = secretNamesIn(value);
+  if (names.some((name) => name.includes('/')))
+    return `reference a secret like this: ${formatSecretReference('billing-key')}; ${SECRET_PATH_MESSAGE}`;
   if (
     names.length < value.split(SECRET_REFERENCE_PREFIX).length - 1 ||
     names.some((name) => !SECRET_NAME_REGEX.test(name))

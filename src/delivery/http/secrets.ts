@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../clock.ts';
 import { ok, type Result, refused } from '../../result.ts';
@@ -8,15 +8,24 @@ import { groupWrappedLines } from './signatures.ts';
 
 /**
  * The secrets that tasks reference by name. Each is a file in one directory, or an environment variable. Files are
- * re-read on demand, so rotation needs no restart and no file watcher that could fail silently.
+ * re-read on demand, so rotation needs no restart and no file watcher that could fail silently. A subdirectory
+ * holds the secrets of the namespace with its name. All other secrets are shared.
  */
 export interface SecretStore {
   /**
    * Returns the lines of a secret, or the reason why it is unavailable. The first line is the current value, and the
-   * others are also accepted during a rotation.
+   * others are also accepted during a rotation. A secret of `namespace` takes precedence over a shared one.
    */
-  read(name: string): Result<readonly string[], string>;
+  read(name: string, namespace?: string): Result<readonly string[], string>;
 }
+
+/** Returns the secrets that the tasks of a namespace can use. */
+export const scopeSecrets = (secrets: SecretStore, namespace: string | undefined): SecretStore =>
+  namespace === undefined ? secrets : { read: (name) => secrets.read(name, namespace) };
+
+/** Explains why a name such as `billing/key` is invalid. */
+export const SECRET_PATH_MESSAGE =
+  'a secret’s name cannot be a path: a task can use only shared secrets and those of its own namespace';
 
 export const EMPTY_SECRET_STORE: SecretStore = { read: (name) => refused(`secret "${name}" does not exist`) };
 
@@ -46,43 +55,83 @@ export const toSecretEnvVarName = (name: string): string =>
 
 export function createSecretStore({ clock, directory, environment, onWarning }: SecretsOptions): SecretStore {
   const cache = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
-  const loadSecret = (name: string): Result<readonly string[], string> => {
-    if (!SECRET_NAME_REGEX.test(name)) return refused(`a secret’s name may have ${SECRET_NAME_DESCRIPTION}`);
-    const inFile = directory === null ? null : readSecretFile(directory, name);
+  const loadSecret = (name: string, namespace: string | undefined): Result<readonly string[], string> => {
+    if (!SECRET_NAME_REGEX.test(name))
+      return refused(
+        `a secret’s name may have ${SECRET_NAME_DESCRIPTION}${name.includes('/') ? `; ${SECRET_PATH_MESSAGE}` : ''}`,
+      );
+    const inFile = directory === null ? null : findSecretFile(directory, name, namespace);
     if (inFile !== null) return inFile.ok ? parseSecret(name, inFile.value) : inFile;
     const inVariable = environment[toSecretEnvVarName(name)] ?? '';
     if (inVariable !== '') return parseSecret(name, inVariable);
     const where = directory === null ? 'secrets_dir is not set' : 'secrets_dir has no such file';
-    return refused(`secret "${name}" does not exist: ${where}, and ${toSecretEnvVarName(name)} is not set`);
+    const missing = `secret "${name}" does not exist: ${where}, and ${toSecretEnvVarName(name)} is not set`;
+    if (directory === null) return refused(missing);
+    // A tenant gets the same message whether or not another namespace has this secret.
+    if (namespace !== undefined)
+      return refused(
+        `${missing}. It is not in secrets_dir/${namespace} either, and a task cannot use the secrets of another namespace`,
+      );
+    return refused(
+      isNamespaceSecret(directory, name)
+        ? `secret "${name}" belongs to a namespace, and only the tasks of that namespace can use it`
+        : missing,
+    );
   };
   return {
-    read(name) {
-      const cached = cache.get(name);
+    read(name, namespace) {
+      const key = `${namespace ?? ''}/${name}`;
+      const cached = cache.get(key);
       if (cached !== undefined && clock.monotonicMs() < cached.untilMs) return cached.found;
       if (cache.size >= CACHE_SIZE_MAX) cache.clear();
-      const found = loadSecret(name);
+      const found = loadSecret(name, namespace);
       const warning = found.ok ? warningFor(name, found.value) : null;
       if (warning !== null) onWarning?.(name, warning);
-      cache.set(name, { untilMs: clock.monotonicMs() + CACHE_TTL_MS, found });
+      cache.set(key, { untilMs: clock.monotonicMs() + CACHE_TTL_MS, found });
       return found;
     },
   };
 }
 
-/** Returns null if there is no such file. */
-function readSecretFile(directory: string, name: string): Result<string, string> | null {
-  const path = join(directory, name);
+/** Kubernetes' `..data` and `..TIMESTAMP` directories are not namespaces, because their names start with a dot. */
+export const isNamespaceDirectory = (directory: string, name: string): boolean =>
+  SECRET_NAME_REGEX.test(name) && statSync(join(directory, name), { throwIfNoEntry: false })?.isDirectory() === true;
+
+function isNamespaceSecret(directory: string, name: string): boolean {
   try {
-    const found = statSync(path, { throwIfNoEntry: false });
-    if (found === undefined) return null;
-    // Reading a pipe would block the whole node until a writer appears.
-    if (!found.isFile()) return refused(`the secret "${name}" is not a regular file`);
-    if (found.size > SECRET_BYTES_MAX) return refused(`the secret "${name}" has more than ${SECRET_BYTES_MAX} bytes`);
-    return ok(decodeText(readFileSync(path)));
+    return readdirSync(directory).some(
+      (entry) => isNamespaceDirectory(directory, entry) && existsSync(join(directory, entry, name)),
+    );
+  } catch {
+    // The result only selects an error message.
+    return false;
+  }
+}
+
+/** Reads the namespace's file, or else the shared one. Returns null if there is neither. */
+function findSecretFile(directory: string, name: string, namespace: string | undefined): Result<string, string> | null {
+  try {
+    if (namespace === undefined) return readSecretFile(directory, name);
+    // The listing has the exact name. On a case-insensitive file system, the path `Mail` would also open `mail`.
+    const hasDirectory = isNamespaceDirectory(directory, namespace) && readdirSync(directory).includes(namespace);
+    const own = hasDirectory ? readSecretFile(join(directory, namespace), name) : null;
+    // An error about a directory would reveal the name of another namespace.
+    return own ?? (isNamespaceDirectory(directory, name) ? null : readSecretFile(directory, name));
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error';
     return refused(`the secret "${name}" cannot be read: ${code}`);
   }
+}
+
+/** Returns null if there is no such file, and throws if it cannot be read. */
+function readSecretFile(directory: string, name: string): Result<string, string> | null {
+  const path = join(directory, name);
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return null;
+  // Reading a pipe would block the whole node until a writer appears.
+  if (!found.isFile()) return refused(`the secret "${name}" is not a regular file`);
+  if (found.size > SECRET_BYTES_MAX) return refused(`the secret "${name}" has more than ${SECRET_BYTES_MAX} bytes`);
+  return ok(decodeText(readFileSync(path)));
 }
 
 function parseSecret(name: string, text: string): Result<readonly string[], string> {

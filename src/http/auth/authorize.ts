@@ -1,3 +1,4 @@
+import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
 import { createMissingNamespaceRefusal, createScopedNode } from '../../service/scoped-node.ts';
 import { hasRole, type Role } from '../../tasks/grant.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
@@ -25,7 +26,8 @@ export function createHandlerDepsProvider(
     };
     const isUnscoped = tags === null && effectiveNamespace === null;
     const node = isUnscoped ? shared.node : createScopedNode(shared.node, scope, pathNamespace);
-    return { ...rest, context: { ...shared, node, caller, requestContext: { by: caller.by } } };
+    const rules = scopeCallbackRules(shared.rules, effectiveNamespace ?? undefined);
+    return { ...rest, context: { ...shared, node, rules, caller, requestContext: { by: caller.by } } };
   };
   return (caller, namespace) => {
     if (namespace !== undefined) return buildDeps(caller, namespace);

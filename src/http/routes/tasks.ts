@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
 import type {
   Consistency,
   DuePosition,
@@ -267,7 +268,7 @@ export const updateTaskRoute: ApiRoute = {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
       const { taskId, version } = task;
-      const changes = draftTaskChanges(json, task, defaults, rules);
+      const changes = draftTaskChanges(json, task, defaults, scopeCallbackRules(rules, task.definition.namespace));
       if (!changes.ok) return changes.error;
       const preconditionError = checkConditions(expected.value, task);
       if (preconditionError !== null) return refusalToApiError(preconditionError);

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { NOTIFICATION_FORMATS } from '../../tasks/fields/choices.ts';
 import { URL_DESCRIPTION } from '../../tasks/fields/notification-field.ts';
@@ -69,10 +70,16 @@ export const testNotificationRoute: ApiRoute = {
     const task =
       input.task === undefined ? null : await findTask({ ...request, params: { task_id: input.task } }, node);
     if (task !== null && 'failed' in task) return task;
+    const refusal = usesNodeUrl(input, task) ? authorizeNodeUrl(context, request.params.namespace) : null;
+    if (refusal !== null) return refusal;
     const recipient = selectRecipient(input, task, context);
     if (!recipient.ok) return recipient.error;
     const { url, headers, format } = recipient.value;
-    const { namespace, signature, tags = caller.tags ?? [] } = task?.definition ?? {};
+    const {
+      namespace,
+      signature,
+      tags = caller.tags ?? [],
+    } = task !== null && usesNodeUrl(input, task) ? inheritForNodeUrl(task, rules) : (task?.definition ?? {});
     const body = serializeNotificationBody(input.format ?? format, { type: 'test', text: TEST_TEXT }, TEST_TEXT);
     // The notification passes the same validation as a task that a client creates.
     const fields = {
@@ -86,7 +93,8 @@ export const testNotificationRoute: ApiRoute = {
       on_failure: { url: null },
     };
     const json = parseJsonBody(Buffer.from(JSON.stringify(fields)));
-    const draft = json.ok ? draftTask(json.value, defaults, rules) : json;
+    const taskRules = namespace === undefined ? rules : scopeCallbackRules(rules, namespace);
+    const draft = json.ok ? draftTask(json.value, defaults, taskRules) : json;
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
       {
@@ -102,10 +110,34 @@ export const testNotificationRoute: ApiRoute = {
   },
 };
 
+const usesNodeUrl = ({ url, on = 'failure' }: TestRequest, task: Task | null): boolean =>
+  url === undefined && (task === null ? on !== 'success' : on === 'failure' && task.definition.onFailure === undefined);
+
+/** The notification task contains the node's URL, which can be a credential, so no scoped token may have access to it. */
+function authorizeNodeUrl({ caller }: ApiContext, pathNamespace: string | undefined): ApiError | null {
+  if (caller.tags !== null || caller.namespace !== null)
+    return apiError('forbidden', "a scoped token cannot test the node's URLs: name a URL, or a task that has its own");
+  return pathNamespace === undefined
+    ? null
+    : apiError(
+        'forbidden',
+        "the node's URLs belong to no namespace: test them without a namespace, and name a task by its id",
+      );
+}
+
+/** Like a real notification to the node's URL, the test inherits only the signature, and only if its secret is shared. */
+function inheritForNodeUrl(
+  { definition: { namespace, signature } }: Task,
+  rules: ApiContext['rules'],
+): Partial<Task['definition']> {
+  if (signature === undefined) return {};
+  return namespace === undefined || rules.validateSignature(signature) === null ? { signature } : {};
+}
+
 function selectRecipient(
   { url, on }: TestRequest,
   task: Task | null,
-  { defaults, caller }: ApiContext,
+  { defaults }: ApiContext,
 ): Result<NotificationRecipient, ApiError> {
   const invalid = (path: string, message: string) => refused(fieldError('validation_failed', path, message));
   if (url !== undefined)
@@ -113,9 +145,6 @@ function selectRecipient(
   if (task === null && on === 'success') return invalid('/task', 'is required, because only a task has on_success');
   if (task !== null && on === 'target')
     return invalid('/task', 'must be omitted, because only a node has --on-target-url');
-  // The response contains the URL, which may be a credential.
-  if (task === null && (caller.tags !== null || caller.namespace !== null))
-    return refused(apiError('forbidden', "a scoped token cannot test the node's URLs: name a task or a URL"));
   const { failureUrl = null, targetUrl = null, format = 'json' } = defaults.notifications ?? {};
   const { onFailure = { url: failureUrl, format }, onSuccess = { url: null } } = task?.definition ?? {};
   const configured = { failure: onFailure, success: onSuccess, target: { url: targetUrl, format } }[on ?? 'failure'];
