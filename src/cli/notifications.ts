@@ -43,13 +43,16 @@ export function addNotificationCommands(program: Command, run: ActionRunner): vo
 async function sendTestNotification(options: TestOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
+  // A notification to the node's URL has no namespace, so the command reads it by its id alone.
+  const { namespace: _, ...withoutNamespace } = options;
+  const reader = client && openClient(withoutNamespace, context);
+  if (client === null || reader === null) return EXIT_CODES.usage;
   const { url, task, on, format } = options;
   const body = JSON.stringify({ url, task, on, format });
   const created = await client.send({ method: 'POST', path: '/v1/notifications/test', body, expectedField: 'id' });
   if (!created.ok) return printFailure(terminal, created);
   const id = getStringField(created.json, 'id');
-  const runs = await waitForFirstAttempt(client, buildTaskPath(id));
+  const runs = await waitForFirstAttempt(reader, buildTaskPath(id));
   if (!runs.ok) return printFailure(terminal, runs);
   const [execution = null] = readPage(runs.json).items;
   const attempt = findEndedAttempt(execution);

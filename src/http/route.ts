@@ -86,6 +86,8 @@ export interface ApiContext {
   readonly node: SchedulerNode;
   readonly clock: Clock;
   readonly rules: CallbackRules;
+  /** The node and the rules without the namespace of the path. Absent if the caller's token has a scope. */
+  readonly unscoped?: Pick<ApiContext, 'node' | 'rules'>;
   readonly defaults: TaskDefaults;
   readonly caller: Caller;
   readonly requestContext: RequestContext;

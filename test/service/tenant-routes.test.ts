@@ -47,6 +47,7 @@ async function collectExamples(): Promise<ReadonlyMap<string, ExampleRequest>> {
 
 /** Creates a calendar and a task that fails without an `on_failure`. The owner is a namespace or the operator. */
 async function populate({ call, target }: TenantNode, token: string, base: string, owner: string): Promise<void> {
+  if (base !== '/v1') await call(token, 'PUT', `${base}/calendars/days`, ['2027-05-01']);
   if (base !== '/v1') await call(token, 'PUT', `${base}/calendars/${owner}-days`, ['2027-05-01']);
   const callback = { url: `${target}/fail/${owner}`, body: owner };
   const task = { name: owner, tags: ['reports', 'mail', owner], schedule: '@hourly', callback };
@@ -66,7 +67,7 @@ function deriveRequests(
     task_id: ['key:report', ...foreign.tasks],
     execution_id: foreign.runs,
     run: ['1'],
-    name: [example?.params?.[0] ?? 'holidays', `${other}-days`, `${other}%2F${other}-days`],
+    name: [example?.params?.[0] ?? 'holidays', 'days', `${other}%2Fdays`],
   };
   let paths = [request.path];
   for (const [placeholder, name = ''] of request.path.matchAll(/\{(\w+)\}/g)) {
@@ -89,6 +90,7 @@ function deriveRequests(
   // A filtered stream would never reach the last event.
   const isStream = example?.route === 'readEvents';
   const queries = isStream ? ['after=oldest'] : [...new Set(['', example?.query ?? '', ...filters])];
+  if (example?.route === 'previewSchedule') queries.push(`format=@daily&except=${other}/days`);
   const body = example?.body as Readonly<Record<string, unknown>> | undefined;
   const bodies: unknown[] = [body];
   if (body?.filter !== undefined) bodies.push({ filter: { tag: 'xcron:notice' } }, { filter: { ids: foreign.tasks } });
@@ -137,7 +139,7 @@ for (const [own, other] of [TENANTS, TENANTS.toReversed()] as readonly (readonly
     await clock.advance('61m');
     const [ownTask] = (await call<Items>(editor, 'GET', `/v1/namespaces/${own}/tasks?key=report`)).items;
     await call(operator, 'POST', '/v1/notifications/test', { task: ownTask?.id });
-    await send(operator, { method: 'POST', path: `/v1/namespaces/${own}/notifications/test`, body: {} });
+    await call(operator, 'POST', `/v1/namespaces/${own}/notifications/test`, { task: 'key:report' });
     await clock.advance('1s');
     const last = { name: LAST_EVENT_MARKER, schedule: '@yearly', callback: { url: target } };
     await call(editor, 'PUT', `/v1/namespaces/${own}/tasks/key:${LAST_EVENT_MARKER}`, last);
@@ -147,8 +149,8 @@ for (const [own, other] of [TENANTS, TENANTS.toReversed()] as readonly (readonly
       .map(({ id }) => id);
     const readRuns = () => Promise.all(tasks.map((id) => call<Items>(operator, 'GET', `/v1/tasks/${id}/executions`)));
     const foreign = { tasks, runs: (await readRuns()).flatMap(({ items }) => items.map(({ id }) => id)) };
-    // Four tasks, one notification to the own URL of two of them, and four notifications to the node's URL.
-    assert.deepEqual([foreign.tasks.length, foreign.runs.length], [10, 10]);
+    // Four tasks, one notification to the own URL of two of them, and five notifications to the node's URL.
+    assert.deepEqual([foreign.tasks.length, foreign.runs.length], [11, 11]);
     const readForeignState = async () => {
       const paths = [
         '/v1/tokens',
@@ -200,6 +202,7 @@ for (const [own, other] of [TENANTS, TENANTS.toReversed()] as readonly (readonly
         for (const request of namespace === own ? requests : requests.slice(0, 1)) {
           const { status, text } = await send(token, request);
           const summary = `${method} ${request.path} ${JSON.stringify(request.body)}: ${status} ${text}`;
+          if (request.path.includes(`except=${other}`)) assert.ok(status >= 400, summary);
           assert.ok(status < 500 && (namespace === own || status === 403), summary);
           // An error may repeat a name from the request.
           const isEcho = status >= 400 && request.path.includes(other);

@@ -27,7 +27,8 @@ export function createHandlerDepsProvider(
     const isUnscoped = tags === null && effectiveNamespace === null;
     const node = isUnscoped ? shared.node : createScopedNode(shared.node, scope, pathNamespace);
     const rules = scopeCallbackRules(shared.rules, effectiveNamespace ?? undefined);
-    return { ...rest, context: { ...shared, node, rules, caller, requestContext: { by: caller.by } } };
+    const unscoped = tags === null && namespace === null ? { unscoped: shared } : {};
+    return { ...rest, context: { ...shared, ...unscoped, node, rules, caller, requestContext: { by: caller.by } } };
   };
   return (caller, namespace) => {
     if (namespace !== undefined) return buildDeps(caller, namespace);

@@ -317,6 +317,8 @@ const readOneCalendar: ApiRoute = {
   },
   errors: ['calendar_not_found', 'validation_failed'],
   async handle({ params: { name: localName = '', namespace } }, { node }) {
+    // A name with a slash would be the qualified name of a calendar in any namespace.
+    if (localName.includes('/')) return notFound(localName);
     const calendars = await readCalendars(node);
     if (isError(calendars)) return calendars;
     const qualifiedName = [qualifyCalendarName(namespace, localName), localName].find((one) =>

@@ -65,13 +65,19 @@ export const testNotificationRoute: ApiRoute = {
     'outcome_unknown',
   ],
   async handle(request, context) {
-    const { node, defaults, rules, caller, requestContext } = context;
+    const { defaults, caller, requestContext } = context;
     const input = (request.json?.value ?? {}) as TestRequest;
     const task =
-      input.task === undefined ? null : await findTask({ ...request, params: { task_id: input.task } }, node);
+      input.task === undefined ? null : await findTask({ ...request, params: { task_id: input.task } }, context.node);
     if (task !== null && 'failed' in task) return task;
-    const refusal = usesNodeUrl(input, task) ? authorizeNodeUrl(context, request.params.namespace) : null;
-    if (refusal !== null) return refusal;
+    // The notification task contains its URL. The node's URLs can be credentials, so that task gets no namespace.
+    const owner = usesNodeUrl(input, task) ? context.unscoped : context;
+    if (owner === undefined)
+      return apiError(
+        'forbidden',
+        "a scoped token cannot test the node's URLs: name a URL, or a task that has its own",
+      );
+    const { node, rules } = owner;
     const recipient = selectRecipient(input, task, context);
     if (!recipient.ok) return recipient.error;
     const { url, headers, format } = recipient.value;
@@ -112,18 +118,6 @@ export const testNotificationRoute: ApiRoute = {
 
 const usesNodeUrl = ({ url, on = 'failure' }: TestRequest, task: Task | null): boolean =>
   url === undefined && (task === null ? on !== 'success' : on === 'failure' && task.definition.onFailure === undefined);
-
-/** The notification task contains the node's URL, which can be a credential, so no scoped token may have access to it. */
-function authorizeNodeUrl({ caller }: ApiContext, pathNamespace: string | undefined): ApiError | null {
-  if (caller.tags !== null || caller.namespace !== null)
-    return apiError('forbidden', "a scoped token cannot test the node's URLs: name a URL, or a task that has its own");
-  return pathNamespace === undefined
-    ? null
-    : apiError(
-        'forbidden',
-        "the node's URLs belong to no namespace: test them without a namespace, and name a task by its id",
-      );
-}
 
 /** Like a real notification to the node's URL, the test inherits only the signature, and only if its secret is shared. */
 function inheritForNodeUrl(
