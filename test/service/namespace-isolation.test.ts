@@ -120,28 +120,20 @@ async function runWorkload(served: ServedCluster, team: Team): Promise<void> {
     }
 }
 
-/** Sends every request with the other team's task id and namespace, as a misconfigured client would. */
-async function assertNoCrossAccess(served: ServedCluster, { name, headers }: Team, other: string): Promise<void> {
-  const theirs = async () => (await served.request('GET', `/v1/namespaces/${other}/tasks`, { headers: ADMIN })).text;
-  const before = await theirs();
-  const [id = ''] = /\d{18}/.exec(before) ?? [];
-  for (const { method, path } of API_ROUTES.filter((one) => /\{(task_id|namespace)\}/.test(one.path))) {
-    const send = async (namespace: string, taskId: string): Promise<TestResponse> => {
-      const named = path.replace('{namespace}', namespace).replace('{task_id}', taskId).replace('{run}', '1');
+/** The other team's task id gets the same response as an unknown id. tenant-routes.test.ts covers leaks and writes. */
+async function assertTaskHidden(served: ServedCluster, { name, headers }: Team, other: string): Promise<void> {
+  const theirs = await served.request('GET', `/v1/namespaces/${other}/tasks`, { headers: ADMIN });
+  const [id = ''] = /\d{18}/.exec(theirs.text) ?? [];
+  for (const { method, path } of API_ROUTES.filter((one) => one.path.includes('{task_id}'))) {
+    const send = (taskId: string): Promise<TestResponse> => {
+      const named = path.replace('{namespace}', name).replace('{task_id}', taskId).replace('{run}', '1');
       const json = method === 'GET' ? {} : { json: method === 'PUT' ? taskOf(name, 1) : {} };
       return served.request(method, named, { headers, ...json });
     };
-    if (path.includes('{task_id}')) {
-      const [response, none] = [await send(name, id), await send(name, '132407466439737344')];
-      assert.ok(response.status >= 400, `${method} ${path}: ${response.text}`);
-      assert.equal(normalizeResponse(response), normalizeResponse(none), 'the task appears not to exist');
-    }
-    if (path.includes('{namespace}')) assertProblem(await send(other, 'key:key-20'), 'forbidden');
+    const [response, none] = [await send(id), await send('132407466439737344')];
+    assert.ok(response.status >= 400, `${method} ${path}: ${response.text}`);
+    assert.equal(normalizeResponse(response), normalizeResponse(none), 'the task appears not to exist');
   }
-  const filter = { ids: [id] };
-  const bulk = await served.request('POST', '/v1/tasks/bulk/cancel', { headers, json: { filter } });
-  assert.equal(jsonBodyOf(bulk).matched, 0, bulk.text);
-  assert.equal(await theirs(), before);
 }
 
 /** Runs the scenario and resolves to the responses that the last team received. */
@@ -160,8 +152,8 @@ async function runScenario(names: readonly string[], teamNames: readonly string[
   for (const team of teams) await runWorkload(served, team);
   const [mail, billing] = teams;
   if (mail !== undefined && billing !== undefined) {
-    await assertNoCrossAccess(served, mail, billing.name);
-    await assertNoCrossAccess(served, billing, mail.name);
+    await assertTaskHidden(served, mail, billing.name);
+    await assertTaskHidden(served, billing, mail.name);
   }
   assert.deepEqual(served.cluster.failures, []);
   await served.stop();
