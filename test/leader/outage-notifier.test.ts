@@ -251,6 +251,18 @@ for (const [name, hasNeighbour, electionMs] of [
     );
   });
 
+test('namespaces with the same notification URL get separate backlog notifications', async () => {
+  const world = new NotifierSimulator({ respond: downBetween(0, 3 * HOUR_MS, 'refused') });
+  const onFailure = { url: 'http://owner.test/', waiting: true };
+  for (const namespace of ['a', 'b']) world.createTasks(1, 'app.test/orders/0', SECOND_MS, { onFailure, namespace });
+  await world.runUntil(1.5 * HOUR_MS);
+  const sent = world.notifications.filter(({ type }) => type === 'execution.waiting');
+  assert.deepEqual(
+    sent.map(({ waiting }) => waiting),
+    [1, 1],
+  );
+});
+
 test('a node sends one notification each for an outage (after 30 s), its waiting runs (after 1 h) and the recovery', async (t) => {
   const clock = createShiftableClock();
   let isDown = true;

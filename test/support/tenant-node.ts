@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { createServer, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 
 export const ROOT_TOKEN = 'token-of-the-root';
@@ -43,7 +44,7 @@ export async function startTenantNode(t: TestContext, secretFiles: Readonly<Reco
   t.after(async () => {
     await node.stop();
     server.close().closeAllConnections();
-    rmSync(secretsDir, { recursive: true });
+    removeOwn(secretsDir);
   });
 
   const send = (token: string, request: TenantRequest) => sendRequest(node.url, token, request);
