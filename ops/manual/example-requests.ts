@@ -191,6 +191,7 @@ async function sendClusterRequests({ record }: ExampleSession): Promise<void> {
   await record({ route: 'logLevelCluster', body: { level: 'debug' } });
   await record({ route: 'snapshotCluster' });
   await record({ route: 'backupCluster', show: 'node_id audited made_at' });
+  await record({ route: 'downloadBackup', note: 'The body is a binary file, which is not shown:' });
 
   const rejected = { status: 409, show: 'status code' };
   await record({ route: 'restoreCluster', ...rejected });

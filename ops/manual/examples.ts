@@ -103,9 +103,10 @@ function send(method: string, url: string, { headers, body }: ExampleRequest): P
     });
     request.on('response', (response) => {
       const { statusCode: status = 0 } = response;
+      const isBinary = response.headers['content-type'] === 'application/vnd.sqlite3';
       let text = '';
       response.setEncoding('utf8').on('error', reject);
-      response.on('end', () => resolve({ status, text }));
+      response.on('end', () => resolve({ status, text: isBinary ? '' : text }));
       response.on('data', (chunk: string) => {
         text += chunk;
         const [event] = FIRST_EVENT.exec(text) ?? [];

@@ -30,7 +30,11 @@ const STUB_NODE = {
 
 /** Generates the table of xcron's own metrics. The label names come from the samples that the definitions produce. */
 export async function renderMetricsTable(): Promise<string> {
-  const registry = createMetricsRegistry(STUB_NODE, '', { dataDirectory: '.', certificateExpiresAtMs: () => 0 });
+  const registry = createMetricsRegistry(STUB_NODE, '', {
+    dataDirectory: '.',
+    certificateExpiresAtMs: () => 0,
+    backups: { intervalMs: 0, lastSuccessMs: () => 0 },
+  });
   const own = (await registry.getMetricsAsJSON()).filter(({ name }) => name.startsWith('xcron_'));
   const rows = own.map(({ name, type, help, values }) => {
     if (values.length === 0) throw new Error(`${name} has no sample: extend STUB_NODE in ops/manual/metrics.ts`);

@@ -28,6 +28,11 @@ tests:
       - { series: 'xcron_log_bytes{job="xcron",instance="n1"}', values: "64000000+0x60" }
       - { series: 'xcron_disk_free_bytes{job="xcron",instance="n1"}', values: "9e10-1e5x60" }
       - { series: 'xcron_certificate_expires_timestamp_seconds{job="xcron",instance="n1"}', values: "5e6+0x60" }
+      # Only the leader knows the time of the last backup.
+      - { series: 'xcron_backup_last_success_timestamp_seconds{job="xcron",instance="n1"}', values: "0+60x60" }
+      - { series: 'xcron_backup_last_success_timestamp_seconds{job="xcron",instance="n2"}', values: "0+0x60" }
+      - { series: 'xcron_backup_interval_seconds{job="xcron",instance="n1"}', values: "600+0x60" }
+      - { series: 'xcron_backup_interval_seconds{job="xcron",instance="n2"}', values: "600+0x60" }
       # The last day is 61 days away.
       - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office"}', values: "5270400+0x60" }
       - { series: 'xcron_commit_index{job="xcron",instance="n1"}', values: "100000+600x60" }
@@ -73,6 +78,9 @@ tests:
       - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office"}', values: "5184000+0x60" }
       - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n2",calendar="office"}', values: "5184000+0x60" }
       - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office",task_namespace="mail"}', values: "-172800+0x60" }
+      # No backup has ever succeeded.
+      - { series: 'xcron_backup_last_success_timestamp_seconds{job="xcron",instance="n1"}', values: "0+0x60" }
+      - { series: 'xcron_backup_interval_seconds{job="xcron",instance="n1"}', values: "600+0x60" }
       # This one has space, and will not have it tomorrow.
       - { series: 'xcron_disk_free_bytes{job="xcron",instance="n2"}', values: "6e10-1e8x60" }
       - { series: 'xcron_commit_index{job="xcron",instance="n1"}', values: "100000+6000x60" }
@@ -101,11 +109,22 @@ tests:
           - { labels: '{alertname="XcronLogSlow"}', value: 1 }
           - { labels: '{alertname="XcronLogNotCompacted"}', value: 1 }
           - { labels: '{alertname="XcronDiskFillsUp"}', value: 2 }
+          - { labels: '{alertname="XcronBackupStale"}', value: 1 }
           - { labels: '{alertname="XcronCertificateExpires"}', value: 1 }
           - { labels: '{alertname="XcronCalendarExpires"}', value: 2 }
           - { labels: '{alertname="XcronBehind"}', value: 1 }
           - { labels: '{alertname="XcronEventLoopLags"}', value: 1 }
           - { labels: '{alertname="XcronMemoryGrows"}', value: 1 }
+
+  - name: backups that stop raise an alert after two intervals, until one succeeds
+    interval: 1m
+    input_series:
+      - { series: 'xcron_backup_last_success_timestamp_seconds{job="xcron",instance="n1"}', values: "600+0x54 3300+0x5" }
+      - { series: 'xcron_backup_interval_seconds{job="xcron",instance="n1"}', values: "600+0x60" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS) or vector(0)', eval_time: 29m, exp_samples: [{ labels: "{}", value: 0 }] }
+      - { expr: 'count(ALERTS{alertname="XcronBackupStale",alertstate="firing"})', eval_time: 50m, exp_samples: [{ labels: "{}", value: 1 }] }
+      - { expr: 'count(ALERTS) or vector(0)', eval_time: 58m, exp_samples: [{ labels: "{}", value: 0 }] }
 
   - name: a slow or recovering target opens a ticket, and an intended delay raises no queue alert
     interval: 1m

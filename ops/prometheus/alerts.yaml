@@ -145,6 +145,17 @@ groups:
           summary: "the disk of {{ $labels.instance }} is nearly full, or will be full within 24 hours"
           description: "Free disk space or enlarge the volume. A full disk stops writes; acknowledged writes are safe."
 
+      # The timestamp is 0 until a backup succeeds, so the alert also fires if none ever has.
+      - alert: XcronBackupStale
+        expr: |
+          time() - max by (job) (xcron_backup_last_success_timestamp_seconds{job="xcron"})
+            > 2 * max by (job) (xcron_backup_interval_seconds{job="xcron"})
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "no scheduled backup has succeeded for two backup intervals, or none ever has"
+          description: "Search the leader's log for `a scheduled backup failed`, which gives the reason. Earlier backups are kept, and the leader keeps retrying."
+
       - alert: XcronCertificateExpires
         expr: xcron_certificate_expires_timestamp_seconds{job="xcron"} - time() < 7 * 86400
         for: 15m

@@ -82,6 +82,7 @@ const CHECKS: readonly Check[] = [
   { name: 'containers', command: node, args: partialTests('containers') },
   { name: 'image', command: node, args: partialTests('image') },
   { name: 'kubernetes', command: node, args: partialTests('kubernetes') },
+  { name: 'backups', command: node, args: partialTests('backups') },
   { name: 'runbook', command: node, args: opsTests('runbook') },
   { name: 'tests', command: node, args: ['ops/scripts/test.ts'], isStreamed: true },
 ];

@@ -189,6 +189,8 @@ export class PendingNode implements SchedulerNode {
   compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_STARTED_MESSAGE);
   readActors: SchedulerNode['readActors'] = (...args) =>
     this.#node?.readActors(...args) ?? Promise.resolve({ status: 'unreachable' });
+  stageBackup: SchedulerNode['stageBackup'] = () =>
+    this.#node?.stageBackup() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
   backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
   readTrace: SchedulerNode['readTrace'] = (...args) => this.#node?.readTrace(...args) ?? Promise.resolve(null);
   waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>

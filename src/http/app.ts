@@ -402,7 +402,7 @@ export function createStreamRegistry(): OpenStreams {
  */
 const toResponseStream = (raw: ServerResponse, output: Writable): ResponseStream => ({
   // Writes can still arrive between `end` and the close of the stream. They are ignored.
-  write: (text) => output.writableEnded || output.destroyed || raw.destroyed || output.write(text),
+  write: (data) => output.writableEnded || output.destroyed || raw.destroyed || output.write(data),
   end: () => void output.end(),
   destroy: () => void raw.destroy(),
   onDrained: (run) => void output.on('drain', run),

@@ -116,10 +116,10 @@ export interface StreamingResponse {
 /** The writable side of a streaming response. */
 export interface ResponseStream {
   /**
-   * Returns false to signal backpressure: the text was buffered, and the caller should wait for `onDrained` before it
+   * Returns false to signal backpressure: the data was buffered, and the caller should wait for `onDrained` before it
    * writes more.
    */
-  write(text: string): boolean;
+  write(data: string | Uint8Array): boolean;
   end(): void;
   /** Destroys the connection immediately. Used when the client has stopped reading. */
   destroy(): void;

@@ -28,7 +28,7 @@ import type { TaskDefaults } from './requests/task-draft.ts';
 import { apiError } from './responses/api-error.ts';
 import type { ApiRoute } from './route.ts';
 import { API_ROUTES } from './routes/api-routes.ts';
-import { createMetricsRegistry, createMetricsRoute } from './routes/metrics.ts';
+import { type BackupMetrics, createMetricsRegistry, createMetricsRoute } from './routes/metrics.ts';
 import { readUiFiles } from './routes/ui-files.ts';
 
 export interface HttpServerOptions {
@@ -56,6 +56,8 @@ export interface HttpServerOptions {
   readonly version: string;
   /** The data directory. /metrics reports the free space on its disk. */
   readonly dataDirectory?: string;
+  /** Absent without scheduled backups. */
+  readonly backups?: BackupMetrics | undefined;
   /** The directory of the built dashboard. */
   readonly uiDirectory?: string;
   readonly connectionLimits?: Partial<ConnectionLimits>;
@@ -249,11 +251,12 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
 }
 
 function buildRoutes(
-  { node, version, basePath = '', dataDirectory }: HttpServerOptions,
+  { node, version, basePath = '', dataDirectory, backups }: HttpServerOptions,
   certificateExpiresAtMs: (() => number) | null,
 ): readonly ApiRoute[] {
   const registry = createMetricsRegistry(node, version, {
     dataDirectory: dataDirectory ?? null,
+    backups,
     certificateExpiresAtMs,
   });
   let document: string | null = null;

@@ -6,6 +6,7 @@ import type { StatisticsReport, StatisticsWindow } from '../observability/statis
 import type { Tracer } from '../observability/tracer.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
+import type { OpenBackup } from '../recovery/backup-destination.ts';
 import type { BackupInfo } from '../recovery/online-backup.ts';
 import type { Result } from '../result.ts';
 import type { WorkerPoll } from '../rpc/poll-messages.ts';
@@ -150,6 +151,8 @@ export interface SchedulerNode {
   compactLog(): Promise<string | null>;
   /** Writes a backup file to this node's data directory, or returns the reason for the failure. */
   backUp(): Promise<Result<BackupInfo, string>>;
+  /** Takes a backup for a download or an upload. The caller must close it. */
+  stageBackup(): Promise<Result<OpenBackup, string>>;
   /** Records Raft steps while tracing is enabled. */
   readonly tracer: Tracer;
   /** Calls `listener` whenever the task may have changed on this node. Returns a function that removes it. */

@@ -16,6 +16,7 @@ import type {
 } from '../raft/types.ts';
 import type { OnlineBackup } from '../recovery/online-backup.ts';
 import type { StateRepairer } from '../recovery/repair-workspace.ts';
+import type { BackupStager } from '../recovery/staged-backup.ts';
 import type { LogCompactor } from '../replication/log-compaction.ts';
 import type { LogWriter } from '../replication/write-queue.ts';
 import type { ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
@@ -102,6 +103,8 @@ export interface NodeDeps {
   /** The delay before the first log compaction, and before the first retention pass of a term. Defaults to the housekeeping interval. */
   readonly firstHousekeepingMs?: number;
   readonly backUp: OnlineBackup;
+  /** Omitted if the state is in memory. */
+  readonly stageBackup?: BackupStager;
   /** Omitted if the state cannot become corrupt, as with an in-memory state. */
   readonly stateRepairer?: StateRepairer;
   readonly group: number;

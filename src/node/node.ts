@@ -110,6 +110,8 @@ export class Node implements SchedulerNode {
   operations: SchedulerNode['operations'] = () => this.#node.meta().operations ?? [];
   compactLog: SchedulerNode['compactLog'] = () => this.#node.compaction.compact(true);
   backUp: SchedulerNode['backUp'] = () => this.#deps.backUp();
+  stageBackup: SchedulerNode['stageBackup'] = async () =>
+    this.#deps.stageBackup?.() ?? { ok: false, error: 'a state in memory is not backed up' };
   changeMembers = (change: MembershipChange): Promise<ChangeOutcome> => this.#node.replica.changeMembers(change);
   transferTo = (nodeId: NodeId): Promise<TransferOutcome> => this.#node.replica.transferTo(nodeId);
   statistics: SchedulerNode['statistics'] = (window, withNotifications) =>

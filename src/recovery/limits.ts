@@ -21,3 +21,22 @@ export const BACKUP_FILES_MAX = 8;
 export const BACKUP_INTERVAL_MIN_MS = 1_000;
 export const BACKUP_INTERVAL_MAX_MS = 30 * 86_400_000;
 export const BACKUP_KEEP_MAX = 10_000;
+/** How often a node with scheduled backups checks whether it is the leader. */
+export const BACKUP_POLL_INTERVAL_MS = 5_000;
+/** The backoff after a failed scheduled backup doubles up to the maximum, and never exceeds the backup interval. */
+export const BACKUP_RETRY_MIN_MS = 5_000;
+export const BACKUP_RETRY_MAX_MS = 300_000;
+/** A backup that is dated further ahead was named by a wrong clock, and does not postpone the next one. */
+export const BACKUP_CLOCK_SKEW_MS_MAX = 60_000;
+/** How long an aborted backup may take to remove its partial upload. */
+export const BACKUP_CLEANUP_MS_MAX = 500;
+/** The maximum number of concurrent downloads from one node. Each occupies as much disk space as the state. */
+export const BACKUP_DOWNLOADS_MAX = 2;
+/** A download or an S3 request fails if it makes no progress for this long. */
+export const BACKUP_IDLE_TIMEOUT_MS = 60_000;
+/** A larger backup is uploaded in parts of this size. S3 allows 10,000 parts, which limits a backup to 78 GiB. */
+export const S3_PART_BYTES = 8 * 1_024 * 1_024;
+export const S3_PARTS_MAX = 10_000;
+/** Limits of an S3 listing. A page has up to 1,000 keys. */
+export const S3_XML_BYTES_MAX = 4 * 1_024 * 1_024;
+export const S3_LIST_PAGES_MAX = 100;

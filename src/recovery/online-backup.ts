@@ -24,7 +24,7 @@ export interface BackupInfo {
 /** Takes an online backup. On failure, the error gives the reason. */
 export type OnlineBackup = () => Promise<Result<BackupInfo, string>>;
 
-interface OnlineBackupOptions {
+export interface OnlineBackupOptions {
   readonly directory: DataDirectory;
   readonly log: LogStore;
   readonly projection: Projection;

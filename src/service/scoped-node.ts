@@ -192,6 +192,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     healthChecks: () => node.healthChecks(),
     retryTarget: (url) => node.retryTarget(url),
     compactLog: () => node.compactLog(),
+    stageBackup: async () => ({ ok: false, error: 'a backup covers all tasks, so it needs a token without a scope' }),
     backUp: () => node.backUp(),
     get tracer() {
       return node.tracer;

@@ -25,6 +25,7 @@ const ROUTES_NOT_IN_CLIENT = [
     'listLimits',
     'readStatistics',
     'readTrace',
+    'downloadBackup',
     'listNodeActors',
     'readAttemptActor',
     'readLiveness',

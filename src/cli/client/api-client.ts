@@ -59,7 +59,7 @@ export interface ApiRequest {
 export interface ApiClient extends ClientOptions {
   send(request: ApiRequest): Promise<ApiResponse>;
   /** Opens a streaming GET response. Reading the body throws if the connection breaks. */
-  open(path: string, signal: AbortSignal): Promise<OpenStreamResult>;
+  open(path: string, signal: AbortSignal, kind?: StreamKind): Promise<OpenStreamResult>;
 }
 
 interface ClientOptions {
@@ -70,7 +70,17 @@ interface ClientOptions {
   readonly namespace: string | null;
 }
 
-export type OpenStreamResult = { readonly ok: true; readonly body: AsyncIterable<Uint8Array> } | ApiFailure;
+export type OpenStreamResult =
+  | { readonly ok: true; readonly body: AsyncIterable<Uint8Array>; readonly headers: IncomingHttpHeaders }
+  | ApiFailure;
+
+/** The expected response to a streaming request. The default is an event stream. */
+export interface StreamKind {
+  readonly contentType: string;
+  /** Completes the sentence "the server does not provide …". */
+  readonly description: string;
+  readonly headersTimeoutMs: number;
+}
 
 export const DEFAULT_SERVER_URL = 'http://127.0.0.1:8000';
 /** Longer than the node's own write deadline, so that the node's response arrives before this timeout. */
@@ -79,6 +89,12 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const STREAM_IDLE_TIMEOUT_MS = 30_000;
 /** Large enough for a page of 1,000 tasks with 64 KiB bodies. */
 const RESPONSE_BYTES_MAX = 128 * 1_024 * 1_024;
+
+const EVENT_STREAM: StreamKind = {
+  contentType: 'text/event-stream',
+  description: 'an event stream',
+  headersTimeoutMs: REQUEST_TIMEOUT_MS,
+};
 
 export function createApiClient({ server: given, token, namespace }: ClientOptions): ApiClient {
   const servers = parseNodeUrls(given);
@@ -150,16 +166,17 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
         return { result: failure, isRetryable: true };
       }, isIdempotent);
     },
-    async open(path, signal) {
+    async open(path, signal, { contentType, description, headersTimeoutMs } = EVENT_STREAM) {
       const server = await nodes.findResponsive(signal);
       current = server;
       try {
         const { request: call } = await import('undici');
-        const headers = { accept: 'text/event-stream, application/problem+json', ...authorization };
-        const timeouts = { headersTimeout: REQUEST_TIMEOUT_MS, bodyTimeout: STREAM_IDLE_TIMEOUT_MS };
+        const headers = { accept: `${contentType}, application/problem+json`, ...authorization };
+        const timeouts = { headersTimeout: headersTimeoutMs, bodyTimeout: STREAM_IDLE_TIMEOUT_MS };
         const response = await call(`${server}${toNamespacedPath(path)}`, { headers, signal, ...timeouts });
-        const isStream = /^text\/event-stream/.test(String(response.headers['content-type']));
-        if (response.statusCode === 200 && isStream) return { ok: true, body: response.body };
+        const isStream = String(response.headers['content-type']).startsWith(contentType);
+        if (response.statusCode === 200 && isStream)
+          return { ok: true, body: response.body, headers: response.headers };
         const result = explainMissingRoute(
           interpretResponse(server, false, response, await readBodyWithLimit(response.body)),
           path,
@@ -168,7 +185,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
         return result.ok
           ? createFailure(
               EXIT_CODES.unavailable,
-              `the server at ${server} does not provide an event stream; ${SERVER_HINT}`,
+              `the server at ${server} does not provide ${description}; ${SERVER_HINT}`,
             )
           : result;
       } catch (error) {

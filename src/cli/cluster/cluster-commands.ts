@@ -126,9 +126,17 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
   addNodeSubcommand('snapshot', 'write a snapshot of the state now, and drop the log entries that it covers').action(
     actionWithoutInput('snapshot'),
   );
-  addNodeSubcommand('backup', 'write a backup into the data directory of a running node').action(
-    actionWithoutInput('backup'),
-  );
+  addNodeSubcommand('backup', 'download a backup of a running node, or write one into its data directory')
+    .option('--output <FILE>', 'download the backup to this new file, or with - to standard output')
+    .action((options: ClusterOptions & { readonly output?: string }) =>
+      run(async (context) => {
+        const { output } = options;
+        if (output === undefined) return runAdminOperation('backup', {}, options, context);
+        const client = await openClientForNode(options, context);
+        if (typeof client === 'number') return client;
+        return (await import('./backup-download.ts')).downloadBackup(client, { ...options, output }, context.terminal);
+      }),
+    );
   addNodeSubcommand('log-level', 'change the log level of a node until it restarts')
     .addArgument(
       cluster.createArgument('<LEVEL>', 'error, warn, info or debug').choices(['error', 'warn', 'info', 'debug']),

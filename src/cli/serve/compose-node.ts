@@ -28,6 +28,7 @@ import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.t
 import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
 import { createLogOnce } from './node-log.ts';
 import { computeDefaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
+import { createScheduledBackups } from './scheduled-backups.ts';
 import type { SettingValues } from './settings.ts';
 
 /**
@@ -173,6 +174,7 @@ async function openResources(
       log.level = level;
     },
   };
+  const backups = createScheduledBackups(node, values, process.env, log);
   const server = createHttpServer({
     node,
     callbackRules: rules,
@@ -195,6 +197,8 @@ async function openResources(
     },
     version: manifest.version,
     dataDirectory: resolve(values.dataDir),
+    backups:
+      backups === null ? undefined : { intervalMs: values.backupInterval, lastSuccessMs: () => backups.lastSuccessMs },
     uiDirectory: join(manifest.root, 'dist', 'ui'),
   });
   resources.addListener(server.close);
@@ -211,6 +215,8 @@ async function openResources(
   }
   const migration = await startLegacyMigration({ node, clock, log, values, rules });
   resources.addService(() => migration?.stop());
+  backups?.start();
+  resources.addService(() => backups?.stop());
   return ok({ node, receivers, bound, stop: resources.close });
 }
 

@@ -9,6 +9,7 @@ import {
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
 import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import { type BucketFlags, withRestoreSource } from './restore-source.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 
 /**
@@ -45,47 +46,53 @@ export async function runBackup(
   });
 }
 
-export interface RestoreFlags {
+export interface RestoreFlags extends BucketFlags {
   readonly dataDir: string;
   readonly nodeId: string;
   readonly paused?: true;
 }
 
-export async function runRestore(
-  file: string,
-  { dataDir, nodeId, paused }: RestoreFlags,
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runRestore(source: string, flags: RestoreFlags, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const { nodeId } = flags;
   if (SETTINGS.nodeId.read(nodeId) === null) {
     terminal.err(`xcron: --node-id ${escapeControlCharacters(nodeId)}; allowed: ${SETTINGS.nodeId.allowed}`);
     return EXIT_CODES.usage;
   }
-  return handleStorageErrors(terminal, undefined, async () => {
-    const result = await restoreStore(file, dataDir, nodeId as NodeId, { isPaused: paused === true });
-    if (!result.ok) return printNothingChanged(terminal, result.error);
-    const { backup: from, identity, tokens } = result.value;
+  return handleStorageErrors(terminal, undefined, () =>
+    withRestoreSource(source, flags, context, (file) => restoreFile(file, flags, terminal)),
+  );
+}
+
+async function restoreFile(
+  file: string,
+  { dataDir, nodeId, paused }: RestoreFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const result = await restoreStore(file, dataDir, nodeId as NodeId, { isPaused: paused === true });
+  if (!result.ok) return printNothingChanged(terminal, result.error);
+  const { backup: from, identity, tokens } = result.value;
+  terminal.out(
+    `${escapeControlCharacters(resolve(dataDir))}: node ${identity.nodeId}, only member of the new cluster ${identity.clusterId}.`,
+  );
+  terminal.out(
+    `Its state is that of cluster ${from.clusterId} at entry ${from.index}, backed up ${new Date(from.madeAtMs).toISOString()}.`,
+  );
+  terminal.out(
+    'Callbacks that were in flight at that time are reclaimed at the first start, and sent again if their task allows it.',
+  );
+  if (paused === true) {
     terminal.out(
-      `${escapeControlCharacters(resolve(dataDir))}: node ${identity.nodeId}, only member of the new cluster ${identity.clusterId}.`,
+      'All scheduling is paused, so the node sends no callbacks. "xcron cluster resume" resumes scheduling, and the node then calls the real targets.',
     );
+  }
+  if (tokens.length > 0) {
+    const warning = 'are valid again, even if they were revoked after the backup: revoke those that must not be';
     terminal.out(
-      `Its state is that of cluster ${from.clusterId} at entry ${from.index}, backed up ${new Date(from.madeAtMs).toISOString()}.`,
+      `The tokens ${tokens.map(escapeControlCharacters).join(', ')} ${warning}, with "xcron token revoke NAME".`,
     );
-    terminal.out(
-      'Callbacks that were in flight at that time are reclaimed at the first start, and sent again if their task allows it.',
-    );
-    if (paused === true) {
-      terminal.out(
-        'All scheduling is paused, so the node sends no callbacks. "xcron cluster resume" resumes scheduling, and the node then calls the real targets.',
-      );
-    }
-    if (tokens.length > 0) {
-      const warning = 'are valid again, even if they were revoked after the backup: revoke those that must not be';
-      terminal.out(
-        `The tokens ${tokens.map(escapeControlCharacters).join(', ')} ${warning}, with "xcron token revoke NAME".`,
-      );
-    }
-    return EXIT_CODES.done;
-  });
+  }
+  return EXIT_CODES.done;
 }
 
 export async function runForceNewCluster(

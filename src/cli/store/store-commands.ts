@@ -52,10 +52,19 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
   store
     .command('restore')
     .description('create a new single-node cluster in an empty directory, from a backup')
-    .argument('<FILE>', 'a file that "xcron store backup" or "xcron store rescue" wrote')
+    .argument(
+      '<FILE>',
+      'a backup file or s3://BUCKET/KEY.backup; or a directory or s3://BUCKET/PREFIX, for its newest scheduled backup',
+    )
     .addOption(dataDirOption('the empty directory'))
     .option('--node-id <ID>', 'name of the node', SETTINGS.nodeId.fallback)
     .option('--paused', 'send no callbacks until "xcron cluster resume", to test a restore')
+    .addOption(
+      new Option('--backup-s3-endpoint <URL>', SETTINGS.backupS3Endpoint.help).env(toEnvVarName('backupS3Endpoint')),
+    )
+    .addOption(
+      new Option('--backup-s3-region <REGION>', SETTINGS.backupS3Region.help).env(toEnvVarName('backupS3Region')),
+    )
     .action((file: string, options: RestoreFlags) =>
       run(async (context) => (await import('./store-backup.ts')).runRestore(file, options, context)),
     );

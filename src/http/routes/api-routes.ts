@@ -1,6 +1,7 @@
 import { toNamespacedRoutes } from '../namespaces.ts';
 import type { ApiRoute } from '../route.ts';
 import { actorRoutes } from './actors.ts';
+import { downloadBackupRoute } from './backup-download.ts';
 import { bulkActionRoutes } from './bulk-actions.ts';
 import { bulkWriteRoutes } from './bulk-writes.ts';
 import { calendarRoutes } from './calendars.ts';
@@ -51,6 +52,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...overviewRoutes,
   taskHealthRoute,
   ...clusterRoutes,
+  downloadBackupRoute,
   ...targetRoutes,
   ...resourceStatsRoutes,
   ...calendarRoutes,

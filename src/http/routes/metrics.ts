@@ -191,12 +191,18 @@ const HOUR_MS = 3_600_000;
 export interface ExternalMetricSources {
   readonly dataDirectory: string | null;
   readonly certificateExpiresAtMs: (() => number) | null;
+  readonly backups?: BackupMetrics | undefined;
+}
+
+export interface BackupMetrics {
+  readonly intervalMs: number;
+  readonly lastSuccessMs: () => number;
 }
 
 export function createMetricsRegistry(
   node: SchedulerNode,
   version: string,
-  { dataDirectory, certificateExpiresAtMs }: ExternalMetricSources,
+  { dataDirectory, certificateExpiresAtMs, backups }: ExternalMetricSources,
 ): Registry {
   const registry = new Registry();
   const readNode = cachePerScrape(() => node.metrics());
@@ -225,6 +231,20 @@ export function createMetricsRegistry(
     'gauge',
     'When the HTTPS certificate of this node expires, in Unix time. No value without HTTPS.',
     () => (certificateExpiresAtMs === null ? [] : singleSample(certificateExpiresAtMs() / 1_000)),
+  );
+  registerMetric(
+    registry,
+    'xcron_backup_last_success_timestamp_seconds',
+    'gauge',
+    'When the newest scheduled backup that this node verified was taken, in Unix time, or 0. Only the leader updates it. No value without scheduled backups.',
+    () => (backups === undefined ? [] : singleSample(backups.lastSuccessMs() / 1_000)),
+  );
+  registerMetric(
+    registry,
+    'xcron_backup_interval_seconds',
+    'gauge',
+    'The time between scheduled backups. No value without scheduled backups.',
+    () => (backups === undefined ? [] : singleSample(backups.intervalMs / 1_000)),
   );
   for (const [name, kind, help, read] of METRIC_DEFINITIONS)
     registerMetric(registry, name, kind, help, () => read(readNode()));

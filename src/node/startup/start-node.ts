@@ -10,6 +10,7 @@ import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { createOnlineBackup } from '../../recovery/online-backup.ts';
 import { createStateRepairer } from '../../recovery/repair-workspace.ts';
+import { createBackupStager } from '../../recovery/staged-backup.ts';
 import { createCompaction } from '../../replication/log-compaction.ts';
 import { createDeferredLogWriter } from '../../replication/write-queue.ts';
 import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
@@ -236,6 +237,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     }),
     firstHousekeepingMs: HOUSEKEEPING_INITIAL_DELAY_MS,
     backUp: createOnlineBackup({ directory, log, projection, clock }),
+    stageBackup: createBackupStager({ directory, log, projection, clock }),
     stateRepairer: createStateRepairer({ dataDirectory: path, log, projection, clock }),
     group: RAFT_GROUP_ID,
     setIncarnationFloor: (incarnation) => directory.raiseIncarnation(incarnation),

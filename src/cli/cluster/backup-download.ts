@@ -1,0 +1,90 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, rmSync } from 'node:fs';
+import { type FileHandle, open, rename, writeFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ApiClient, StreamKind } from '../client/api-client.ts';
+import { printFailure } from '../client/server-options.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+
+/** The node responds after it has copied and verified its state, which takes minutes for a large one. */
+const BACKUP_STREAM: StreamKind = {
+  contentType: 'application/vnd.sqlite3',
+  description: 'backups',
+  headersTimeoutMs: 3_600_000,
+};
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** `xcron cluster backup --output`. The file gets its name only after it matches the checksum that the node sent. */
+export async function downloadBackup(
+  client: ApiClient,
+  { output, json }: { readonly output: string; readonly json?: true },
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const fail = (code: ExitCode, message: string): ExitCode => {
+    terminal.err(`xcron: ${escapeControlCharacters(message)}`);
+    return code;
+  };
+  const file = output === '-' ? null : resolve(output);
+  if (file === null && (json === true || process.stdout.isTTY))
+    return fail(EXIT_CODES.usage, '--output - writes a binary file: redirect standard output, and omit --json');
+  if (file !== null && existsSync(file))
+    return fail(EXIT_CODES.refused, `${file} already exists, and a backup does not overwrite files`);
+  if (file !== null && !existsSync(dirname(file)))
+    return fail(EXIT_CODES.refused, `the directory ${dirname(file)} does not exist`);
+
+  const abort = new AbortController();
+  const response = await client.open('/v1/backup', abort.signal, BACKUP_STREAM);
+  if (!response.ok) {
+    if (response.code !== 'route_not_found') return printFailure(terminal, response);
+    return fail(EXIT_CODES.refused, `the node at ${client.server} is too old for --output`);
+  }
+  const { body, headers } = response;
+  const sha256 = headers['xcron-backup-sha256'];
+  let bytes = 0;
+  async function* readVerified(): AsyncIterable<Uint8Array> {
+    const hash = createHash('sha256');
+    for await (const chunk of body) {
+      hash.update(chunk);
+      bytes += chunk.length;
+      yield chunk;
+    }
+    if (hash.digest('hex') !== sha256) throw new Error('the download does not match its checksum');
+  }
+  try {
+    if (file === null) await pipeline(readVerified(), process.stdout, { end: false });
+    else await saveAtomically(file, readVerified());
+  } catch (error) {
+    const isLocal = error instanceof Error && 'syscall' in error && error.syscall !== 'read';
+    const outcome = file === null ? 'the output is not a valid backup' : `${file} was not written`;
+    const reason = error instanceof Error ? error.message : String(error);
+    // Aborting destroys the unread body with an error, which needs a listener.
+    if ('on' in body && typeof body.on === 'function') body.on('error', () => {});
+    abort.abort();
+    return fail(isLocal ? EXIT_CODES.storage : EXIT_CODES.unavailable, `${outcome}: ${reason}`);
+  }
+  if (file === null) return EXIT_CODES.done;
+  if (json === true) terminal.out(JSON.stringify({ file, bytes, sha256 }));
+  else terminal.out(`${escapeControlCharacters(file)}: a verified backup of ${bytes} bytes.`);
+  return EXIT_CODES.done;
+}
+
+async function saveAtomically(file: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  const partial = `${file}.${randomUUID().slice(0, 8)}.partial`;
+  const onSignal = (signal: NodeJS.Signals): void => {
+    rmSync(partial, { force: true });
+    process.kill(process.pid, signal);
+  };
+  for (const signal of STOP_SIGNALS) process.once(signal, onSignal);
+  try {
+    const handle: FileHandle = await open(partial, 'wx', 0o600);
+    await writeFile(handle, chunks)
+      .then(() => handle.sync())
+      .finally(() => handle.close());
+    await rename(partial, file);
+  } finally {
+    for (const signal of STOP_SIGNALS) process.off(signal, onSignal);
+    rmSync(partial, { force: true });
+  }
+}

@@ -1,0 +1,44 @@
+import { resolve } from 'node:path';
+import type { Logger } from 'pino';
+import { systemClock } from '../../clock.ts';
+import type { SchedulerNode } from '../../node/api.ts';
+import { createBackupBucket } from '../../recovery/backup-bucket.ts';
+import { createBackupDirectory } from '../../recovery/backup-directory.ts';
+import { parseBackupLocation } from '../../recovery/backup-location.ts';
+import { BackupScheduler } from '../../recovery/backup-scheduler.ts';
+import type { SettingValues } from './settings.ts';
+
+/** Creates the scheduler for `--backup-to`. Returns null if that setting is absent. */
+export function createScheduledBackups(
+  node: SchedulerNode,
+  values: SettingValues,
+  environment: Readonly<Record<string, string | undefined>>,
+  log: Logger,
+): BackupScheduler | null {
+  const location = values.backupTo === null ? null : parseBackupLocation(values.backupTo);
+  if (location === null) return null;
+  const { backupS3Endpoint: endpoint, backupS3Region: region } = values;
+  return new BackupScheduler({
+    source: {
+      leadership() {
+        const { role, clusterId, term } = node.status();
+        return role === 'leader' && node.health().ready ? { clusterId, term } : null;
+      },
+      isInUse: () =>
+        !node.status().schedulingPaused && Object.values(node.metrics().counts.tasks).some((count) => count > 0),
+      open: () => node.stageBackup(),
+    },
+    destination:
+      location.kind === 'path'
+        ? createBackupDirectory(resolve(location.path))
+        : createBackupBucket({ bucket: location.bucket, prefix: location.key, endpoint, region, environment }),
+    intervalMs: values.backupInterval,
+    keep: values.backupKeep,
+    clock: systemClock,
+    events: {
+      stored: (file, bytes) => log.info({ file, bytes }, 'a scheduled backup was stored and verified'),
+      failed: (why, retryMs) => log.warn({ why, retry_ms: retryMs }, 'a scheduled backup failed'),
+      rotationFailed: (why) => log.warn({ why }, 'old backups could not be deleted'),
+    },
+  });
+}

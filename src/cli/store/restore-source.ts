@@ -1,0 +1,90 @@
+import { statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createBackupBucket } from '../../recovery/backup-bucket.ts';
+import { type BackupDestination, parseBackupNames } from '../../recovery/backup-destination.ts';
+import { createBackupDirectory } from '../../recovery/backup-directory.ts';
+import { parseBackupLocation } from '../../recovery/backup-location.ts';
+import { createTempDir } from '../../recovery/offline-commands.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { SETTINGS, toCliFlag } from '../serve/settings.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+
+export interface BucketFlags {
+  readonly backupS3Endpoint?: string;
+  readonly backupS3Region?: string;
+}
+
+const NEVER_ABORTED = new AbortController().signal;
+const OTHER_CLUSTERS_SHOWN_MAX = 3;
+
+/**
+ * Calls `restore` with a local file for the argument of `store restore`. The argument names a file or an object, or a
+ * directory or a prefix, whose newest scheduled backup is used.
+ */
+export async function withRestoreSource(
+  source: string,
+  flags: BucketFlags,
+  { terminal, environment }: CommandContext,
+  restore: (file: string) => Promise<ExitCode>,
+): Promise<ExitCode> {
+  const fail = (code: ExitCode, message: string): ExitCode => {
+    terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
+    return code;
+  };
+  const location = parseBackupLocation(source);
+  if (location === null)
+    return fail(EXIT_CODES.usage, 'the backup must be a path, or a URL such as s3://backups/xcron');
+  if (location.kind === 'path') {
+    if (statSync(source, { throwIfNoEntry: false })?.isDirectory() !== true) return restore(source);
+    const name = await selectNewest(createBackupDirectory(source), terminal);
+    return restore(name === null ? source : join(source, name));
+  }
+  for (const name of ['backupS3Endpoint', 'backupS3Region'] as const) {
+    const value = flags[name];
+    if (value && SETTINGS[name].read(value) === null)
+      return fail(EXIT_CODES.usage, `${toCliFlag(name)} is invalid; allowed: ${SETTINGS[name].allowed}`);
+  }
+  const segments = location.key.split('/');
+  const object = location.key.endsWith('.backup') ? segments.pop() : undefined;
+  const bucket = createBackupBucket({
+    bucket: location.bucket,
+    prefix: segments.join('/'),
+    endpoint: flags.backupS3Endpoint || null,
+    region: flags.backupS3Region || SETTINGS.backupS3Region.fallback,
+    environment,
+  });
+  const temporary = createTempDir(join(tmpdir(), 'xcron-restore-'));
+  try {
+    let file: string;
+    try {
+      const name = object ?? (await selectNewest(bucket, terminal));
+      if (name === null) return fail(EXIT_CODES.refused, `${source} contains no scheduled backup`);
+      file = join(temporary.path, name);
+      await writeFile(file, bucket.read(name, NEVER_ABORTED), { mode: 0o600 });
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      return fail(EXIT_CODES.refused, `${source} could not be downloaded: ${reason}`);
+    }
+    return await restore(file);
+  } finally {
+    temporary.remove();
+  }
+}
+
+/** Returns the name of the newest backup, and prints the alternatives in case it is corrupt or the wrong one. */
+async function selectNewest(destination: BackupDestination, terminal: Terminal): Promise<string | null> {
+  const [newest, ...older] = parseBackupNames(await destination.list(NEVER_ABORTED));
+  if (newest === undefined) return null;
+  const print = (label: string, name: string): void =>
+    terminal.out(`${label}: ${escapeControlCharacters(destination.locate(name))}`);
+  print('Restoring the newest backup', newest.name);
+  for (const [clusterId, [backup]] of [...Map.groupBy(older, (one) => one.clusterId)].slice(
+    0,
+    OTHER_CLUSTERS_SHOWN_MAX,
+  ))
+    if (backup !== undefined)
+      print(clusterId === newest.clusterId ? 'The one before it' : 'The newest of another cluster', backup.name);
+  return newest.name;
+}

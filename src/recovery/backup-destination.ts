@@ -1,0 +1,61 @@
+import { createHash } from 'node:crypto';
+
+/** A backup that is open for reading. Its file is already unlinked, so `close` or the end of the process frees it. */
+export interface OpenBackup {
+  readonly bytes: number;
+  /** The SHA-256 of the file, in hex. */
+  readonly sha256: string;
+  /** Reads the file from its start. Every chunk but the last has `chunkBytes` bytes. */
+  read(chunkBytes?: number): AsyncIterable<Buffer>;
+  close(): Promise<void>;
+}
+
+/** A directory or a bucket prefix that stores backups. The methods reject on failure and when `signal` aborts. */
+export interface BackupDestination {
+  /** Returns the path or URL of a file, for messages. */
+  locate(name: string): string;
+  /** Returns the file names, without those in subdirectories. */
+  list(signal: AbortSignal): Promise<readonly string[]>;
+  /** Stores a backup atomically: `name` never refers to a partial file. */
+  write(name: string, backup: OpenBackup, signal: AbortSignal): Promise<void>;
+  read(name: string, signal: AbortSignal): AsyncIterable<Buffer>;
+  remove(name: string, signal: AbortSignal): Promise<void>;
+}
+
+/**
+ * A scheduled backup. Its name contains the time, the cluster id and a checksum, so that any node can compute the next
+ * due time and verify the file without other state.
+ */
+export interface StoredBackup {
+  readonly name: string;
+  readonly madeAtMs: number;
+  readonly clusterId: string;
+  /** The start of the file's SHA-256, in hex. */
+  readonly checksum: string;
+}
+
+export const BACKUP_NAME_PREFIX = 'xcron-';
+const BACKUP_NAME = /^xcron-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-([\w-]+)-([0-9a-f]{16})\.backup$/;
+
+export function nameBackup(clusterId: string, madeAtMs: number, sha256: string): StoredBackup {
+  const checksum = sha256.slice(0, 16);
+  const time = new Date(madeAtMs).toISOString().replaceAll(':', '');
+  return { name: `${BACKUP_NAME_PREFIX}${time}-${clusterId}-${checksum}.backup`, madeAtMs, clusterId, checksum };
+}
+
+/** Returns the scheduled backups among file names, newest first. */
+export function parseBackupNames(names: readonly string[]): readonly StoredBackup[] {
+  return names
+    .flatMap((name) => {
+      const [, hour, minute, second, clusterId = '', checksum = ''] = BACKUP_NAME.exec(name) ?? [];
+      const madeAtMs = Date.parse(`${hour}:${minute}:${second}`);
+      return clusterId === '' || Number.isNaN(madeAtMs) ? [] : [{ name, madeAtMs, clusterId, checksum }];
+    })
+    .sort((a, b) => b.madeAtMs - a.madeAtMs);
+}
+
+export async function computeSha256(chunks: AsyncIterable<Buffer>): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const chunk of chunks) hash.update(chunk);
+  return hash.digest('hex');
+}

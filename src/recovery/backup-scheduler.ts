@@ -1,0 +1,179 @@
+import { type Clock, resolveWithin, sleep } from '../clock.ts';
+import type { Result } from '../result.ts';
+import {
+  type BackupDestination,
+  computeSha256,
+  nameBackup,
+  type OpenBackup,
+  parseBackupNames,
+  type StoredBackup,
+} from './backup-destination.ts';
+import {
+  BACKUP_CLEANUP_MS_MAX,
+  BACKUP_CLOCK_SKEW_MS_MAX,
+  BACKUP_POLL_INTERVAL_MS,
+  BACKUP_RETRY_MAX_MS,
+  BACKUP_RETRY_MIN_MS,
+} from './limits.ts';
+
+/** The node whose state is backed up. */
+export interface BackupSource {
+  /** Returns null unless the node is the leader and ready. */
+  leadership(): { readonly clusterId: string; readonly term: number } | null;
+  /** Whether the cluster has tasks and schedules them. */
+  isInUse(): boolean;
+  open(): Promise<Result<OpenBackup, string>>;
+}
+
+interface BackupSchedulerOptions {
+  readonly source: BackupSource;
+  readonly destination: BackupDestination;
+  readonly intervalMs: number;
+  readonly keep: number;
+  readonly clock: Clock;
+  readonly events: {
+    stored(file: string, bytes: number): void;
+    failed(reason: string, retryMs: number): void;
+    rotationFailed(reason: string): void;
+  };
+}
+
+/**
+ * Takes scheduled backups while the node is the leader. A backup is due one interval after the newest intact backup of
+ * this cluster at the destination, so restarts and failovers keep the schedule. The node never waits for this class.
+ */
+export class BackupScheduler {
+  readonly #options: BackupSchedulerOptions;
+  readonly #abort = new AbortController();
+  #running: Promise<void> = Promise.resolve();
+  /** The newest backup that this process has read back and found intact. */
+  #verified: StoredBackup | null = null;
+  /** The backups at the destination that failed verification. Rotation deletes them first. */
+  #corrupt = new Set<string>();
+
+  constructor(options: BackupSchedulerOptions) {
+    this.#options = options;
+  }
+
+  /** The time of the newest verified backup, or 0 if this process knows none. */
+  get lastSuccessMs(): number {
+    return this.#verified?.madeAtMs ?? 0;
+  }
+
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    await resolveWithin(this.#options.clock, BACKUP_CLEANUP_MS_MAX, this.#running);
+  }
+
+  async #run(): Promise<void> {
+    const { source, clock, intervalMs, events } = this.#options;
+    const { signal } = this.#abort;
+    let checkedTerm: number | null = null;
+    let nextCheckMs = 0;
+    let failures = 0;
+    while (!signal.aborted) {
+      let delayMs = Math.min(intervalMs, BACKUP_POLL_INTERVAL_MS);
+      const leadership = source.leadership();
+      if (leadership !== null) {
+        if (leadership.term !== checkedTerm || clock.monotonicMs() >= nextCheckMs) {
+          checkedTerm = leadership.term;
+          let waitMs: number;
+          try {
+            const { madeAtMs } = await this.#backUpIfDue(leadership.clusterId);
+            waitMs = Math.min(intervalMs, madeAtMs + intervalMs - clock.nowMs());
+            failures = 0;
+          } catch (error) {
+            waitMs = Math.min(intervalMs, BACKUP_RETRY_MAX_MS, BACKUP_RETRY_MIN_MS * 2 ** failures);
+            failures += 1;
+            if (!signal.aborted) events.failed(messageOf(error), waitMs);
+          }
+          nextCheckMs = clock.monotonicMs() + waitMs;
+        }
+        delayMs = Math.min(delayMs, Math.max(0, Math.ceil(nextCheckMs - clock.monotonicMs())));
+      }
+      if (!signal.aborted) await sleep(clock, delayMs, signal);
+    }
+  }
+
+  /** Returns the newest verified backup, which is a new one if one was due. */
+  async #backUpIfDue(clusterId: string): Promise<StoredBackup> {
+    const { source, destination, clock, intervalMs } = this.#options;
+    const all = parseBackupNames(await destination.list(this.#abort.signal));
+    const own = all.filter((backup) => backup.clusterId === clusterId);
+    this.#corrupt = new Set(own.map(({ name }) => name).filter((name) => this.#corrupt.has(name)));
+    const newest = own.find((backup) => this.#isPlausible(backup));
+    if (newest !== undefined && (newest.name === this.#verified?.name || (await this.#verifyExisting(newest)))) {
+      if (clock.nowMs() < newest.madeAtMs + intervalMs) return newest;
+    }
+    // A restore selects the newest backup, which must not come from an empty replacement node or from a test restore.
+    if (own.length === 0 && all[0] !== undefined && !source.isInUse()) {
+      throw new Error(
+        `this cluster has no tasks or is paused, and ${destination.locate(all[0].name)} is a backup of another cluster. ` +
+          'If this node replaces that cluster, restore the backup with "xcron store restore"',
+      );
+    }
+    const stored = await this.#store(clusterId);
+    await this.#rotate(own);
+    return stored;
+  }
+
+  #isPlausible({ name, madeAtMs }: StoredBackup): boolean {
+    return !this.#corrupt.has(name) && madeAtMs <= this.#options.clock.nowMs() + BACKUP_CLOCK_SKEW_MS_MAX;
+  }
+
+  /** An unreadable backup must not prevent the next one. */
+  #verifyExisting(backup: StoredBackup): Promise<boolean> {
+    return this.#verify(backup).catch(() => false);
+  }
+
+  /** Reads a backup from the destination, and compares it with the checksum of the verified original. */
+  async #verify(backup: StoredBackup): Promise<boolean> {
+    const sha256 = await computeSha256(this.#options.destination.read(backup.name, this.#abort.signal));
+    const isIntact = sha256.startsWith(backup.checksum);
+    if (isIntact) this.#verified = backup;
+    else this.#corrupt.add(backup.name);
+    return isIntact;
+  }
+
+  async #store(clusterId: string): Promise<StoredBackup> {
+    const { source, destination, clock, events } = this.#options;
+    const { signal } = this.#abort;
+    signal.throwIfAborted();
+    const madeAtMs = clock.nowMs();
+    const opened = await source.open();
+    if (!opened.ok) throw new Error(opened.error);
+    const backup = nameBackup(clusterId, madeAtMs, opened.value.sha256);
+    await destination.write(backup.name, opened.value, signal).finally(() => opened.value.close());
+    try {
+      if (!(await this.#verify(backup)))
+        throw new Error(`${destination.locate(backup.name)} differs from the file that was written`);
+    } catch (error) {
+      // Otherwise every retry would add an unverified file, and a restore would select it.
+      if (!signal.aborted) await destination.remove(backup.name, signal).catch(() => undefined);
+      throw error;
+    }
+    events.stored(destination.locate(backup.name), opened.value.bytes);
+    return backup;
+  }
+
+  /**
+   * Deletes the surplus of the backups that were listed before the new one was taken. A former leader therefore never
+   * deletes the backup that its successor took meanwhile.
+   */
+  async #rotate(earlier: readonly StoredBackup[]): Promise<void> {
+    const { destination, keep, events } = this.#options;
+    const { signal } = this.#abort;
+    const ranked = earlier.toSorted((a, b) => Number(this.#isPlausible(b)) - Number(this.#isPlausible(a)));
+    try {
+      for (const { name } of ranked.slice(keep - 1).reverse()) await destination.remove(name, signal);
+    } catch (error) {
+      if (!signal.aborted) events.rotationFailed(messageOf(error));
+    }
+  }
+}
+
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

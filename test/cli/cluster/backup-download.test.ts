@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { startNode } from '../../../src/embedded/embedded.ts';
+import { BACKUP_DOWNLOADS_MAX } from '../../../src/recovery/limits.ts';
+import { verifyBackup } from '../../../src/recovery/offline-commands.ts';
+import { startHttpTarget } from '../../delivery/http/test-servers.ts';
+import { YEARLY_TASK } from '../../e2e/client.ts';
+import { until } from '../../e2e/node-process.ts';
+import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
+
+const TOKEN = 'token-of-the-backup-test';
+
+test('backups leave a running node', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  const [dataDir, scheduled] = [join(directory, 'data'), join(directory, 'scheduled')];
+  const settings = { backup_to: scheduled, backup_interval: '1s', backup_keep: 2 };
+  const stored: unknown[] = [];
+  const node = await startNode({
+    dataDir,
+    token: TOKEN,
+    settings,
+    log: ({ message }) => void (message.includes('backup was stored') && stored.push(message)),
+  });
+  const environment = { XCRON_SERVER: node.url, XCRON_API_TOKEN: TOKEN };
+  const headers = { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' };
+  const download = (file: string, token = TOKEN) =>
+    runCliInProcess(['cluster', 'backup', '--output', file], { ...environment, XCRON_API_TOKEN: token });
+  try {
+    await node.client.create(YEARLY_TASK);
+
+    await t.test('--output writes a private, valid file, and does not overwrite it', async () => {
+      const file = join(directory, 'a.backup');
+      assert.equal((await download(file)).code, 0);
+      assert.ok((await verifyBackup(file)).index > 0);
+      assert.equal(statSync(file).mode & 0o777, 0o600);
+      assert.match((await download(file)).err, /already exists/);
+    });
+
+    await t.test('--output - writes only the backup to standard output', async () => {
+      const args = [CLI_ENTRY, 'cluster', 'backup', '--output', '-'];
+      const { stdout } = await promisify(execFile)(process.execPath, args, { env: environment, encoding: 'buffer' });
+      writeFileSync(join(directory, 'piped.backup'), stdout);
+      assert.ok((await verifyBackup(join(directory, 'piped.backup'))).index > 0);
+    });
+
+    await t.test('an operator and an admin of a namespace are rejected', async () => {
+      for (const grant of [{ role: 'operator' }, { role: 'admin', namespace: 'mail' }]) {
+        const body = JSON.stringify({ name: `backup-${grant.role}`, ...grant });
+        const response = await fetch(`${node.url}/v1/tokens`, { method: 'POST', headers, body });
+        assert.equal(response.status, 201, await response.clone().text());
+        const { token } = (await response.json()) as { token: string };
+        assert.match((await download(join(directory, 'denied.backup'), token)).err, /your token/);
+      }
+    });
+
+    await t.test('abandoned downloads release their slots', async () => {
+      for (let count = 0; count <= BACKUP_DOWNLOADS_MAX; count += 1) {
+        const start = async (): Promise<boolean> => {
+          const response = await fetch(`${node.url}/v1/backup`, { headers });
+          await response.body?.cancel();
+          return response.ok;
+        };
+        await until(start, () => 'no slot is free');
+      }
+      assert.match(await (await fetch(`${node.url}/v1/cluster/audit`, { headers })).text(), /back-?up/);
+    });
+
+    await t.test('scheduled backups are reported in the metrics', async () => {
+      await until(
+        () => stored.length >= 4,
+        () => `${stored.length} backups`,
+      );
+      const metrics = await (await fetch(`${node.url}/metrics`, { headers })).text();
+      assert.match(metrics, /^xcron_backup_last_success_timestamp_seconds [1-9]/m);
+    });
+  } finally {
+    await node.stop();
+  }
+  assert.deepEqual(
+    readdirSync(dataDir).filter((name) => name.includes('backup')),
+    [],
+  );
+  // The shutdown may interrupt a backup before its rotation.
+  assert.ok([2, 3].includes(readdirSync(scheduled).length));
+  const restored = await runCliInProcess(['store', 'restore', scheduled, '--data-dir', join(directory, 'restored')]);
+  assert.equal(restored.code, 0, restored.err);
+  assert.ok(restored.out.split('\n')[0]?.endsWith(String(readdirSync(scheduled).sort().at(-1))));
+});
+
+for (const ending of ['end', 'destroy'] as const) {
+  test(`a truncated download (${ending}) leaves no file`, async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const { url } = await startHttpTarget(t, (_request, response) => {
+      response.writeHead(200, { 'content-type': 'application/vnd.sqlite3', 'xcron-backup-sha256': '0'.repeat(64) });
+      response.write('SQLite format 3', () => response[ending]());
+    });
+    const { code, err } = await runCliInProcess([
+      'cluster',
+      'backup',
+      '--output',
+      join(directory, 'a'),
+      '--server',
+      url,
+    ]);
+    assert.deepEqual([code, readdirSync(directory)], [3, []]);
+    assert.match(err, /was not written/);
+  });
+}
