@@ -47,8 +47,8 @@ test('backups leave a running node', async (t) => {
       assert.ok((await verifyBackup(join(directory, 'piped.backup'))).index > 0);
     });
 
-    await t.test('an operator and an admin of a namespace are rejected', async () => {
-      for (const grant of [{ role: 'operator' }, { role: 'admin', namespace: 'mail' }]) {
+    await t.test('an operator and a token of a namespace are rejected', async () => {
+      for (const grant of [{ role: 'operator' }, { role: 'editor', namespace: 'mail' }]) {
         const body = JSON.stringify({ name: `backup-${grant.role}`, ...grant });
         const response = await fetch(`${node.url}/v1/tokens`, { method: 'POST', headers, body });
         assert.equal(response.status, 201, await response.clone().text());
