@@ -87,7 +87,7 @@ test('backups in SeaweedFS', async (t) => {
       '--backup-keep',
       '2',
     );
-    const { id } = await createTask(lost.url, YEARLY_TASK);
+    const { taskId } = await createTask(lost.url, YEARLY_TASK);
     const countStored = (): number => lost.node.err().split('backup was stored').length;
     const wanted = countStored() + 4;
     await until(() => countStored() >= wanted, lost.node.err);
@@ -108,7 +108,7 @@ test('backups in SeaweedFS', async (t) => {
     const newest = await restore('s3://backups/a/b', 'new');
     assert.ok(newest.out.includes(`newest backup: s3://backups/a/b/${names.at(-1)}`), newest.out + newest.err);
     const { node, url } = await serve('new');
-    assert.equal((await readJson(`${url}/v1/tasks/${id}`)).status, 200);
+    assert.equal((await readJson(`${url}/v1/tasks/${taskId}`)).status, 200);
     node.kill('SIGKILL');
     await node.exited;
   });

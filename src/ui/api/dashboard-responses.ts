@@ -133,6 +133,8 @@ export interface ClusterResponse {
       }
     >
   >;
+  /** The quotas by namespace. Null is unlimited. */
+  readonly quotas: Readonly<Record<string, unknown>>;
   /** The retention settings in effect. */
   readonly retention: {
     /** How many finished runs each task retains. */
