@@ -1,13 +1,14 @@
 import { statfs } from 'node:fs/promises';
-import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
+import { type Metric, Registry } from '@prometheus-io/client';
 import { Type } from 'typebox';
 import type { Histogram } from '../../histogram.ts';
 import type { NodeMetrics, QueueMetrics, SchedulerNode, WorkerMetrics } from '../../node/api.ts';
 import { stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { ApiRoute } from '../route.ts';
+import { registerProcessMetrics } from './process-metrics.ts';
 
 /**
- * Prometheus metrics: the node's own counters, read at each scrape, and prom-client's process metrics. The node
+ * Prometheus metrics: the node's own counters, read at each scrape, and the standard process metrics. The node
  * maintains its counters and histograms itself, so nothing is counted twice.
  */
 
@@ -177,16 +178,6 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   ],
 ];
 
-/**
- * prom-client's event loop metrics, which are removed because their timer would wake an idle node more often than
- * anything else. The timer cannot be disabled, only slowed down. The node measures event loop lag with its own ticks
- * instead.
- */
-const EVENT_LOOP_LAG_METRICS = ['', '_min', '_max', '_mean', '_stddev', '_p50', '_p90', '_p99'].map(
-  (which) => `nodejs_eventloop_lag${which}_seconds`,
-);
-const HOUR_MS = 3_600_000;
-
 /** Sources of metrics outside the node. A member is null if it does not apply. */
 export interface ExternalMetricSources {
   readonly dataDirectory: string | null;
@@ -207,8 +198,7 @@ export function createMetricsRegistry(
   const registry = new Registry();
   const readNode = cachePerScrape(() => node.metrics());
   const readQueues = cachePerScrape(() => node.queueMetrics());
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: HOUR_MS });
-  for (const name of EVENT_LOOP_LAG_METRICS) registry.removeSingleMetric(name);
+  registerProcessMetrics(registry);
   registerMetric(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
   registerMetric(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () =>
     singleSample(node.health().ready ? 1 : 0),
@@ -323,7 +313,7 @@ function cachePerScrape<T extends object>(read: () => T): () => T {
   };
 }
 
-/** prom-client escapes the values. The label `namespace` would collide with the one that Kubernetes scrape jobs add. */
+/** The library escapes the values. The label `namespace` would collide with the one that Kubernetes scrape jobs add. */
 const labelQueue = ({ target, namespace, limit, kind, isSlowPath }: QueueMetrics) => ({
   target: target ?? '(overflow)',
   task_namespace: namespace ?? '',
@@ -343,7 +333,7 @@ async function sampleFreeDiskBytes(directory: string): Promise<readonly Sample[]
 }
 
 /**
- * Registers a metric whose samples come from `read`. prom-client's metric classes do their own counting, but these
+ * Registers a metric whose samples come from `read`. The library's metric classes do their own counting, but these
  * values are already counted, so the registry gets a minimal metric-like object.
  */
 function registerMetric(
