@@ -72,7 +72,7 @@ export function createTaskBatcher(
     if (pending !== undefined) pending.push(creation);
     else {
       pendingByContext.set(context, [creation]);
-      // The deferred function inherits the caller's async context, from which a tracer takes the `traceparent`.
+      // The deferred function inherits the caller's async context, from which a tracer takes the trace context.
       defer(() => flush(context));
     }
   }

@@ -1,4 +1,3 @@
-import { hash } from 'node:crypto';
 import type { Clock, Timer } from '../clock.ts';
 import { createHistogram, type HistogramRecorder } from '../histogram.ts';
 import type { Replica } from '../replication/replica.ts';
@@ -30,6 +29,7 @@ import {
 import { CLAIM_RELEASE_TIMEOUT_MS, OWN_CLAIMS_PAGE_SIZE } from './limits.ts';
 import { createLease, createReportToken } from './report-tokens.ts';
 import { explainReport, outcomeFreesSlot, ResultReporter, toAttemptOutcome } from './result-reporter.ts';
+import { resolveTraceContext, type TraceContextMode } from './trace-context.ts';
 
 /**
  * The dispatcher sends the callbacks that were claimed for this incarnation of this node, and no others (I6), while it
@@ -62,6 +62,8 @@ interface DispatcherOptions {
   readonly maxInFlight?: number | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
+  /** Whether a run without a parent starts a trace. Absent: `always`. */
+  readonly traceContext?: TraceContextMode | undefined;
   /** Returns this node's advertised HTTP URL, or null if it has none. */
   readonly httpUrl?: (() => string | null) | null;
 }
@@ -388,7 +390,7 @@ export class Dispatcher {
         ...(plannedAtMs === scheduledAtMs ? {} : { plannedAtMs }),
         ...(execution.shiftMs === undefined ? {} : { nominalAtMs: scheduledAtMs - execution.shiftMs }),
         ...(task.lastSuccessMs === undefined ? {} : { lastSuccessMs: task.lastSuccessMs }),
-        trace: traceOf(task, execution, this.#options.identity.clusterId),
+        trace: resolveTraceContext(task, execution, this.#options.identity.clusterId, this.#options.traceContext),
         attempt: number,
         term: replica.core.role.context.term,
         url,
@@ -470,14 +472,4 @@ export class Dispatcher {
   countResponse(status: number): void {
     this.attempts[status >= 200 && status < 300 ? 'succeeded' : 'failed'] += 1;
   }
-}
-
-/**
- * Continues the trace of the request that created the run. Other runs start a new trace, which all of their attempts
- * share.
- */
-function traceOf(task: Task, { executionId, trigger, trace = task.trace }: Execution, clusterId: string): string {
-  if (trace !== undefined && trigger !== 'backfill') return trace;
-  const ids = hash('sha256', `${clusterId}/${executionId}`);
-  return `00-${ids.slice(0, 32)}-${ids.slice(32, 48)}-01`;
 }

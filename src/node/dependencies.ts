@@ -2,6 +2,7 @@ import type { Clock } from '../clock.ts';
 import type { LocalWorkers } from '../delivery/http/receivers.ts';
 import type { SecretStore } from '../delivery/http/secrets.ts';
 import type { Sender } from '../delivery/http/sender.ts';
+import type { TraceContextMode } from '../delivery/trace-context.ts';
 import type { JoinIntent } from '../raft/bootstrap.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type {
@@ -68,6 +69,8 @@ export interface NodeDeps {
   readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
+  /** Whether a run without a parent starts a trace. Absent: `always`. */
+  readonly traceContext?: TraceContextMode | undefined;
   /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
   readonly onFailureUrl?: string | null;
   /** The URL to call when a target goes down or recovers. */

@@ -229,6 +229,7 @@ export function createSubsystems(deps: NodeDeps) {
     planner,
     maxInFlight,
     signature,
+    traceContext: deps.traceContext,
     httpUrl,
     sender,
     lease,

@@ -17,6 +17,7 @@ import type {
   TaskDefinition,
   TaskId,
 } from './task.ts';
+import type { TraceContext } from './trace-context.ts';
 import type { StoredWait, WithheldCause } from './waits.ts';
 
 /**
@@ -34,10 +35,10 @@ export interface TaskCreated {
   /** The run count of an earlier task with the same key and schedule. Since entry version 9. */
   readonly scheduledRuns?: number;
   /**
-   * The request's `traceparent`, for a one-time task. Since entry version 9, as is `trace` in `TaskUpdated` and
+   * The request's trace context, for a one-time task. Since entry version 9, as is `trace` in `TaskUpdated` and
    * `ExecutionRequested`.
    */
-  readonly trace?: string;
+  readonly trace?: TraceContext;
 }
 /** The occurrences of a task after a change of its schedule or calendar (schedule-change.ts). */
 export interface OccurrencePlan {
@@ -57,7 +58,7 @@ export interface TaskUpdated extends UnsentOccurrences {
   readonly nextAtMs: number | null;
   /** The names of the fields that the client set. Since entry version 8. */
   readonly changed?: readonly string[];
-  readonly trace?: string;
+  readonly trace?: TraceContext;
   /** The task's history retains the previous callback (callback-history.ts). Since entry version 9. */
   readonly keepsSent?: true;
   /** Since entry version 10. */
@@ -85,7 +86,7 @@ export interface ExecutionRequested {
   readonly run: number;
   readonly executionId: ExecutionId;
   readonly own?: BodyOverride;
-  readonly trace?: string;
+  readonly trace?: TraceContext;
   readonly idempotency?: { readonly key: string; readonly fingerprint: string };
   /** Set for a run at a past due time. The run is queued behind earlier backfill runs. */
   readonly backfill?: BackfillPlan & { readonly scheduledAtMs: number };

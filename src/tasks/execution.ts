@@ -1,5 +1,6 @@
 import type { Brand } from '../brand.ts';
 import type { BodyOverride, DueSpan, TaskId } from './task.ts';
+import type { TraceContext } from './trace-context.ts';
 import type { StoredWait, WithheldCause } from './waits.ts';
 
 /** Identifies an execution. The target receives it as `webhook-id`, and it is the same for every attempt. */
@@ -100,8 +101,8 @@ export interface Execution {
   readonly endedAtMs: number | null;
   /** Overrides the task's body for this run. Absent if the run uses the task's body. */
   readonly own?: BodyOverride;
-  /** The `traceparent` of the request that triggered the run manually. */
-  readonly trace?: string;
+  /** The trace context of the request that triggered the run manually. */
+  readonly trace?: TraceContext;
   /** When the run was last retried manually. */
   readonly revivedAtMs?: number;
   /** The run had ended before it was retried, so the ledger has an outcome for it. Since entry version 10. */

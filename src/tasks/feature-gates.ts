@@ -5,6 +5,7 @@ import { createRefusal } from './command.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 import { TASK_FIELD_ENTRIES } from './fields/task-fields.ts';
 import { isReceiverUrl } from './receiver.ts';
+import { downgradeTraceContext } from './trace-context.ts';
 
 /**
  * Feature gate for rolling upgrades: adapts a command to the cluster's feature level, or rejects it. A member with the
@@ -15,7 +16,8 @@ import { isReceiverUrl } from './receiver.ts';
 export function applyFeatureGates(level: number, command: Command): Result<Command, Refusal> {
   if (level >= ENTRY_VERSION) return ok(command);
   // Version 9 supports every command type, so only newer fields need to be checked.
-  if (level >= FEATURE_LEVELS.namespaces) return checkGatedFields(draftFieldsOf(command), level) ?? ok(command);
+  if (level >= FEATURE_LEVELS.namespaces)
+    return checkGatedFields(draftFieldsOf(command), level) ?? ok(dropTracestate(command, level));
   if (command.type === 'RetryWaiting') return COMMAND_REFUSED;
   if (command.namespace !== undefined || draftFieldsOf(command).namespace !== undefined) return NAMESPACE_REFUSED;
   if ('version' in command && typeof command.version === 'object' && command.version !== null) {
@@ -54,6 +56,16 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
 function downgradeConditions({ match = [], noneMatch }: RequestConditions): PutTask['version'] | undefined {
   if (match === 'any') return noneMatch === undefined ? match : undefined;
   return noneMatch === undefined && match.length === 1 ? match[0]?.version : undefined;
+}
+
+/** A leader with entry version 9 would store the whole trace context as the `traceparent`. */
+function dropTracestate(command: Command, level: number): Command {
+  const downgrade = <T extends Pick<TaskDraft, 'trace'>>(traced: T): T =>
+    traced.trace === undefined ? traced : { ...traced, trace: downgradeTraceContext(traced.trace, level) };
+  if (command.type === 'RunTask') return downgrade(command);
+  if (command.type === 'UpdateTask') return { ...command, changes: downgrade(command.changes) };
+  if (command.type === 'CreateTask') return { ...command, draft: downgrade(command.draft) };
+  return command.type === 'PutTask' ? { ...command, draft: downgrade(command.draft) } : command;
 }
 
 function draftFieldsOf(command: Command): Partial<TaskDraft> {

@@ -24,6 +24,7 @@ import { type Execution, formatManualExecutionId, formatScheduledExecutionId } f
 import { BACKFILLED_SPANS_MAX, BACKFILLS_MAX, OPEN_RUNS_MAX, SKIPPED_RUNS_MAX } from './limits.ts';
 import { isFutureRun } from './preclaim.ts';
 import type { Task } from './task.ts';
+import { downgradeTraceContext } from './trace-context.ts';
 
 /**
  * Decides client commands on individual runs: trigger a run now, retry a run, skip the next run, or backfill past due
@@ -95,7 +96,9 @@ export function decideManualRun(
       const optionalFields = {
         ...(own === undefined ? {} : { own }),
         ...(idempotency === null ? {} : { idempotency }),
-        ...(trace === undefined || context.level < FEATURE_LEVELS.calendars ? {} : { trace }),
+        ...(trace === undefined || context.level < FEATURE_LEVELS.calendars
+          ? {}
+          : { trace: downgradeTraceContext(trace, context.level) }),
       };
       return ok({
         requires: [

@@ -1,4 +1,5 @@
 import { ok, type Result, refused } from '../../result.ts';
+import { getTraceparent, getTracestate } from '../../tasks/trace-context.ts';
 import type { CallbackRequest } from './callback.ts';
 
 export const CALLBACK_HEADERS_MAX = 32;
@@ -110,12 +111,13 @@ let lastFormatted = { atMs: Number.NaN, text: '' };
  */
 export function buildRequestHeaders(request: CallbackRequest, startedAtMs: number, userAgent: string): string[] {
   const wire: string[] = [];
-  let [hasContentType, hasTraceparent, hasUserAgent] = [false, false, false];
+  let [hasContentType, hasTraceparent, hasTracestate, hasUserAgent] = [false, false, false, false];
   for (const name in request.headers) {
     const value = request.headers[name];
     if (value === undefined || validateName(name) !== null) continue;
     if (name.toLowerCase() === 'content-type') hasContentType = true;
     if (name.toLowerCase() === 'traceparent') hasTraceparent = true;
+    if (name.toLowerCase() === 'tracestate') hasTracestate = true;
     if (name.toLowerCase() === 'user-agent') hasUserAgent = true;
     wire.push(name, value);
   }
@@ -147,8 +149,12 @@ export function buildRequestHeaders(request: CallbackRequest, startedAtMs: numbe
   if (request.nominalAtMs !== undefined) wire.push('xcron-nominal-at', new Date(request.nominalAtMs).toISOString());
   if (request.lastSuccessMs !== undefined)
     wire.push('xcron-last-success-at', new Date(request.lastSuccessMs).toISOString());
-  // A task's own `traceparent` header takes precedence.
-  if (request.trace !== undefined && !hasTraceparent) wire.push('traceparent', request.trace);
+  // A task's own `traceparent` header takes precedence, and the stored `tracestate` does not belong to it.
+  if (request.trace !== undefined && !hasTraceparent) {
+    wire.push('traceparent', getTraceparent(request.trace));
+    const tracestate = getTracestate(request.trace);
+    if (tracestate !== '' && !hasTracestate) wire.push('tracestate', tracestate);
+  }
   if (request.report !== undefined) {
     const { url, token } = request.report;
     if (url !== null) wire.push('xcron-report-url', url);

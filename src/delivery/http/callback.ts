@@ -1,3 +1,5 @@
+import type { TraceContext } from '../../tasks/trace-context.ts';
+
 /** The types of the sender's requests and outcomes. This folder does not depend on Raft or on task state. */
 
 export const CALLBACK_METHODS = ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const;
@@ -18,8 +20,8 @@ export interface CallbackRequest {
   readonly nominalAtMs?: number;
   /** When the last successful run was sent. Absent if there is none. */
   readonly lastSuccessMs?: number;
-  /** For the header `traceparent` (W3C Trace Context). */
-  readonly trace?: string;
+  /** For the headers `traceparent` and `tracestate`. */
+  readonly trace?: TraceContext | undefined;
   readonly attempt: number;
   readonly term: number;
   readonly url: string;

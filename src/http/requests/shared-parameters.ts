@@ -3,6 +3,7 @@ import { type TSchema, Type } from 'typebox';
 import type { Consistency } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { CreateTask } from '../../tasks/command.ts';
+import { parseTraceContext, type TraceContext } from '../../tasks/trace-context.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiRequest, HeaderParameter } from '../route.ts';
@@ -54,11 +55,19 @@ export const TRACEPARENT_HEADER: HeaderParameter = {
     'The trace context of the caller (W3C Trace Context). The callback of a one-off task or a manual run continues this trace.',
 };
 
-const TRACEPARENT_PATTERN = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
+export const TRACESTATE_HEADER: HeaderParameter = {
+  name: 'tracestate',
+  description: 'Vendor data that is passed on with `traceparent`, up to 512 characters. An invalid value is ignored.',
+};
 
-/** Parses the traceparent header. An invalid value is ignored, as W3C Trace Context requires. */
-export const parseTraceparent = ({ traceparent: trace }: ApiRequest['headers']): { readonly trace?: string } =>
-  typeof trace === 'string' && TRACEPARENT_PATTERN.test(trace) ? { trace } : {};
+/** Parses `traceparent` and `tracestate`. Invalid values are ignored, as W3C Trace Context requires. */
+export function parseTraceHeaders({ traceparent, tracestate }: ApiRequest['headers']): {
+  readonly trace?: TraceContext;
+} {
+  if (typeof traceparent !== 'string') return {};
+  const trace = parseTraceContext(traceparent, tracestate?.toString());
+  return trace === null ? {} : { trace };
+}
 
 /** Schema keywords that reject an empty filter, so that a client cannot act on all tasks by accident. */
 export const NON_EMPTY_FILTER = {

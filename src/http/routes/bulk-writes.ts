@@ -12,8 +12,9 @@ import {
   buildIdempotencyKeyFormat,
   IDEMPOTENCY_HEADER,
   parseIdempotencyKey,
-  parseTraceparent,
+  parseTraceHeaders,
   TRACEPARENT_HEADER,
+  TRACESTATE_HEADER,
 } from '../requests/shared-parameters.ts';
 import { draftTask, formatFieldErrors } from '../requests/task-draft.ts';
 import { taskCreateBodySchema } from '../requests/task-schema.ts';
@@ -143,7 +144,11 @@ const writeTasks: ApiRoute = {
   summary: 'Create or change many tasks with one request',
   isBulk: true,
   body: bulkBody,
-  headers: [{ ...IDEMPOTENCY_HEADER, form: buildIdempotencyKeyFormat(`/${BULK_TASKS_MAX - 1}`) }, TRACEPARENT_HEADER],
+  headers: [
+    { ...IDEMPOTENCY_HEADER, form: buildIdempotencyKeyFormat(`/${BULK_TASKS_MAX - 1}`) },
+    TRACEPARENT_HEADER,
+    TRACESTATE_HEADER,
+  ],
   success: {
     status: 200,
     description: 'The result for each task, in the same order. If one task is refused, the others are still written.',
@@ -155,7 +160,7 @@ const writeTasks: ApiRoute = {
     const { tasks, dry_run: isDryRun = false, idempotency_keys: keys } = json.value as Static<typeof bulkBody>;
     if (keys !== undefined && keys.length !== tasks.length)
       return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
-    const inherited = { ...parseTraceparent(headers), ...(namespace === undefined ? {} : { namespace }) };
+    const inherited = { ...parseTraceHeaders(headers), ...(namespace === undefined ? {} : { namespace }) };
     const texts = extractRawJsonItems(json.text, ['tasks']);
     // Each task has its own idempotency key, supplied or derived from the request's key, so the entire request is safe
     // to retry.

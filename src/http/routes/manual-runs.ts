@@ -24,7 +24,7 @@ import {
 } from '../limits.ts';
 import { IF_MATCH_HEADER, parsePreconditions } from '../requests/preconditions.ts';
 import { endOf, startOf } from '../requests/report-period.ts';
-import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339, parseRunBodyOverride } from '../requests/task-draft.ts';
 import { findTask, toClientView } from '../requests/task-lookup.ts';
 import { emptyBodySchema, instantSchema } from '../requests/task-schema.ts';
@@ -106,7 +106,7 @@ const runTask: ApiRoute = {
         type: 'RunTask',
         taskId,
         version: version.value,
-        ...parseTraceparent(headers),
+        ...parseTraceHeaders(headers),
         ...(bodyOverride?.value === undefined ? {} : { own: bodyOverride.value }),
         ...(idempotency.value === null ? {} : { idempotency: idempotency.value }),
       },

@@ -3,7 +3,7 @@ import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import { extractRawJson, type JsonBody } from '../requests/json-body.ts';
-import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceparent } from '../requests/shared-parameters.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../requests/shared-parameters.ts';
 import { draftOriginalApiTask } from '../requests/task-draft.ts';
 import { toClientView } from '../requests/task-lookup.ts';
 import { originalApiCreateBodySchema, originalApiDeleteBodySchema } from '../requests/task-schema.ts';
@@ -81,7 +81,7 @@ const createTask: ApiRoute = {
     const draft = draftOriginalApiTask(json, defaults, rules);
     if (!draft.ok) return toOriginalFieldNames(draft.error);
     const outcome = await node.submit(
-      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
+      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
       requestContext,
     );
     if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));

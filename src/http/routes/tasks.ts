@@ -56,8 +56,9 @@ import {
   IDEMPOTENCY_HEADER,
   parseConsistency,
   parseIdempotencyKey,
-  parseTraceparent,
+  parseTraceHeaders,
   TRACEPARENT_HEADER,
+  TRACESTATE_HEADER,
 } from '../requests/shared-parameters.ts';
 import { draftTask, draftTaskChanges } from '../requests/task-draft.ts';
 import { findTask, findTaskByName, findTaskId, parseTaskPathParameter } from '../requests/task-lookup.ts';
@@ -128,7 +129,7 @@ const createTask: ApiRoute = {
   path: '/v1/tasks',
   summary: 'Create a task',
   body: taskCreateBodySchema,
-  headers: [IDEMPOTENCY_HEADER, TRACEPARENT_HEADER],
+  headers: [IDEMPOTENCY_HEADER, TRACEPARENT_HEADER, TRACESTATE_HEADER],
   success: {
     status: 201,
     description:
@@ -156,7 +157,7 @@ const createTask: ApiRoute = {
     const draft = draftTask(json, defaults, rules);
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
-      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceparent(headers) }, idempotency: idempotency.value },
+      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
       requestContext,
     );
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
@@ -185,7 +186,7 @@ export const putTaskRoute: ApiRoute = {
     }),
   },
   body: taskCreateBodySchema,
-  headers: [IF_MATCH_HEADER, CREATE_ONLY_HEADER, TRACEPARENT_HEADER],
+  headers: [IF_MATCH_HEADER, CREATE_ONLY_HEADER, TRACEPARENT_HEADER, TRACESTATE_HEADER],
   success: {
     status: 200,
     description: 'The task existed. It was changed, or it already matched and nothing was written.',
@@ -217,7 +218,7 @@ export const putTaskRoute: ApiRoute = {
       return fieldError('validation_failed', '/key', 'must be the same as the key in the path, or be omitted');
     const before = await readTaskBeforePut(key, context);
     const outcome = await node.submit(
-      { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceparent(headers) }, version: version.value },
+      { type: 'PutTask', draft: { ...draft.value, key, ...parseTraceHeaders(headers) }, version: version.value },
       requestContext,
     );
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
@@ -237,7 +238,7 @@ export const updateTaskRoute: ApiRoute = {
   path: '/v1/tasks/{task_id}',
   summary: 'Change the given fields of a task; null removes a field (RFC 7396)',
   body: taskUpdateBodySchema,
-  headers: [IF_MATCH_HEADER, TRACEPARENT_HEADER],
+  headers: [IF_MATCH_HEADER, TRACEPARENT_HEADER, TRACESTATE_HEADER],
   success: {
     status: 200,
     description: 'The task as it is now.',
@@ -272,7 +273,7 @@ export const updateTaskRoute: ApiRoute = {
       if (!changes.ok) return changes.error;
       const preconditionError = checkConditions(expected.value, task);
       if (preconditionError !== null) return refusalToApiError(preconditionError);
-      const traced = { ...changes.value, ...parseTraceparent(request.headers) };
+      const traced = { ...changes.value, ...parseTraceHeaders(request.headers) };
       const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
       if (outcome.outcome === 'committed')
         return addWriteEffects(await buildTaskResponse(node, outcome.task), context, outcome.task, task);
