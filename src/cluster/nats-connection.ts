@@ -1,5 +1,6 @@
 /** Lets other modules connect to the same NATS servers as this node. */
 
+export { CredentialReloader } from '../transport/credential-reloader.ts';
 export type { NatsConnectionConfig } from '../transport/nats-access.ts';
 export type { SubscriptionSpec } from '../transport/reconnecting-connection.ts';
 export { ReconnectingConnection } from '../transport/reconnecting-connection.ts';

@@ -79,7 +79,7 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
       problems.push(`receivers.${name}: a worker name may contain only lowercase letters, digits and hyphens`);
   const mistake = dataDir === undefined || existsSync(dataDir) ? null : findPathMistake(dataDir);
   if (mistake !== null) problems.push(`dataDir = "${dataDir}" ${mistake}`);
-  const peering = loaded.ok ? loadPeeringSettings(loaded.values, readSmallTextFile) : null;
+  const peering = loaded.ok ? loadPeeringSettings(loaded, readSmallTextFile) : null;
   if (peering?.ok === false) problems.push(...peering.error);
   const files = loaded.ok ? getCertificateFiles(loaded.values) : null;
   const certificate = files === null ? null : readCertificate(files);

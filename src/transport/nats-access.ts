@@ -5,8 +5,15 @@ import { CONNECT_TIMEOUT_MS, MISSED_PINGS_MAX, PING_INTERVAL_MS } from './limits
  * The NATS server addresses and this node's credentials. The secrets are in plain text and must never be logged
  * (invariant I11).
  */
-export interface NatsConnectionConfig {
+export interface NatsConnectionConfig extends NatsSecrets {
   readonly servers: readonly string[];
+  /** Starts TLS before the server's INFO message, instead of after it. */
+  readonly tlsFirst?: boolean;
+  /** Returns the current credential and certificates. It is called before each connect. */
+  readonly reload?: () => NatsSecrets;
+}
+
+export interface NatsSecrets {
   readonly credential: NatsCredential;
   /** PEM contents. If null, TLS is used only when the server requires it, with the system's CA certificates. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | null;
@@ -30,8 +37,10 @@ export function buildConnectionOptions(
   name: string,
   pingIntervalMs = PING_INTERVAL_MS,
 ): ConnectionOptions {
-  const tls: TlsOptions | undefined =
-    access.tls ?? (access.servers.some((url) => url.startsWith('tls://')) ? {} : undefined);
+  const secrets = access.reload?.() ?? access;
+  const tls: TlsOptions | undefined = access.tlsFirst
+    ? { ...secrets.tls, handshakeFirst: true }
+    : (secrets.tls ?? (access.servers.some((url) => url.startsWith('tls://')) ? {} : undefined));
   return {
     servers: [server],
     name,
@@ -45,7 +54,7 @@ export function buildConnectionOptions(
     // node's configuration.
     ignoreClusterUpdates: true,
     ...(tls === undefined ? {} : { tls }),
-    ...credentialOptions(access.credential),
+    ...credentialOptions(secrets.credential),
   };
 }
 
@@ -53,7 +62,7 @@ export function buildConnectionOptions(
 export const extractServerHost = (server: string): string =>
   new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`).hostname.replace(/^\[(.*)\]$/, '$1');
 
-function credentialOptions(credential: NatsCredential): ConnectionOptions {
+export function credentialOptions(credential: NatsCredential): ConnectionOptions {
   const encoder = new TextEncoder();
   switch (credential.kind) {
     case 'none':

@@ -116,7 +116,7 @@ export class ReconnectingConnection {
       connected(connection, url);
       return await ended;
     } catch (error) {
-      return describeNatsError(error);
+      return describeNatsError(error) + (connection === null ? suggestTlsFirst(error, access) : '');
     } finally {
       void subscriptionSet?.drain();
       this.#subscriptionSet = null;
@@ -295,6 +295,19 @@ function describeNatsError(error: unknown): string {
   // These messages come from the server or the client when either one closes a connection.
   const isSafeMessage = error.name === 'ProtocolError' || error.name === 'ConnectionError';
   return known ?? codes[0] ?? (isSafeMessage ? error.message : error.name);
+}
+
+/**
+ * A TLS-first server waits silently for the client's handshake, so the connect times out. Any other server sends plain
+ * text first, which is not a valid TLS record.
+ */
+function suggestTlsFirst(error: unknown, { tlsFirst = false }: NatsConnectionConfig): string {
+  if (!tlsFirst) {
+    const isTimeout = error instanceof Error && error.name === 'TimeoutError';
+    return isTimeout ? ' (if it expects the TLS handshake first, set --nats-tls-first)' : '';
+  }
+  const isPlainText = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(describeNatsError(error));
+  return isPlainText ? ' (it does not start with a TLS handshake: remove --nats-tls-first)' : '';
 }
 
 interface PermissionViolation {

@@ -25,6 +25,7 @@ import type { PeeringSettings } from './configuration.ts';
 import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './configuration-rules.ts';
 import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
+import { enableCredentialReload } from './nats-reload.ts';
 import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
 import { createLogOnce } from './node-log.ts';
 import { computeDefaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
@@ -95,9 +96,9 @@ async function openResources(
   options: ComposeNodeOptions,
   resources: OpenResources,
 ): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
-  const { values, peering, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restartHooks } =
-    options;
+  const { values, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restartHooks } = options;
   const { clock = systemClock } = options;
+  const peering = options.peering && (await enableCredentialReload(options.peering, log));
   let node: SchedulerNode;
   let bound: BoundAddress | null = null;
   if (values.secretsDir !== null && !existsSync(values.secretsDir))
@@ -147,6 +148,7 @@ async function openResources(
     maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
     stopTimeoutMs: values.stopTimeout,
     signature: values.signature,
+    traceContext: values.traceContext,
     onFailureUrl: values.onFailureUrl,
     onTargetUrl: values.onTargetUrl,
     heartbeatUrl: values.heartbeatUrl,
@@ -289,9 +291,14 @@ async function closeAll(closers: readonly CloseFunction[]): Promise<void> {
  * Returns the command that joins another node to this cluster, or null in single-node mode. Credentials are omitted, so
  * the new node needs the same credential settings.
  */
-export function formatJoinCommand({ natsUrl, cluster }: Pick<SettingValues, 'natsUrl' | 'cluster'>): string | null {
+export function formatJoinCommand({
+  natsUrl,
+  cluster,
+  natsTlsFirst,
+}: Pick<SettingValues, 'natsUrl' | 'cluster' | 'natsTlsFirst'>): string | null {
   if (natsUrl.length === 0) return null;
-  return `xcron serve --join --node-id NAME --cluster ${cluster} --nats-url ${natsUrl.map(stripCredentials).join(',')}`;
+  const servers = `--nats-url ${natsUrl.map(stripCredentials).join(',')}${natsTlsFirst ? ' --nats-tls-first' : ''}`;
+  return `xcron serve --join --node-id NAME --cluster ${cluster} ${servers}`;
 }
 
 function stripCredentials(url: string): string {

@@ -1,4 +1,5 @@
-import type { NatsConnectionConfig, NatsCredential } from '../../node/startup/start-node.ts';
+import { resolve } from 'node:path';
+import type { NatsConnectionConfig, NatsCredential, NatsSecretFiles } from '../../node/startup/start-node.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
@@ -292,11 +293,12 @@ export function formatConfiguration({
  */
 export interface PeeringSettings {
   readonly access: NatsConnectionConfig;
+  readonly files: NatsSecretFiles;
   readonly secret: string | null;
 }
 
 export function loadPeeringSettings(
-  values: SettingValues,
+  { values, sources }: Pick<Extract<LoadConfigurationResult, { ok: true }>, 'values' | 'sources'>,
   readText: (path: string) => string | null,
 ): Result<PeeringSettings | null, readonly string[]> {
   if (values.natsUrl.length === 0) return ok(null);
@@ -321,8 +323,21 @@ export function loadPeeringSettings(
   const key = readFileContaining('natsKeyFile', 'PRIVATE KEY-----', 'PEM private key');
   if (problems.length > 0) return refused(problems);
   const tls = { ...(ca === null ? {} : { ca }), ...(cert === null ? {} : { cert }), ...(key === null ? {} : { key }) };
+  // A `…File` setting is not used if a source with higher precedence gives the secret itself.
+  const [secretFile = null] = (['natsPassword', 'natsToken', 'natsSeed'] as const).flatMap((name) => {
+    const path = values[`${name}File`];
+    return path !== null && sources[name] === escapeControlCharacters(path) ? [path] : [];
+  });
+  const toAbsolute = (path: string | null): string | null => (path === null ? null : resolve(path));
   return ok({
+    files: {
+      credential: toAbsolute(values.natsCredsFile ?? secretFile),
+      ca: toAbsolute(values.natsCaFile),
+      cert: toAbsolute(values.natsCertFile),
+      key: toAbsolute(values.natsKeyFile),
+    },
     access: {
+      tlsFirst: values.natsTlsFirst,
       servers: values.natsUrl,
       credential: credentialOf(values, creds),
       tls: Object.keys(tls).length === 0 ? null : tls,

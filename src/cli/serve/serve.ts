@@ -33,7 +33,7 @@ export async function serve(flags: NodeFlags, printConfig: boolean, context: Com
   for (const problem of problems) context.terminal.err(`xcron: ${problem}`);
   if (problems.length > 0) return EXIT_CODES.usage;
   if (printConfig) return EXIT_CODES.done;
-  const peering = loadPeeringSettings(configuration.values, readSmallTextFile);
+  const peering = loadPeeringSettings(configuration, readSmallTextFile);
   if (!peering.ok) {
     for (const problem of peering.error) context.terminal.err(`xcron: ${problem}`);
     return EXIT_CODES.usage;

@@ -7,6 +7,7 @@ import type { SecretStore } from '../../delivery/http/secrets.ts';
 import { createSender } from '../../delivery/http/sender.ts';
 import type { SsrfGuard } from '../../delivery/http/ssrf-guard.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
+import type { TraceContextMode } from '../../delivery/trace-context.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { createOnlineBackup } from '../../recovery/online-backup.ts';
 import { createStateRepairer } from '../../recovery/repair-workspace.ts';
@@ -21,6 +22,7 @@ import { snapshotPath } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { NotificationFormat } from '../../tasks/fields/choices.ts';
+import type { NatsSecretFiles } from '../../transport/credential-reloader.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../transport/nats-access.ts';
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import { noopTransport, type Transport } from '../../transport/transport.ts';
@@ -42,7 +44,7 @@ import {
 } from './open-stores.ts';
 
 export { qualifyReceiverName } from '../../tasks/receiver.ts';
-export type { NatsConnectionConfig, NatsConnectionEvents, NatsCredential, PeeringOptions };
+export type { NatsConnectionConfig, NatsConnectionEvents, NatsCredential, NatsSecretFiles, PeeringOptions };
 export { ReceiverRegistry };
 
 export interface StartNodeOptions extends OpenStoresOptions {
@@ -70,6 +72,8 @@ export interface StartNodeOptions extends OpenStoresOptions {
   readonly stopTimeoutMs?: number;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
+  /** Whether a run without a parent starts a trace. Absent: `always`. */
+  readonly traceContext?: TraceContextMode | undefined;
   /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
   readonly onFailureUrl?: string | null;
   /** The URL to call when a target goes down or recovers. */
@@ -209,6 +213,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     stopTimeoutMs: options.stopTimeoutMs ?? STOP_TIMEOUT_MS,
     secrets,
     signature: options.signature ?? null,
+    traceContext: options.traceContext,
     onFailureUrl: options.onFailureUrl ?? null,
     onTargetUrl: options.onTargetUrl ?? null,
     heartbeatUrl: options.heartbeatUrl ?? null,

@@ -20,7 +20,7 @@ function startTestNode(dataDir: string, httpPort: number, change = (same: Settin
   };
   const loaded = loadConfiguration({ flags: given, environment: {}, readText: () => null });
   assert.ok(loaded.ok);
-  const peering = loadPeeringSettings(loaded.values, () => null);
+  const peering = loadPeeringSettings(loaded, () => null);
   assert.ok(peering.ok);
   return composeNode({
     values: change(loaded.values),
@@ -70,8 +70,9 @@ test('composeNode closes everything that it opened if startup fails at any stage
 test('the join command contains the cluster name and the NATS URLs without credentials', () => {
   const natsUrl = ['nats://user:secret@10.0.0.1:4222', '10.0.0.2:4222', 'tls://nats.example.com'];
   assert.equal(
-    formatJoinCommand({ natsUrl, cluster: 'demo' }),
+    formatJoinCommand({ natsUrl, cluster: 'demo', natsTlsFirst: false }),
     'xcron serve --join --node-id NAME --cluster demo --nats-url nats://10.0.0.1:4222,nats://10.0.0.2:4222,tls://nats.example.com',
   );
-  assert.equal(formatJoinCommand({ natsUrl: [], cluster: 'demo' }), null);
+  assert.match(formatJoinCommand({ natsUrl, cluster: 'demo', natsTlsFirst: true }) ?? '', / --nats-tls-first$/);
+  assert.equal(formatJoinCommand({ natsUrl: [], cluster: 'demo', natsTlsFirst: false }), null);
 });

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
+import { resolve } from 'node:path';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { formatConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
+import { formatConfiguration, loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
 import {
   SETTING_NAMES,
   SETTINGS,
@@ -492,8 +493,23 @@ const defaults = Object.fromEntries(
 const natsUrl = ['nats://127.0.0.1'];
 
 function peering(values: Partial<Record<SettingName, unknown>>, files: Readonly<Record<string, string>> = {}) {
-  return loadPeeringSettings({ ...defaults, natsUrl, ...values } as SettingValues, (path) => files[path] ?? null);
+  const { sources } = loadValidConfiguration({});
+  return loadPeeringSettings(
+    { values: { ...defaults, natsUrl, ...values } as SettingValues, sources },
+    (path) => files[path] ?? null,
+  );
 }
+
+test('a NATS token file is reloaded only if the token came from it', () => {
+  const readText = (path: string) => (path === './xcron.toml' ? 'nats_token_file = "token"' : 'from-file');
+  const reloadedFile = (environment: Record<string, string>) => {
+    const loaded = loadConfiguration({ flags: { natsUrl: natsUrl[0] }, environment, readText });
+    const found = loaded.ok ? loadPeeringSettings(loaded, readText) : assert.fail(loaded.problems.join());
+    return found.ok && found.value?.files.credential;
+  };
+  assert.equal(reloadedFile({}), resolve('token'));
+  assert.equal(reloadedFile({ XCRON_NATS_TOKEN: 'from-variable' }), null);
+});
 
 test('the peering settings are null without a NATS URL, and otherwise contain the given credential', () => {
   assert.deepEqual(peering({ natsUrl: [] }), { ok: true, value: null });
@@ -511,8 +527,8 @@ test('the peering settings are null without a NATS URL, and otherwise contain th
     [{ natsCredsFile: 'n1.creds' }, { kind: 'creds', creds }],
   ] as const) {
     const found = peering({ ...values, clusterSecret }, { 'n1.creds': creds });
-    const access = { servers: natsUrl, credential, tls: null };
-    assert.deepEqual(found, { ok: true, value: { access, secret: clusterSecret } });
+    const access = { servers: natsUrl, credential, tls: null, tlsFirst: false };
+    assert.deepEqual(found.ok && [found.value?.access, found.value?.secret], [access, clusterSecret]);
   }
 });
 
