@@ -270,6 +270,8 @@ function resolveServer(hostname: string): Promise<void> {
 }
 
 const NO_RESPONSE = 'it does not respond';
+/** The client's message when a server closes the connection before it has sent anything. */
+const CLOSED_SILENTLY = 'error connecting - node provided an undefined error';
 
 const KNOWN_ERRORS: Readonly<Record<string, string>> = {
   AuthorizationError:
@@ -288,6 +290,7 @@ const KNOWN_ERRORS: Readonly<Record<string, string>> = {
 function describeNatsError(error: unknown): string {
   if (!(error instanceof Error)) return 'no connection';
   if (error.message === NO_RESPONSE) return NO_RESPONSE;
+  if (error.message === CLOSED_SILENTLY) return 'it closed the connection without a response';
   const codes = [error, error.cause].flatMap((one) =>
     one instanceof Error && 'code' in one && typeof one.code === 'string' ? [one.code] : [],
   );
@@ -298,13 +301,13 @@ function describeNatsError(error: unknown): string {
 }
 
 /**
- * A TLS-first server waits silently for the client's handshake, so the connect times out. Any other server sends plain
- * text first, which is not a valid TLS record.
+ * A TLS-first server waits silently for the client's handshake, until one of the two times out. Any other server sends
+ * plain text first, which is not a valid TLS record.
  */
 function suggestTlsFirst(error: unknown, { tlsFirst = false }: NatsConnectionConfig): string {
   if (!tlsFirst) {
-    const isTimeout = error instanceof Error && error.name === 'TimeoutError';
-    return isTimeout ? ' (if it expects the TLS handshake first, set --nats-tls-first)' : '';
+    const isSilent = error instanceof Error && (error.name === 'TimeoutError' || error.message === CLOSED_SILENTLY);
+    return isSilent ? ' (if it expects the TLS handshake first, set --nats-tls-first)' : '';
   }
   const isPlainText = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(describeNatsError(error));
   return isPlainText ? ' (it does not start with a TLS handshake: remove --nats-tls-first)' : '';
