@@ -25,7 +25,7 @@ export function buildClusterStatus(
   { core, identity, replica, meta }: StatusSource,
   peerStatuses: PeerStatusTracker,
 ): ClusterStatus {
-  const { schedulingPaused, limits, retention, quotas, drained = [] } = meta();
+  const { schedulingPaused, limits, targets, retention, quotas, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
   return {
@@ -38,6 +38,7 @@ export function buildClusterStatus(
     appliedIndex: replica.appliedIndex,
     schedulingPaused: schedulingPaused === true,
     ...(limits === undefined ? {} : { limits }),
+    ...(targets === undefined ? {} : { targets }),
     ...(retention === undefined ? {} : { retention }),
     ...(quotas === undefined ? {} : { quotas }),
     members: core.configuration.members.map((member) => {

@@ -37,7 +37,13 @@ import type { HealthCounts, HealthSummary } from '../tasks/incidents.ts';
 import type { JobReport } from '../tasks/job.ts';
 import type { OccurrenceHistory } from '../tasks/ledger-history.ts';
 import type { TargetState } from '../tasks/lifecycle.ts';
-import type { AdminOperationOutcome, ClusterOperation, NamedLimit, OperationRecord } from '../tasks/operation.ts';
+import type {
+  AdminOperationOutcome,
+  ClusterOperation,
+  NamedLimit,
+  OperationRecord,
+  TargetSettings,
+} from '../tasks/operation.ts';
 import type { TaskDraftKey } from '../tasks/put.ts';
 import type { Quotas } from '../tasks/quotas.ts';
 import type { RetentionSettings } from '../tasks/retention-policy.ts';
@@ -77,6 +83,7 @@ export interface SchedulerNode {
   dryRun(
     commands: readonly (CreateTask | PutTask)[],
     context: RequestContext,
+    assumed?: AssumedSettings,
   ): Promise<ReadOutcome<readonly DryRunResult[]>>;
   /** Reads one task. All reads are linearizable unless `consistency` is `stale`. */
   readTask(name: TaskName, consistency?: Consistency): Promise<ReadOutcome<Task | undefined>>;
@@ -480,6 +487,8 @@ export type UnavailableReason =
   | 'overloaded';
 
 export interface PutTaskResult {
+  /** Only in a dry run with assumed settings: the next due times, if the change moves any of them. */
+  readonly nextRuns?: { readonly beforeMs: readonly number[]; readonly afterMs: readonly number[] };
   readonly result: 'created' | 'changed' | 'unchanged';
   /**
    * The fields that the write changed. Empty if the first response was lost and this one is replayed from the stored
@@ -570,6 +579,13 @@ export interface NodeHealth {
   readonly warnings?: readonly string[];
 }
 
+/** Settings that a dry run treats as stored. */
+export interface AssumedSettings {
+  /** Calendars in their stored form, by qualified name. */
+  readonly calendars: Readonly<Record<string, string>>;
+  readonly limits: readonly string[];
+}
+
 export interface ClusterStatus {
   readonly clusterId: string;
   readonly nodeId: string;
@@ -582,6 +598,8 @@ export interface ClusterStatus {
   readonly schedulingPaused: boolean;
   /** The named limits. Absent if none are defined. */
   readonly limits?: Readonly<Record<string, NamedLimit>>;
+  /** The settings of targets, by origin. Absent if there are none. */
+  readonly targets?: Readonly<Record<string, TargetSettings>>;
   /** The retention settings that an operator has set. Absent if there are none. */
   readonly retention?: RetentionSettings;
   /** Quotas by namespace. Absent if there are none. */

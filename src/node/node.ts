@@ -80,7 +80,7 @@ export class Node implements SchedulerNode {
   submitMany: SchedulerNode['submitMany'] = (...args) => this.#node.requests.bulkCommandRouter.write(...args);
   poll: SchedulerNode['poll'] = (...args) => this.#node.pollRelay.poll(...args);
   report: SchedulerNode['report'] = (...args) => this.#node.requests.jobReports.handleReport(...args);
-  dryRun: SchedulerNode['dryRun'] = (commands, { by }) => this.#node.requests.dryRun(commands, by);
+  dryRun: SchedulerNode['dryRun'] = (commands, { by }, assumed) => this.#node.requests.dryRun(commands, by, assumed);
   readTask: SchedulerNode['readTask'] = (...args) => this.#node.requests.queries.readTask(...args);
   listTasks: SchedulerNode['listTasks'] = (...args) => this.#node.requests.queries.listTasks(...args);
   listExecutions: SchedulerNode['listExecutions'] = (...args) => this.#node.requests.queries.listExecutions(...args);

@@ -16,7 +16,7 @@ import type { Scheduler } from '../scheduler/scheduler.ts';
 import { ChangeBarrier } from '../service/change-barrier.ts';
 import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service/command-handler.ts';
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../service/command-router.ts';
-import { dryRunWrite } from '../service/dry-run.ts';
+import { assumeSettings, dryRunWrite } from '../service/dry-run.ts';
 import { JobReportHandler } from '../service/job-reports.ts';
 import { HEALTH_LEADER_WAIT_MS } from '../service/limits.ts';
 import { createOverviewService } from '../service/overview.ts';
@@ -31,6 +31,7 @@ import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type {
+  AssumedSettings,
   Consistency,
   DryRunResult,
   OverviewService,
@@ -235,14 +236,19 @@ export class RequestServices {
   }
 
   /** Dry-runs the commands. One read barrier suffices, because later local reads are at least as recent. */
-  async dryRun(commands: readonly (CreateTask | PutTask)[], by: string): Promise<ReadOutcome<readonly DryRunResult[]>> {
+  async dryRun(
+    commands: readonly (CreateTask | PutTask)[],
+    by: string,
+    assumed?: AssumedSettings,
+  ): Promise<ReadOutcome<readonly DryRunResult[]>> {
     const confirmed = await this.queries.readTask(NO_TASK);
     if (!confirmed.ok) return confirmed;
     const results: DryRunResult[] = [];
+    const proposed = assumed && assumeSettings(this.#options.projection.entities.meta(), assumed);
     for (const command of commands) {
       const key = getNamespacedKey(command.draft);
       const owner = key === null ? null : await findKeyOwner(this.#options.projection, key);
-      results.push(dryRunWrite(command, owner ?? { task: undefined, past: null }, this.#contextOf(by)));
+      results.push(dryRunWrite(command, owner ?? { task: undefined, past: null }, this.#contextOf(by), proposed));
     }
     return ok(results);
   }

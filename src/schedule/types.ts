@@ -23,6 +23,8 @@ export interface CronSchedule {
   readonly timezone: string;
   readonly dst: DstPolicy;
   readonly within?: ScheduleRestrictions;
+  /** The seed of `H`, `~` and jitter, if it is not the task id. Since entry version 10. */
+  readonly seed?: string;
 }
 
 export interface IntervalSchedule {

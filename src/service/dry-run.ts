@@ -1,11 +1,34 @@
-import type { DryRunResult } from '../node/api.ts';
+import type { AssumedSettings, DryRunResult } from '../node/api.ts';
 import { createKeyTakenRefusal, type KeyOwner } from '../replication/task-by-key.ts';
 import { ok, refused } from '../result.ts';
+import { createCalendarPlanner, schedulePlanner } from '../scheduler/schedule-planner.ts';
 import type { CreateTask, PutTask } from '../tasks/command.ts';
 import { type DecisionContext, decideCreate, decideUpdate } from '../tasks/decide.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import { applyOccurrencePlan } from '../tasks/evolve-occurrences.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
+import { previewRuns } from '../tasks/preview.ts';
 import { planPut } from '../tasks/put.ts';
-import type { TaskId } from '../tasks/task.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+
+const COMPARED_RUNS = 10;
+
+type ProposedSettings = Pick<DecisionContext, 'planner' | 'limits'>;
+
+/** Adds the assumed settings to the stored ones. */
+export function assumeSettings(meta: StateMeta, assumed: AssumedSettings): ProposedSettings {
+  const calendars = { ...meta.calendars, ...assumed.calendars };
+  return {
+    planner: createCalendarPlanner(schedulePlanner, () => calendars),
+    limits: { ...Object.fromEntries(assumed.limits.map((name) => [name, {}])), ...meta.limits },
+  };
+}
+
+function listNextRunsMs(task: Task, { nowMs, planner }: DecisionContext): readonly number[] {
+  const runsMs: number[] = [];
+  for (const { atMs } of previewRuns(task, nowMs, planner)) if (runsMs.push(atMs) === COMPARED_RUNS) break;
+  return runsMs;
+}
 
 /**
  * Returns the effect that a write would have on the task with its key, using the same decision code as a real write.
@@ -13,8 +36,10 @@ import type { TaskId } from '../tasks/task.ts';
 export function dryRunWrite(
   command: CreateTask | PutTask,
   { task: owner, past }: Pick<KeyOwner, 'task' | 'past'>,
-  context: DecisionContext,
+  current: DecisionContext,
+  proposed?: ProposedSettings,
 ): DryRunResult {
+  const context = { ...current, ...proposed };
   const key = getNamespacedKey(command.draft);
   if (command.type === 'PutTask') {
     const verdict = planPut(command, owner, context, past);
@@ -23,7 +48,14 @@ export function dryRunWrite(
       const { changes, changed } = verdict.value;
       const change = { type: 'UpdateTask', taskId: owner.taskId, version: null, changes } as const;
       const decided = decideUpdate(change, owner, [], context);
-      return decided.ok ? ok({ result: 'changed', changed }) : decided;
+      if (!decided.ok) return decided;
+      if (proposed === undefined) return ok({ result: 'changed', changed });
+      const { definition, nextAtMs, plan } = decided.value.event;
+      const updated = { ...owner, definition, nextAtMs };
+      const beforeMs = listNextRunsMs(owner, current);
+      const afterMs = listNextRunsMs(plan === undefined ? updated : applyOccurrencePlan(updated, plan), context);
+      const moves = beforeMs.join() !== afterMs.join();
+      return ok({ result: 'changed', changed, ...(moves ? { nextRuns: { beforeMs, afterMs } } : {}) });
     }
     if (verdict.value.kind === 'over') return ok({ result: 'unchanged', changed: [], isOver: true });
     if (verdict.value.kind === 'unchanged') return ok({ result: 'unchanged', changed: [] });

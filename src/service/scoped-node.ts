@@ -97,10 +97,11 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     // Submitted individually, because the tags of each task must be checked.
     submitMany: (commands, context) =>
       Promise.all(commands.map(async (command) => toBulkItemOutcome(await submit(command, context)))),
-    async dryRun(commands, context) {
+    async dryRun(commands, context, assumed) {
       const results = await node.dryRun(
         commands.map((command) => scopeCommand(command)),
         context,
+        assumed,
       );
       if (!results.ok) return results;
       const redacted = results.value.map(async (one, at) => {

@@ -3,6 +3,7 @@ import type { Schedule } from '../schedule/types.ts';
 import type { TaskDraft } from './command.ts';
 import { buildDefinition, type DecisionContext, parseDraftSchedule } from './decide.ts';
 import type { IdempotencyRecord } from './entities.ts';
+import { getSeed } from './initial-state.ts';
 import { FINISHED_TASK_RETENTION_MS } from './limits.ts';
 import { carryOverScheduleState, isSameSeries } from './same-schedule.ts';
 import type { Task, TaskId } from './task.ts';
@@ -41,7 +42,11 @@ const NO_TASK_ID = '1' as TaskId;
 /** Parses the schedule as if it had not started yet, because a schedule that has ended would be rejected. */
 function parseIgnoringEnd(draft: TaskDraft, purged: PurgedTaskRuns | null, context: DecisionContext) {
   const parseContext = draft.endsAtMs == null ? context : { ...context, nowMs: 0 };
-  const parsed = parseDraftSchedule(draft, purged?.taskId ?? NO_TASK_ID, parseContext);
+  const parsed = parseDraftSchedule(
+    draft,
+    purged === null ? NO_TASK_ID : getSeed(purged.schedule, purged.taskId),
+    parseContext,
+  );
   return parsed.ok && purged !== null ? ok(carryOverScheduleState(purged.schedule, parsed.value)) : parsed;
 }
 

@@ -18,6 +18,8 @@ export function carryOverScheduleState(before: Schedule, requested: Schedule, is
     requested.asked === undefined
   )
     return before;
+  if (before.kind === 'cron' && requested.kind === 'cron' && before.seed !== undefined)
+    return { ...requested, seed: before.seed };
   if (before.kind !== 'every' || requested.kind !== 'every' || before.everyMs !== requested.everyMs) return requested;
   // An interval with an explicit start time is anchored at that time.
   if (before.within?.startsAtMs !== requested.within?.startsAtMs) return requested;

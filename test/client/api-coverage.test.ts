@@ -20,6 +20,8 @@ const ROUTES_NOT_IN_CLIENT = [
     'readEvents',
     'readForecast',
     'listNamespaces',
+    'readInstallation',
+    'listInstallationTasks',
     'testNotification',
     'readTargetStats',
     'listLimits',

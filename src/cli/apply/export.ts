@@ -14,6 +14,7 @@ import { UNICODE_SPACE } from './pasted-yaml.ts';
 import { isJsonObject, type JsonObject, parseTaskFile } from './task-files.ts';
 
 export interface ExportOptions extends ServerOptions {
+  readonly all?: true;
   readonly set?: string;
   readonly tag?: string;
   readonly format: FileFormat;
@@ -62,7 +63,7 @@ export async function exportTasks(options: ExportOptions, context: CommandContex
 export const TASK_FILE_FORMATS = ['yaml', 'json', 'toml'] as const;
 type FileFormat = (typeof TASK_FILE_FORMATS)[number];
 
-interface ExportedTask {
+export interface ExportedTask {
   readonly key: string;
   /** The fields of a create request, excluding fields with default values and the callback body. */
   readonly fields: JsonObject & { readonly callback: JsonObject };
@@ -92,7 +93,7 @@ export const TASK_FIELD_DEFAULTS: JsonObject = {
   },
 };
 
-function toExportedTask(response: unknown, body: string | null, set: string | null): ExportedTask {
+export function toExportedTask(response: unknown, body: string | null, set: string | null): ExportedTask {
   const { key: _, callback, tags, ...rest } = isJsonObject(response) ? response : {};
   const { body: __, ...request } = isJsonObject(callback) ? callback : {};
   const exportedTags = Array.isArray(tags) ? tags.filter((tag) => set === null || tag !== formatSetTag(set)) : [];
@@ -115,7 +116,7 @@ const omitDefaults = (fields: JsonObject): JsonObject =>
  * and duplicate keys, and in TOML also `null` and `1.0`. Only the parser knows what it loses, so the check is a round
  * trip.
  */
-function adaptBodyToFormat(task: ExportedTask, format: FileFormat): ExportedTask {
+export function adaptBodyToFormat(task: ExportedTask, format: FileFormat): ExportedTask {
   const { fields, body } = task;
   if (body === null) return task;
   // Fast path: most bodies equal their `JSON.stringify` form, which contains nothing that only JSON can represent.
@@ -136,9 +137,9 @@ function roundTripBody(body: string, format: FileFormat): string | null {
 }
 
 /** Serializes a task file. `top` contains the top-level fields other than `tasks`. */
-function formatTaskFile(tasks: readonly ExportedTask[], top: JsonObject, format: FileFormat): string {
+export function formatTaskFile(tasks: readonly ExportedTask[], top: JsonObject, format: FileFormat): string {
   if (format === 'json') {
-    const head = Object.entries(top).map(([name, value]) => `  "${name}": ${toPrintableJson(value)},\n`);
+    const head = Object.entries(top).map(([name, value]) => `  "${name}": ${formatJsonSection(value)},\n`);
     const entries = tasks.map((task) => `    ${formatJsonTask(task)}`).join(',\n');
     return `{\n${head.join('')}  "tasks": [\n${entries}\n  ]\n}`;
   }
@@ -149,6 +150,11 @@ function formatTaskFile(tasks: readonly ExportedTask[], top: JsonObject, format:
   const file = { ...top, tasks: entries };
   return format === 'yaml' ? yamlOf(file, YAML_OPTIONS) : tomlOf(file);
 }
+
+const formatJsonSection = (value: unknown): string =>
+  Array.isArray(value)
+    ? `[\n${value.map((one) => `    ${toPrintableJson(one)}`).join(',\n')}\n  ]`
+    : toPrintableJson(value);
 
 /**
  * Serializes one task as JSON. The callback is the last field of the task, and the body is the last field of the

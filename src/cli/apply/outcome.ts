@@ -18,7 +18,7 @@ export interface AppliedChange extends TaskApplyResult {
   readonly fields?: readonly FieldDiff[];
 }
 
-interface ApplyOutcome {
+export interface ApplyOutcome {
   readonly server: string;
   readonly namespace: string | null;
   readonly isDryRun: boolean;
@@ -26,6 +26,8 @@ interface ApplyOutcome {
   readonly unchanged: number;
   /** The unchanged tasks that finished long ago and are no longer retained. */
   readonly over: readonly TaskFileEntry[];
+  /** The tasks that were not applied, because their instant or their end has passed. */
+  readonly past: readonly TaskFileEntry[];
   readonly cancelled: readonly RemoteTask[];
   /** Tasks that belong to the sets but are not in the files. They keep running. */
   readonly unlisted: readonly RemoteTask[];
@@ -58,10 +60,10 @@ export function printApplyErrors(
 
 export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions, terminal: Terminal): void {
   if (json === true) {
-    terminal.out(formatOutcomeJson(outcome));
+    terminal.out(JSON.stringify(toOutcomeJson(outcome)));
     return;
   }
-  const { changes, over, cancelled, unlisted, elsewhere, isDryRun } = outcome;
+  const { changes, over, past, cancelled, unlisted, elsewhere, isDryRun } = outcome;
   const lines = [
     ...changes.flatMap(formatChange),
     ...cancelled.map((task) => `${'cancelled'.padEnd(RESULT_CHARS)}  ${displayName(task)}`),
@@ -80,9 +82,14 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
     `${unchanged} unchanged${over.length > 0 ? ` (${over.length} finished long ago)` : ''}`,
     `${cancelled.length} cancelled`,
   ];
+  if (past.length > 0) counts.push(`${past.length} in the past`);
   if (taken > 0) counts.push(`${taken} taken over`);
   if (kept > 0) counts.push(`${kept} skipped (other owner)`);
   terminal.out(`${counts.join(' · ')}${isDryRun ? ' (dry run: nothing was changed)' : ''}`);
+  for (const task of past.slice(0, PRINTED_LINES_MAX))
+    terminal.err(
+      `xcron: warning: ${task.locate('/schedule')}: ${escapeControlCharacters(task.key)} was not applied, because ${findPastEndTime(task) ?? 'its instant'} is in the past. Correct or remove it; "if_past: run" runs a past instant now`,
+    );
   for (const [message, warned] of Map.groupBy(outcome.warnings, (warning) => warning.message))
     terminal.err(
       escapeControlCharacters(`xcron: warning: ${formatNameList(warned.map(({ key }) => key))}: ${message}`),
@@ -111,15 +118,24 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
 const RESULT_CHARS = 'cancelled'.length;
 const displayName = ({ id, key }: RemoteTask): string => escapeControlCharacters(key === '' ? `task ${id}` : key);
 
-function formatChange({ task, result, changed, owner, fields = [] }: AppliedChange): readonly string[] {
+function formatChange({ task, result, changed, owner, fields = [], nextRuns }: AppliedChange): readonly string[] {
   const ownerSuffix =
     owner === undefined ? '' : `  (from ${owner === null ? 'no set' : `the set "${escapeControlCharacters(owner)}"`})`;
   const line = `${result.padEnd(RESULT_CHARS)}  ${escapeControlCharacters(task.key)}  ${changed.map(escapeControlCharacters).join(', ')}`;
   const [first = [], ...rest] = fields.map(({ field, before, after }) =>
     [field, before, '→', after].map(escapeControlCharacters),
   );
-  const rows = first.length === 0 ? [] : formatTable(first, rest);
+  const rows = [...(first.length === 0 ? [] : formatTable(first, rest)), ...formatNextRuns(nextRuns)];
   return [`${line.trimEnd()}${ownerSuffix}`, ...rows.map((row) => `${' '.repeat(RESULT_CHARS + 4)}${row}`)];
+}
+
+function formatNextRuns(nextRuns: unknown): readonly string[] {
+  const [before = [], after = []] = ['before', 'after'].map((field) => getArrayField(nextRuns, field));
+  return Array.from({ length: Math.max(before.length, after.length) }, (_, index) => index)
+    .filter((index) => before[index] !== after[index])
+    .map((index) =>
+      escapeControlCharacters(`run ${index + 1}  ${before[index] ?? 'no run'} → ${after[index] ?? 'no run'}`),
+    );
 }
 
 const isTakenOver = ({ result, owner }: AppliedChange): boolean => result !== 'kept' && owner !== undefined;
@@ -130,25 +146,28 @@ function countChanges({ changes, unchanged }: ApplyOutcome) {
   return { created: count('created'), changed: count('changed'), unchanged, taken, kept: count('kept') };
 }
 
-function formatOutcomeJson(outcome: ApplyOutcome): string {
+export function toOutcomeJson(outcome: ApplyOutcome): object {
   const { server, namespace, isDryRun, changes, over, cancelled, unlisted, elsewhere, warnings, droppedRuns } = outcome;
   const { created, changed, unchanged, taken, kept } = countChanges(outcome);
-  const tasks = changes.map(({ task, result, changed: fields, owner, fields: diffs = [] }) => ({
+  const tasks = changes.map(({ task, result, changed: fields, owner, fields: diffs = [], nextRuns }) => ({
     key: task.key,
     result,
     changed: fields,
     ...(owner === undefined ? {} : { owner }),
     ...(diffs.length === 0 ? {} : { fields: diffs }),
+    next_runs: nextRuns,
   }));
   const toReference = ({ id, key }: RemoteTask) => ({ id, key });
-  return JSON.stringify({
+  const past = outcome.past.map((task) => ({ key: task.key, ended_at: findPastEndTime(task) }));
+  return {
     ...{ server, namespace, dry_run: isDryRun, created, changed, unchanged, cancelled: cancelled.length },
     ...{ taken_over: taken, left_to_others: kept },
     tasks: [...tasks, ...cancelled.map((task) => ({ ...toReference(task), result: 'cancelled', changed: [] }))],
     over: over.map((task) => ({ key: task.key, ended_at: findPastEndTime(task) })),
+    ...(past.length === 0 ? {} : { past }),
     not_in_files: unlisted.map(toReference),
     in_other_namespaces: elsewhere.map(toReference),
     ...(warnings.length === 0 ? {} : { warnings }),
     ...(droppedRuns.length === 0 ? {} : { dropped_runs: droppedRuns.flatMap((one) => getArrayField(one, 'items')) }),
-  });
+  };
 }

@@ -4,12 +4,15 @@ import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/tas
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { readWarnings } from '../client/write-effects.ts';
 import { escapeControlCharacters, showProgress, type Terminal } from '../terminal.ts';
-import type { TaskFileEntry } from './task-files.ts';
+import type { Assumptions } from './settings-plan.ts';
+import { findPastEndTime, type TaskFileEntry } from './task-files.ts';
 
 /** A scheduled or paused task that exists on the node. */
 export interface RemoteTask {
   readonly id: string;
   readonly key: string;
+  /** Empty if the task is in no namespace. */
+  readonly namespace: string;
   readonly url: string;
 }
 
@@ -74,6 +77,7 @@ export async function findTasksInOtherNamespaces(
 const toRemoteTask = (task: unknown): RemoteTask => ({
   id: getStringField(task, 'id'),
   key: getStringField(task, 'key'),
+  namespace: getStringField(task, 'namespace'),
   url: getStringField(getJsonField(task, 'callback'), 'url'),
 });
 
@@ -92,7 +96,7 @@ export function findOwningSet(
   return remoteSets[0] ?? (fileSets.length === 0 ? undefined : null);
 }
 
-interface RenamedTask {
+export interface RenamedTask {
   readonly from: RemoteTask;
   readonly to: TaskApplyResult;
 }
@@ -144,6 +148,8 @@ export interface TaskApplyResult {
   readonly warnings?: readonly string[];
   /** The `dropped_runs` of the response, if the change dropped pending runs. */
   readonly droppedRuns?: unknown;
+  /** The `next_runs` of a dry run, if the change moves runs. */
+  readonly nextRuns?: unknown;
 }
 
 interface BulkSendResult {
@@ -151,6 +157,14 @@ interface BulkSendResult {
   readonly changes: readonly TaskApplyResult[];
   /** One line per validation error, with its location in the file. */
   readonly refusals: readonly string[];
+  /** The tasks that the node rejected only because their instant or their end has passed. */
+  readonly past: readonly TaskFileEntry[];
+}
+
+interface BulkSendOptions {
+  readonly dryRun: boolean;
+  readonly terminal: Terminal;
+  readonly assume?: Assumptions | undefined;
 }
 
 /**
@@ -166,26 +180,30 @@ const BATCH_BYTES_MAX = 1_024 * 1_024;
 export async function sendTaskBatches(
   client: ApiClient,
   tasks: readonly TaskFileEntry[],
-  { dryRun, terminal }: { readonly dryRun: boolean; readonly terminal: Terminal },
+  { dryRun, terminal, assume }: BulkSendOptions,
 ): Promise<BulkSendResult | ApiFailure> {
   const changes: TaskApplyResult[] = [];
   const refusals: string[] = [];
+  const past: TaskFileEntry[] = [];
+  const assumed = assume === undefined ? '' : `"assume":${JSON.stringify(assume)},`;
   const label = dryRun ? 'tasks compared' : 'tasks applied';
   const stopProgress = showProgress(terminal, () => ({
-    done: changes.length + refusals.length,
+    done: changes.length + refusals.length + past.length,
     total: tasks.length,
     label,
   }));
   try {
     for (const batch of splitIntoBatches(tasks)) {
-      const body = `{"dry_run":${dryRun},"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
+      const body = `{"dry_run":${dryRun},${assumed}"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
       const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk', body, expectedField: 'items' });
       if (!response.ok) return response;
       const { items } = readPage(response.json);
       for (const [at, task] of batch.entries()) {
         const item = items[at];
         const result = getStringField(item, 'result');
-        if (result === 'refused') refusals.push(...formatTaskErrors(task, getJsonField(item, 'error')));
+        const error = getJsonField(item, 'error');
+        if (result === 'refused' && isPastError(task, error)) past.push(task);
+        else if (result === 'refused') refusals.push(...formatTaskErrors(task, error));
         else
           changes.push({
             task,
@@ -194,14 +212,19 @@ export async function sendTaskBatches(
             isPurged: getJsonField(item, 'over') === true,
             warnings: readWarnings(item),
             droppedRuns: getJsonField(item, 'dropped_runs'),
+            nextRuns: getJsonField(item, 'next_runs'),
           });
       }
     }
   } finally {
     stopProgress();
   }
-  return { ok: true, changes, refusals };
+  return { ok: true, changes, refusals, past };
 }
+
+const isPastError = (task: TaskFileEntry, error: unknown): boolean =>
+  getStringField(error, 'code') === 'instant_past' ||
+  (getStringField(error, 'detail').includes('never fires with this ends_at') && findPastEndTime(task) !== null);
 
 function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {
   let batch: TaskFileEntry[] = [];

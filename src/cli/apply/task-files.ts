@@ -15,10 +15,13 @@ import { escapeControlCharacters } from '../terminal.ts';
 import { describeJsonError, documentToValue, parseYamlText } from '../yaml-parser.ts';
 import { describeKubernetesManifest } from './kubernetes.ts';
 import { stripCodeFences } from './pasted-yaml.ts';
+import { SETTING_SECTIONS } from './section-names.ts';
 
 /** A task read from a task file, ready to be sent to the node. */
 export interface TaskFileEntry {
   readonly key: string;
+  /** The namespace that the task itself names, or null. */
+  readonly namespace: string | null;
   /** The body of the create request, as JSON text. */
   readonly json: string;
   /** Returns the same request body with a different key. */
@@ -29,7 +32,15 @@ export interface TaskFileEntry {
   readonly locate: (pointer?: string) => string;
 }
 
+/** A top-level field that holds calendars or settings. */
+export interface FileSection {
+  readonly file: string;
+  readonly name: string;
+  readonly value: unknown;
+}
+
 interface TaskFile {
+  readonly sections: readonly FileSection[];
   /** The namespace of the tasks, or null if the file specifies none. */
   readonly namespace: string | null;
   /** The set that the tasks belong to, or null if they belong to no set. */
@@ -37,12 +48,12 @@ interface TaskFile {
   readonly tasks: readonly TaskFileEntry[];
 }
 
-const TOP_FIELDS = ['namespace', 'set', 'defaults', 'tasks'];
+const TOP_FIELDS = ['namespace', 'set', 'defaults', 'tasks', ...SETTING_SECTIONS];
 
 /**
  * Parses a task file in YAML, JSON or TOML. The file is a list of tasks, a single task, or an object with the list in
- * `tasks` and optional `namespace`, `set` and `defaults` fields. Each error is one line that starts with its location.
- * `givenSet` overrides the `set` in the file.
+ * `tasks` and optional `namespace`, `set`, `defaults` and settings. Each error is one line that starts with its
+ * location. `givenSet` overrides the `set` in the file.
  */
 export function parseTaskFile(
   file: string,
@@ -58,11 +69,18 @@ export function parseTaskFile(
   }
   const parsed = PARSERS[detectFormat(file, text)](name, text);
   if (!parsed.ok) return refused([parsed.error]);
-  const { namespace = null, set = null, defaults = {}, ...unknown } = parsed.value.top;
-  const problems = Object.keys(unknown).map(
-    (field) =>
-      `${name}: "${escapeControlCharacters(field)}" is not a known top-level field; allowed: ${TOP_FIELDS.join(', ')}`,
-  );
+  const { namespace = null, set = null, defaults = {}, ...others } = parsed.value.top;
+  const sections = SETTING_SECTIONS.filter((section) => others[section] != null).map((section) => ({
+    file: name,
+    name: section,
+    value: JSON.parse(stringifyWithBigInt(others[section])) as unknown,
+  }));
+  const problems = Object.keys(others)
+    .filter((field) => !TOP_FIELDS.includes(field))
+    .map(
+      (field) =>
+        `${name}: "${escapeControlCharacters(field)}" is not a known top-level field; allowed: ${TOP_FIELDS.join(', ')}`,
+    );
   for (const [field, value] of Object.entries({ namespace, set }))
     if (value !== null && typeof value !== 'string') problems.push(`${name}: "${field}" must be a string`);
   const fileNamespace = typeof namespace === 'string' ? namespace : null;
@@ -76,7 +94,7 @@ export function parseTaskFile(
     if (prepared.ok) tasks.push(prepared.value);
     else problems.push(prepared.error);
   }
-  return problems.length > 0 ? refused(problems) : ok({ namespace: fileNamespace, set: effectiveSet, tasks });
+  return problems.length > 0 ? refused(problems) : ok({ namespace: fileNamespace, set: effectiveSet, tasks, sections });
 }
 
 const PARSERS = {
@@ -104,7 +122,9 @@ function prepareTask(
     return refused(`${locate()}: a task must be an object with fields such as "key", "schedule" and "callback"`);
   const manifest = describeKubernetesManifest(value);
   if (manifest !== null) return refused(`${locate()}: ${manifest}`);
-  const fields = mergeDefaults(defaults, value);
+  const { namespace = null, ...fields } = mergeDefaults(defaults, value);
+  if (namespace !== null && (typeof namespace !== 'string' || !isNamespace(namespace)))
+    return refused(`${locate('/namespace')}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
   const { key } = fields;
   if (typeof key !== 'string' || key === '')
     return refused(
@@ -124,7 +144,7 @@ function prepareTask(
   const withKey = (other: string) => serializeTask({ ...tagged, key: other }, body);
   const { callback } = fields;
   const url = isJsonObject(callback) && typeof callback.url === 'string' ? callback.url : '';
-  return ok({ key, json: withKey(key), withKey, url, locate });
+  return ok({ key, namespace, json: withKey(key), withKey, url, locate });
 }
 
 /**
@@ -294,7 +314,8 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
     if (!value.ok) return refused(`${name}: ${value.error}`);
     // A document separator at the beginning or end of a file creates an empty document.
     if (value.value === null) continue;
-    const list = isMap(root) && root.has('tasks') ? root.get('tasks', true) : root;
+    const hasTopFields = isMap(root) && ['tasks', ...SETTING_SECTIONS].some((field) => root.has(field));
+    const list = hasTopFields ? root.get('tasks', true) : root;
     const values = isJsonObject(value.value) && list !== root ? value.value.tasks : value.value;
     if (list !== root) {
       const own = omitTasks(value.value as JsonObject);
@@ -306,7 +327,7 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
     }
     if (isSeq(list)) for (const [at, item] of list.items.entries()) addTask(item, (values as readonly unknown[])[at]);
     else if (list === root) addTask(root, values);
-    else return refused(`${name}:${lineAt(list)}: "tasks" must be a list`);
+    else if (list !== undefined) return refused(`${name}:${lineAt(list)}: "tasks" must be a list`);
   }
   return ok({ top: top ?? {}, tasks });
 }

@@ -17,12 +17,13 @@ const JOINED_LINES = /^BEGIN:VCALENDAR[A-Z]|\d-\d\d-\d{6}-\d\d-/;
 /**
  * Parses a holiday calendar. The format is detected from the content: JSON, a list with one day or range per line, or
  * iCalendar (RFC 5545). An unreadable line or event rejects the entire calendar, so that no holiday is silently lost.
- * Days before 1 January of last year are dropped.
+ * Days before 1 January of last year are dropped, and one day must be in the future, unless `keepsPast` is set.
  */
 export function parseCalendar(
   bytes: Uint8Array,
   nowMs: number,
   filters: EventFilters = { include: [], exclude: [] },
+  keepsPast = false,
 ): CalendarResult<SelectedCalendar> {
   if (bytes.length > BYTES_MAX)
     return refuseCalendar('the calendar is larger than 1 MiB: remove the days that are in the past');
@@ -39,12 +40,13 @@ export function parseCalendar(
   const entries = parseEntries(text, window, today);
   if (!entries.ok) return entries;
   const selected = selectEvents(
-    entries.value.map((entry) => dropDaysBefore(entry, window.fromDay)),
+    entries.value.map((entry) => (keepsPast ? entry : dropDaysBefore(entry, window.fromDay))),
     filters,
   );
   if (!selected.ok) return selected;
   const { daysOff, workdays, warnings } = selected.value;
-  if (findLastDay([...daysOff, ...workdays]) < today)
+  const lastDay = findLastDay([...daysOff, ...workdays]);
+  if (keepsPast ? lastDay === -Infinity : lastDay < today)
     return refuseCalendar(describeMissingDays(findLastDay(entries.value.flatMap(({ days }) => days)), today, warnings));
   const count = Math.max(daysOff.length, workdays.length);
   if (count <= CALENDAR_SPANS_MAX) return selected;

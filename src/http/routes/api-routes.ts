@@ -11,6 +11,7 @@ import { listAllExecutionsRoute } from './execution-list.ts';
 import { executionRoutes } from './executions.ts';
 import { failureRoutes } from './failures.ts';
 import { healthRoutes } from './health.ts';
+import { installationRoutes } from './installation.ts';
 import { manualRunRoutes } from './manual-runs.ts';
 import { listMissedRoute } from './missed.ts';
 import { listNamespacesRoute } from './namespace-list.ts';
@@ -56,6 +57,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...targetRoutes,
   ...resourceStatsRoutes,
   ...calendarRoutes,
+  ...installationRoutes,
   listNamespacesRoute,
   ...tokenRoutes,
   ...eventRoutes,

@@ -1,11 +1,12 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
 import { invariant } from '../../invariant.ts';
-import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../node/api.ts';
+import type { AssumedSettings, BulkItemOutcome, PutTaskResult, WriteCommand } from '../../node/api.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { TaskDraft } from '../../tasks/command.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, BULK_WRITE_BATCH_SIZE, PAGE_CHARS_MAX } from '../limits.ts';
+import { type InitialStateJson, initialStateSchema, parseInitialState } from '../requests/initial-state.ts';
 import { extractRawJsonItems, findOversizedContainer, type JsonBody } from '../requests/json-body.ts';
 import { lazyValidatorCompiler, toFieldErrors } from '../requests/schema-validation.ts';
 import {
@@ -28,8 +29,9 @@ import {
   unavailableError,
 } from '../responses/api-error.ts';
 import { problemSchema, taskSchema, writeEffectFields } from '../responses/schemas.ts';
-import { serializeTask, toApiFieldName } from '../responses/task-json.ts';
+import { serializeTask, toApiFieldName, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiRoute } from '../route.ts';
+import { assumeSchema, parseAssumedSettings } from './assumed-settings.ts';
 import { getLastRun } from './tasks.ts';
 import { findDraftWarnings, findRunsDroppedByEdit, readTaskBeforePut, type WriteEffects } from './write-effects.ts';
 
@@ -41,7 +43,7 @@ const bulkBody = Type.Object(
       minItems: 1,
       maxItems: BULK_TASKS_MAX,
       description:
-        'Each item is the body of a create request. A task with a key is created, changed or left unchanged, as with PUT.',
+        'Each item is the body of a create request. A task with a key is created, changed or left unchanged, as with PUT. An item can also have `initial`, as `GET /v1/installation/tasks` returns it, which applies only if the task is created.',
     }),
     idempotency_keys: Type.Optional(
       Type.Array(Type.String(buildIdempotencyKeyFormat()), {
@@ -52,6 +54,7 @@ const bulkBody = Type.Object(
       }),
     ),
     dry_run: Type.Optional(Type.Boolean({ description: 'Only report what would be done.' })),
+    assume: Type.Optional(assumeSchema),
   },
   { additionalProperties: false },
 );
@@ -70,6 +73,15 @@ const resultSchema = Type.Object(
         description: 'True if the task finished so long ago that it has been purged. Nothing was created.',
       }),
     ),
+    next_runs: Type.Optional(
+      Type.Object(
+        {
+          before: Type.Array(Type.String(), { description: 'The next due times without the change.' }),
+          after: Type.Array(Type.String(), { description: 'The next due times with the change.' }),
+        },
+        { additionalProperties: false, description: 'Only with `assume`, if a change moves one of the next ten runs.' },
+      ),
+    ),
     ...writeEffectFields,
     error: Type.Optional(problemSchema),
     task: Type.Optional(taskSchema),
@@ -78,7 +90,7 @@ const resultSchema = Type.Object(
 );
 
 const validateTaskBody = lazyValidatorCompiler({
-  schema: taskCreateBodySchema,
+  schema: { ...taskCreateBodySchema, properties: { ...taskCreateBodySchema.properties, initial: initialStateSchema } },
   method: 'POST',
   url: '/v1/tasks',
   httpPart: 'body',
@@ -98,7 +110,10 @@ function parseWriteCommand(
   }
   const read = draftTask(json, defaults, rules);
   if (!read.ok) return read;
-  const draft = { ...read.value, ...inherited };
+  const given = (json.value as { readonly initial?: InitialStateJson }).initial;
+  const initial = given === undefined ? null : parseInitialState(given);
+  if (initial?.ok === false) return initial;
+  const draft = { ...read.value, ...inherited, ...(initial === null ? {} : { initial: initial.value }) };
   const { key = null } = draft;
   return ok(
     key === null
@@ -108,7 +123,7 @@ function parseWriteCommand(
 }
 
 function resultJson(
-  { result, changed, isOver: over }: PutTaskResult,
+  { result, changed, isOver: over, nextRuns }: PutTaskResult,
   taskId: string | null,
   effects: WriteEffects,
   task?: string,
@@ -118,6 +133,7 @@ function resultJson(
     task_id: over === true ? null : taskId,
     changed: changed.map(toApiFieldName),
     over,
+    next_runs: nextRuns && { before: nextRuns.beforeMs.map(toTimestamp), after: nextRuns.afterMs.map(toTimestamp) },
     ...effects,
   });
   return task === undefined ? serialized : `${serialized.slice(0, -1)},"task":${task}}`;
@@ -157,7 +173,11 @@ const writeTasks: ApiRoute = {
   errors: ['idempotency_key_refused'],
   async handle({ json, headers, params: { namespace } }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const { tasks, dry_run: isDryRun = false, idempotency_keys: keys } = json.value as Static<typeof bulkBody>;
+    const { tasks, dry_run: isDryRun = false, idempotency_keys: keys, assume } = json.value as Static<typeof bulkBody>;
+    const assumed =
+      assume === undefined ? ok(undefined) : parseAssumedSettings(assume, isDryRun, context.clock.nowMs());
+    if (!assumed.ok)
+      return { status: 200, body: `{"items":[${tasks.map(() => refusedJson(assumed.error)).join(',')}]}` };
     if (keys !== undefined && keys.length !== tasks.length)
       return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
     const inherited = { ...parseTraceHeaders(headers), ...(namespace === undefined ? {} : { namespace }) };
@@ -185,7 +205,9 @@ const writeTasks: ApiRoute = {
       });
       for (const group of splitAtRepeatedKeys(writes, inFlightKeys)) {
         if (group.repeatsKey) await Promise.all(batches);
-        const batch = isDryRun ? dryRunWrites(group.writes, context) : submitWrites(group.writes, context, budget);
+        const batch = isDryRun
+          ? dryRunWrites(group.writes, context, assumed.value)
+          : submitWrites(group.writes, context, budget);
         // The batch is awaited below. Until then, a failure must not become an unhandled rejection.
         batch.catch(() => {});
         batches.push(batch);
@@ -307,8 +329,9 @@ async function serializeTasks(
 async function dryRunWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
   context: ApiContext,
+  assumed: AssumedSettings | undefined,
 ): Promise<string[] | ApiError> {
-  const dryRun = await context.node.dryRun(validCommands(writes), context.requestContext);
+  const dryRun = await context.node.dryRun(validCommands(writes), context.requestContext, assumed);
   if (!dryRun.ok) return unavailableError(dryRun.reason, dryRun.retryAfterMs);
   return mergeResults(writes, dryRun.value, (result, { draft }) =>
     result.ok

@@ -108,6 +108,9 @@ const setCalendar: ApiRoute = {
   query: Type.Object({
     include: patternsSchema('Only events with this text in their name, description or category are days off.'),
     exclude: patternsSchema('Omits events with this text in their name, description or category.'),
+    keep_past: Type.Optional(
+      enumSchema(['true', 'false'], '`true` keeps all past days, and accepts a calendar without a future day.'),
+    ),
     dry_run: Type.Optional(enumSchema(['true', 'false'], '`true` returns the result without storing the calendar.')),
   }),
   headers: WRITE_HEADERS,
@@ -148,7 +151,7 @@ const setCalendar: ApiRoute = {
     if (file === undefined || file.length === 0)
       return apiError('body_missing', 'Send a list of days, or an .ics file, as the body.');
     const filters = { include: [query.include ?? []].flat(), exclude: [query.exclude ?? []].flat() };
-    const read = parseCalendar(file, context.clock.nowMs(), filters);
+    const read = parseCalendar(file, context.clock.nowMs(), filters, query.keep_past === 'true');
     if (!read.ok) return fieldError('validation_failed', '', read.error.message);
     const qualifiedName = qualifyCalendarName(namespace, localName);
     const written = await serializeWrite(qualifiedName, () =>

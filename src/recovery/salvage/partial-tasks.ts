@@ -8,6 +8,7 @@ import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { getSeed } from '../../tasks/initial-state.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
 import { carryOverScheduleState } from '../../tasks/same-schedule.ts';
 import {
@@ -139,7 +140,8 @@ function repairCallback({ url, method, headers, body, isText: isPlain }: Callbac
  * The log holds a schedule both as source text and in parsed form. Returns the schedule, reparsed if the two disagree,
  * or null if the text no longer parses.
  */
-function repairSchedule(definition: TaskDefinition, seed: string, wrong: string[]): Schedule | null {
+function repairSchedule(definition: TaskDefinition, taskId: string, wrong: string[]): Schedule | null {
+  const seed = getSeed(definition.schedule, taskId);
   const { schedule, timezone, dst } = definitionToDraft(definition);
   const within = qualifyCalendarNames(extractScheduleRestrictions(definition.schedule) ?? {}, definition);
   const parsed = parseSchedule(schedule, { timezone, dst, nowMs: 0, seed, within });

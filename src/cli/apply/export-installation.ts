@@ -1,0 +1,84 @@
+import { extractRawJson, extractRawJsonItems } from '../../http/requests/json-body.ts';
+import { parseSchedule } from '../../schedule/parse.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { createApiClient } from '../client/api-client.ts';
+import { openClient, printFailure } from '../client/server-options.ts';
+import { toQueryString } from '../client/task-requests.ts';
+import { getArrayField, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { escapeControlCharacters } from '../terminal.ts';
+import { adaptBodyToFormat, type ExportedTask, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
+import { SETTING_SECTIONS } from './section-names.ts';
+import { omitNulls } from './sections.ts';
+import { isJsonObject, type JsonObject } from './task-files.ts';
+
+/**
+ * `xcron export --all`: prints the settings and the unfinished tasks of all namespaces. The output is sorted, so that
+ * equal installations give equal files. A warning names each task whose runs the file cannot reproduce.
+ */
+export async function exportInstallation(options: ExportOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const selected = openClient(options, context);
+  if (selected === null) return EXIT_CODES.usage;
+  const client = createApiClient({ ...selected, namespace: null });
+  const settings = await client.send({ method: 'GET', path: '/v1/installation', expectedField: 'limits' });
+  if (!settings.ok) return printFailure(terminal, settings);
+  const warnings: string[] = [];
+  if (getJsonField(settings.json, 'scheduling_paused') === true)
+    warnings.push('all scheduling is paused, and the file does not record that: its tasks run when it is applied');
+  const tasks = new Map<string, ExportedTask>();
+  let cursor: string | undefined;
+  do {
+    const path = `/v1/installation/tasks${toQueryString({ cursor })}`;
+    const response = await client.send({ method: 'GET', path, expectedField: 'items' });
+    if (!response.ok) return printFailure(terminal, response);
+    const page = readPage(response.json);
+    const texts = extractRawJsonItems(response.text, ['items']);
+    for (const [index, item] of page.items.entries()) {
+      const task = getJsonField(item, 'task');
+      const [namespace = '', key = ''] = ['namespace', 'key'].map((field) => getStringField(task, field));
+      const subject = `task ${key || getStringField(task, 'id')}${namespace === '' ? '' : ` in namespace ${namespace}`}`;
+      const pending = getArrayField(item, 'not_exported');
+      if (key === '')
+        warnings.push(`${subject} was skipped because it has no key: "xcron task update ID --key KEY" sets one`);
+      else if (getJsonField(item, 'has_next_run') !== true)
+        warnings.push(`${subject} was skipped because its last run has started`);
+      else {
+        if (pending.length > 0) warnings.push(`${subject} was exported without: ${pending.join(', ')}`);
+        const exported = toExportedTask(task, extractRawJson(texts[index] ?? '{}', ['task', 'callback', 'body']), null);
+        const complete = addTaskState(exported, namespace, getJsonField(item, 'initial'));
+        tasks.set(`${namespace}\n${key}`, adaptBodyToFormat(complete, options.format));
+      }
+    }
+    cursor = page.nextCursor ?? undefined;
+  } while (cursor !== undefined);
+  const sorted = [...tasks].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, task]) => task);
+  terminal.out(formatTaskFile(sorted, toSections(settings.json), options.format).trimEnd());
+  for (const warning of warnings) terminal.err(`xcron: warning: ${escapeControlCharacters(warning)}`);
+  return EXIT_CODES.done;
+}
+
+function addTaskState(task: ExportedTask, namespace: string, initial: unknown): ExportedTask {
+  const { callback, ...rest } = task.fields;
+  const definition: JsonObject = rest;
+  // Older versions stored an interval of days without a time zone. It must not get the default zone of the new node.
+  const parsed = parseSchedule(String(definition.schedule), { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' });
+  const needsZone = parsed.ok && parsed.value.kind === 'every' && parsed.value.timezone !== undefined;
+  const zone = needsZone && definition.timezone === undefined ? { timezone: 'UTC' } : {};
+  const state = isJsonObject(initial) && Object.keys(initial).length > 0 ? { initial } : {};
+  return {
+    ...task,
+    fields: { ...(namespace === '' ? {} : { namespace }), ...definition, ...zone, ...state, callback },
+  };
+}
+
+/** Omits empty lists, nulls (which TOML lacks) and the computed `last_day` of a calendar. */
+function toSections(installation: unknown): JsonObject {
+  const toEntry = ({ last_day: _, ...entry }: JsonObject): JsonObject => omitNulls(entry);
+  return Object.fromEntries(
+    SETTING_SECTIONS.flatMap((name): [string, unknown][] => {
+      const value = getJsonField(installation, name);
+      if (isJsonObject(value)) return [[name, toEntry(value)]];
+      return Array.isArray(value) && value.length > 0 ? [[name, value.map(toEntry)]] : [];
+    }),
+  );
+}

@@ -1,0 +1,100 @@
+import { ADMIN_OPERATIONS } from '../../admin/operations.ts';
+import { parseDuration } from '../../duration.ts';
+import { lazyValidatorCompiler, toFieldErrors } from '../../http/requests/schema-validation.ts';
+import { invariant } from '../../invariant.ts';
+import { ok, type Result, refused } from '../../result.ts';
+import { parseHealthCheckPrefix, parseHealthCheckUrl } from '../../tasks/health-checks.ts';
+import { mergeRetention, toRetentionJson, validateRetentionAges } from '../../tasks/retention-policy.ts';
+import type { OperationSectionName } from './section-names.ts';
+import type { JsonObject } from './task-files.ts';
+
+/** The sections of an installation file whose entries are the input of an admin operation. */
+
+export interface OperationSection {
+  /** What the output calls one entry. */
+  readonly label: string;
+  readonly operation: string;
+  /** The field that identifies an entry. Null if the section is a single object instead of a list. */
+  readonly idField: string | null;
+  readonly valueFields: readonly string[];
+  /** Converts a valid entry to the form in which the node returns it, so that the two can be compared. */
+  readonly normalize: (entry: JsonObject) => Result<JsonObject, string>;
+}
+
+export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, OperationSection>> = {
+  limits: {
+    label: 'limit',
+    operation: 'set-limit',
+    idField: 'name',
+    valueFields: ['concurrency', 'rate'],
+    normalize: (entry) => ((entry.concurrency ?? entry.rate) == null ? refused('give concurrency or rate') : ok(entry)),
+  },
+  targets: {
+    label: 'target',
+    operation: 'set-target',
+    idField: 'url',
+    valueFields: ['concurrency'],
+    normalize({ url, concurrency = null }) {
+      const parsed = URL.parse(String(url));
+      return parsed !== null && parsed.href === `${parsed.origin}/`
+        ? ok({ url: parsed.origin, concurrency })
+        : refused('url must have only a scheme, a host and a port, such as https://api.example');
+    },
+  },
+  health_checks: {
+    label: 'health check',
+    operation: 'set-target',
+    idField: 'url',
+    valueFields: ['health_check'],
+    normalize({ url, health_check: check }) {
+      const prefix = parseHealthCheckPrefix(String(url));
+      if (!prefix.ok) return prefix;
+      if (typeof check !== 'string') return refused('give health_check, such as /healthz');
+      // The node applies its SSRF guard when the entry is written.
+      const parsed = parseHealthCheckUrl(check, prefix.value, { validateUrl: () => null });
+      return parsed.ok ? ok({ url: prefix.value, health_check: parsed.value }) : parsed;
+    },
+  },
+  quotas: {
+    label: 'quota',
+    operation: 'set-quota',
+    idField: 'namespace',
+    valueFields: ['tasks', 'in_flight'],
+    normalize: (entry) => ok({ tasks: null, in_flight: null, ...entry }),
+  },
+  retention: {
+    label: 'retention',
+    operation: 'set-retention',
+    idField: null,
+    valueFields: ['runs', 'age', 'dead_letters', 'finished_tasks'],
+    normalize({ runs, age, dead_letters: deadLetters, finished_tasks: finishedTasks }) {
+      const toMs = (text: unknown) => (text == null ? null : (parseDuration(String(text)) ?? 0));
+      const changes = {
+        runs: runs == null ? null : Number(runs),
+        ageMs: toMs(age),
+        deadLettersMs: toMs(deadLetters),
+        finishedTasksMs: toMs(finishedTasks),
+      };
+      const problem = validateRetentionAges(changes);
+      return problem === null ? ok(toRetentionJson(mergeRetention(undefined, changes))) : refused(problem);
+    },
+  },
+};
+
+/** Validates an entry with the schema of its operation, and normalizes it. */
+export function parseSectionEntry(section: OperationSection, entry: JsonObject): Result<JsonObject, string> {
+  const { idField, valueFields, operation } = section;
+  const allowed = idField === null ? valueFields : [idField, ...valueFields];
+  const unknown = Object.keys(entry).find((field) => !allowed.includes(field));
+  if (unknown !== undefined) return refused(`"${unknown}" is not a known field; allowed: ${allowed.join(', ')}`);
+  const schema = ADMIN_OPERATIONS.find(({ name }) => name === operation)?.input;
+  invariant(schema !== undefined, 'I7', `the admin operation ${operation} does not exist`);
+  const validate = lazyValidatorCompiler({ schema, method: 'POST', url: `/v1/cluster/${operation}`, httpPart: 'body' });
+  const given = omitNulls(entry);
+  if (validate(given) === true) return section.normalize(given);
+  const errors = toFieldErrors(validate.errors ?? []);
+  return refused(errors.map(({ path, message }) => `${path.slice(1)} ${message}`.trim()).join('; '));
+}
+
+export const omitNulls = (entry: JsonObject): JsonObject =>
+  Object.fromEntries(Object.entries(entry).filter(([, value]) => value !== null));

@@ -1,0 +1,150 @@
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
+import { qualifyCalendarName } from '../../schedule/calendars.ts';
+import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
+import { type ApiClient, type ApiFailure, type ApiRequest, createApiClient } from '../client/api-client.ts';
+import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
+import { escapeControlCharacters } from '../terminal.ts';
+import type { FieldDiff } from './diff.ts';
+import type { OperationSectionName } from './section-names.ts';
+import { OPERATION_SECTIONS, parseSectionEntry } from './sections.ts';
+import { type FileSection, isJsonObject, type JsonObject } from './task-files.ts';
+
+/** Compares the calendars and settings of an installation file with those on the node. Nothing is written here. */
+
+export interface SettingChange {
+  readonly section: string;
+  /** Such as `limit mail`. */
+  readonly title: string;
+  readonly result: 'created' | 'changed' | 'unchanged';
+  readonly fields: readonly FieldDiff[];
+  /** The `moved_runs` of a calendar. */
+  readonly movedRuns?: unknown;
+  readonly namespace: string | null;
+  readonly request: ApiRequest;
+  /** A new or lower task quota is written last, because a namespace may hold more tasks than its quota allows. */
+  readonly followsTasks: boolean;
+}
+
+/** The `assume` field of a bulk dry run: what the tasks depend on, and the node does not have yet. */
+export interface Assumptions {
+  readonly calendars: JsonObject[];
+  readonly limits: string[];
+}
+
+export interface SettingsPlan {
+  readonly ok: true;
+  readonly changes: SettingChange[];
+  readonly assume: Assumptions;
+  readonly problems: string[];
+}
+
+export async function planSettings(
+  client: ApiClient,
+  sections: readonly FileSection[],
+): Promise<SettingsPlan | ApiFailure> {
+  const plan: SettingsPlan = { ok: true, changes: [], assume: { calendars: [], limits: [] }, problems: [] };
+  // A token of one namespace can apply its calendars, but cannot read the installation.
+  const current = sections.some(({ name }) => name !== 'calendars')
+    ? await client.send({ method: 'GET', path: '/v1/installation', expectedField: 'limits' })
+    : null;
+  if (current?.ok === false) return current;
+  const locations = new Map<string, string>();
+  for (const { file, name, value } of sections) {
+    const isList = name !== 'retention';
+    if (isList !== Array.isArray(value)) {
+      plan.problems.push(`${file}: "${name}" must be ${isList ? 'a list' : 'an object'}`);
+      continue;
+    }
+    for (const [index, entry] of [value].flat().entries()) {
+      const location = `${file}: ${name}${isList ? `, entry ${index + 1}` : ''}`;
+      let planned: SettingChange | ApiFailure | string = 'must be an object';
+      if (isJsonObject(entry))
+        planned =
+          name === 'calendars'
+            ? await planCalendar(client, entry, plan.assume)
+            : planOperation(name as OperationSectionName, entry, current?.json, plan.assume);
+      if (typeof planned === 'string') plan.problems.push(`${location}: ${escapeControlCharacters(planned)}`);
+      else if ('ok' in planned) return planned;
+      else {
+        const first = locations.get(planned.title);
+        if (first !== undefined) plan.problems.push(`${location}: ${planned.title} is also defined at ${first}`);
+        locations.set(planned.title, location);
+        plan.changes.push(planned);
+      }
+    }
+  }
+  return plan;
+}
+
+function planOperation(
+  name: OperationSectionName,
+  entry: JsonObject,
+  installation: unknown,
+  assume: Assumptions,
+): SettingChange | string {
+  const section = OPERATION_SECTIONS[name];
+  const { label, operation, idField, valueFields } = section;
+  const parsed = parseSectionEntry(section, entry);
+  if (!parsed.ok) return parsed.error;
+  const wanted = parsed.value;
+  const id = idField === null ? '' : String(wanted[idField]);
+  const stored = [getJsonField(installation, name)]
+    .flat()
+    .find((one) => idField === null || getStringField(one, idField) === id);
+  const fields = valueFields
+    .map((field) => ({
+      field,
+      before: String(getJsonField(stored, field) ?? '-'),
+      after: String(wanted[field] ?? '-'),
+    }))
+    .filter(({ before, after }) => before !== after);
+  if (name === 'limits') assume.limits.push(id);
+  const difference = stored === undefined ? 'created' : 'changed';
+  return {
+    section: name,
+    title: escapeControlCharacters(`${label} ${id}`.trim()),
+    result: fields.length === 0 ? 'unchanged' : difference,
+    fields,
+    namespace: null,
+    request: { method: 'POST', path: `/v1/cluster/${operation}`, body: JSON.stringify(wanted) },
+    followsTasks:
+      name === 'quotas' && Number(wanted.tasks ?? Infinity) < Number(getJsonField(stored, 'tasks') ?? Infinity),
+  };
+}
+
+const CALENDAR_FIELDS = ['name', 'namespace', 'days', 'workdays', 'events'];
+
+async function planCalendar(
+  root: ApiClient,
+  entry: JsonObject,
+  assume: Assumptions,
+): Promise<SettingChange | ApiFailure | string> {
+  const fileNamespace = root.namespace;
+  const unknown = Object.keys(entry).find((field) => !CALENDAR_FIELDS.includes(field));
+  if (unknown !== undefined) return `"${unknown}" is not a known field; allowed: ${CALENDAR_FIELDS.join(', ')}`;
+  const { name, namespace = fileNamespace, ...content } = entry;
+  if (typeof name !== 'string' || !new RegExp(CALENDAR_NAME_PATTERN).test(name))
+    return 'name must begin with a letter, and have up to 63 more letters, digits, . - _';
+  if (namespace !== null && (typeof namespace !== 'string' || !isNamespace(namespace)))
+    return `namespace ${NAMESPACE_FORMAT_MESSAGE}`;
+  if (fileNamespace !== null && namespace !== fileNamespace)
+    return `the calendar is not in the namespace ${fileNamespace}, which was selected for the file`;
+  const notList = Object.keys(content).find((field) => !Array.isArray(content[field]));
+  if (notList !== undefined) return `${notList} must be a list`;
+  const client = createApiClient({ ...root, namespace });
+  const path = `/v1/calendars/${name}`;
+  const request = { method: 'PUT', path: `${path}?keep_past=true`, body: JSON.stringify(content) } as const;
+  const dryRun = await client.send({ ...request, path: `${request.path}&dry_run=true`, expectedField: 'changed' });
+  // The line in the message refers to the request body, not to the file.
+  if (!dryRun.ok) return dryRun.code === 'validation_failed' ? dryRun.message.replaceAll(' in line 1', '') : dryRun;
+  const title = `calendar ${qualifyCalendarName(namespace ?? undefined, name)}`;
+  const change = { section: 'calendars', title, fields: [], namespace, request, followsTasks: false };
+  if (getJsonField(dryRun.json, 'changed') !== true) return { ...change, result: 'unchanged' };
+  const stored = await client.send({ method: 'GET', path, expectedField: 'days' });
+  if (!stored.ok && stored.code !== 'calendar_not_found') return stored;
+  const [days, workdays] = ['days', 'workdays'].map((field) => getArrayField(dryRun.json, field));
+  assume.calendars.push({ name, ...(namespace === null ? {} : { namespace }), days, workdays });
+  // Without a calendar of its own, a namespace gets the global one of that name.
+  const exists = stored.ok && getJsonField(stored.json, 'namespace') === namespace;
+  return { ...change, result: exists ? 'changed' : 'created', movedRuns: getJsonField(dryRun.json, 'moved_runs') };
+}

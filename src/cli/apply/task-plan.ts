@@ -1,0 +1,135 @@
+import { ok, type Result, refused } from '../../result.ts';
+import type { ExitCode } from '../action.ts';
+import type { ApiClient, ApiFailure } from '../client/api-client.ts';
+import { printFailure } from '../client/server-options.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
+import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import { diffTaskFields } from './diff.ts';
+import { type AppliedChange, type ApplyOutcome, printApplyErrors } from './outcome.ts';
+import {
+  detectRenamedTasks,
+  fetchRemoteState,
+  findOwningSet,
+  findTasksInOtherNamespaces,
+  type RenamedTask,
+  sendTaskBatches,
+} from './remote-state.ts';
+import type { Assumptions } from './settings-plan.ts';
+import type { TaskFileEntry } from './task-files.ts';
+
+/** Reconciles the tasks of one namespace in two steps: a dry run, and the writes for the tasks that differ. */
+
+export interface PlanOptions {
+  readonly dryRun?: true;
+  readonly prune?: true;
+  readonly keepForeign?: true;
+  readonly json?: true;
+}
+
+export interface TaskPlan {
+  readonly ok: true;
+  readonly client: ApiClient;
+  readonly keys: ReadonlySet<string>;
+  /** One line per validation error. A plan with errors must not be executed. */
+  readonly refusals: readonly string[];
+  readonly renamed: readonly RenamedTask[];
+  readonly changes: readonly AppliedChange[];
+  /** The expected outcome. */
+  readonly outcome: ApplyOutcome;
+}
+
+export async function planTasks(
+  client: ApiClient,
+  tasks: readonly TaskFileEntry[],
+  sets: ReadonlySet<string>,
+  options: PlanOptions & { readonly assume?: Assumptions },
+  terminal: Terminal,
+): Promise<TaskPlan | ApiFailure> {
+  const { dryRun: isDryRun = false, prune: isPruning = false, keepForeign: keepsForeign = false, assume } = options;
+  const dryRunResult = await sendTaskBatches(client, tasks, { dryRun: true, terminal, assume });
+  if (!dryRunResult.ok) return dryRunResult;
+  const changed = dryRunResult.changes.filter(({ result }) => result === 'changed');
+  // Ownership can only differ if the tags differ, because a task with another owner lacks the tag of this set.
+  const toFetch = changed.filter((change) => isDryRun || change.changed.includes('tags'));
+  const wanted = new Set(toFetch.map(({ task }) => task.key));
+  const keys = new Set(tasks.map(({ key }) => key));
+  const remote = await fetchRemoteState(client, keys, wanted, sets);
+  if (!remote.ok) return remote;
+  const created = dryRunResult.changes.filter(({ result }) => result === 'created');
+  const elsewhere = await findTasksInOtherNamespaces(client, created, sets);
+  if (!elsewhere.ok) return elsewhere;
+  // Without --prune, a task that is missing from these files may still be defined in another file of the set.
+  const renameCandidates = isPruning ? remote.unlisted : [];
+  const renameResult = await detectRenamedTasks(client, created, renameCandidates, terminal);
+  if (!renameResult.ok) return renameResult;
+  const { renamed } = renameResult;
+
+  const renameTargets = new Set(renamed.map(({ to }) => to));
+  const differing = dryRunResult.changes
+    .filter((change) => change.result !== 'unchanged' && !renameTargets.has(change))
+    .map(({ nextRuns, ...result }): AppliedChange => {
+      const change = isDryRun ? { ...result, nextRuns } : result;
+      const present = remote.present.get(change.task.key);
+      if (present === undefined) return change;
+      const owner = findOwningSet(change.task, present, sets);
+      if (keepsForeign && owner !== undefined) return { task: change.task, result: 'kept', changed: [], owner };
+      return { ...change, owner, fields: isDryRun ? diffTaskFields(change.changed, present, change.task.json) : [] };
+    });
+  const changes = differing.filter(({ result }) => result !== 'kept');
+  const unlistedTasks = remote.unlisted.filter((task) => !renamed.some(({ from }) => from === task));
+  const toCancel = isPruning ? unlistedTasks : [];
+  const withNewKey = renamed.map(({ from, to }) => ({ ...to, result: 'changed', changed: [`key (was ${from.key})`] }));
+  const outcome: ApplyOutcome = {
+    server: client.server,
+    namespace: client.namespace,
+    isDryRun,
+    changes: [...withNewKey, ...differing],
+    unchanged: tasks.length - renamed.length - differing.length - dryRunResult.past.length,
+    over: dryRunResult.changes.flatMap(({ task, isPurged }) => (isPurged === true ? [task] : [])),
+    cancelled: toCancel,
+    unlisted: isPruning ? [] : unlistedTasks,
+    elsewhere: elsewhere.tasks,
+    warnings: dryRunResult.changes.flatMap(({ task: { key }, warnings = [] }) =>
+      warnings.map((message) => ({ key, message })),
+    ),
+    droppedRuns: [],
+    past: dryRunResult.past,
+  };
+  return { ok: true, client, keys, refusals: dryRunResult.refusals, renamed, changes, outcome };
+}
+
+/** Writes the changes, except in a dry run. After a failure, prints it and returns the exit code. */
+export async function executeTaskPlan(
+  { client, renamed, changes, outcome: expected }: TaskPlan,
+  options: PlanOptions,
+  terminal: Terminal,
+): Promise<Result<ApplyOutcome, ExitCode>> {
+  if (expected.isDryRun) return ok(expected);
+  for (const { from, to } of renamed) {
+    const body = JSON.stringify({ key: to.task.key });
+    const response = await client.send({ method: 'PATCH', path: buildTaskPath(from.id), body });
+    if (!response.ok) return refused(printFailure(terminal, response, `task ${escapeControlCharacters(from.key)}`));
+  }
+  const applyResult = await sendTaskBatches(
+    client,
+    changes.map(({ task }) => task),
+    { dryRun: false, terminal },
+  );
+  if (!applyResult.ok) return refused(printFailure(terminal, applyResult));
+  // Another client may have changed the tasks on the node since the dry run.
+  if (applyResult.refusals.length > 0) {
+    const outcome = `${applyResult.changes.length} of ${changes.length} changes were made, and no task was cancelled; run it again`;
+    return refused(printApplyErrors(applyResult.refusals, options, terminal, outcome));
+  }
+  for (const { id } of expected.cancelled) {
+    const response = await client.send({ method: 'DELETE', path: buildTaskPath(id) });
+    if (!response.ok) return refused(printFailure(terminal, response, `task ${escapeControlCharacters(id)}`));
+  }
+  return ok({
+    ...expected,
+    // An instant may have passed since the dry run.
+    changes: expected.changes.filter(({ task }) => !applyResult.past.includes(task)),
+    past: [...expected.past, ...applyResult.past],
+    droppedRuns: applyResult.changes.flatMap(({ droppedRuns }) => droppedRuns ?? []),
+  });
+}
