@@ -628,6 +628,13 @@ export interface BulkWriteResult {
   readonly changed: readonly string[];
   /** True if the task finished so long ago that it has been purged. Nothing was created. */
   readonly over?: boolean;
+  /** Only with `assume`, if a change moves one of the next ten runs. */
+  readonly next_runs?: {
+    /** The next due times without the change. */
+    readonly before: readonly string[];
+    /** The next due times with the change. */
+    readonly after: readonly string[];
+  };
   /**
    * In the response to a write: settings that are valid, but probably do not have the intended effect. Absent if there
    * are none.
