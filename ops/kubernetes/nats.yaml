@@ -41,8 +41,9 @@ spec:
   publishNotReadyAddresses: true
   selector: { app: nats }
   ports:
-    - { name: client, port: 4222 }
-    - { name: route, port: 6222 }
+    # A NATS server sends first, so a service mesh must not wait for the client in order to detect the protocol.
+    - { name: client, port: 4222, appProtocol: tcp }
+    - { name: route, port: 6222, appProtocol: tcp }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

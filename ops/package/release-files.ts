@@ -18,6 +18,7 @@ const VERSION_LOCATIONS: readonly (readonly [path: string, before: RegExp])[] = 
   ['docs/systemd.md', /^VERSION=/gm],
   ['docs/upgrades.md', /^VERSION=/gm],
   ['ops/kubernetes/xcron.yaml', /^ *image: xcron:/gm],
+  ['ops/helm/xcron/Chart.yaml', /^(?:version|appVersion): /gm],
 ];
 const VERSION = /^\d+\.\d+\.\d+(?:-[0-9a-z]+(?:[.-][0-9a-z]+)*)?$/;
 

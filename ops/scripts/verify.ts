@@ -83,6 +83,7 @@ const CHECKS: readonly Check[] = [
   { name: 'image', command: node, args: partialTests('image') },
   { name: 'kubernetes', command: node, args: partialTests('kubernetes') },
   { name: 'backups', command: node, args: partialTests('backups') },
+  { name: 'helm', command: node, args: partialTests('helm') },
   { name: 'runbook', command: node, args: opsTests('runbook') },
   { name: 'tests', command: node, args: ['ops/scripts/test.ts'], isStreamed: true },
 ];

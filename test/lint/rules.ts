@@ -101,7 +101,8 @@ export function checkFileLength(path: string, source: string): string[] {
 }
 
 /** File names that other tools require, which are exempt from kebab-case. */
-const CONVENTIONAL_NAME = /^(?:[A-Z]+(?:\.md)?|Dockerfile|\.[a-z-]+|test_[a-z]+\.py|[a-z]+_test\.go)$/;
+const CONVENTIONAL_NAME =
+  /^(?:[A-Z]+(?:\.md)?|Dockerfile|Chart\.yaml|_[a-z-]+\.tpl|\.[a-z-]+|test_[a-z]+\.py|[a-z]+_test\.go)$/;
 const KEBAB = /^[a-z0-9]+(?:[-.][a-z0-9]+)*$/;
 const GENERIC_NAME = /^(?:utils?|helpers?|misc|common|lib)(?:\.|$)/;
 

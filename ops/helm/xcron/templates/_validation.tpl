@@ -1,0 +1,44 @@
+{{/* Rejects the combinations of values for which values.schema.json could not give a clear message. */}}
+{{- define "xcron.validate" -}}
+{{- $name := include "xcron.name" . }}
+{{- $external := .Values.nats.external }}
+{{- $s3 := .Values.backup.s3 }}
+{{- if not .Values.image.repository }}
+  {{- fail "image.repository is required: build ops/Dockerfile and push the image to your registry" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,28}[a-z0-9])?$" $name) }}
+  {{- fail (printf "the name %q cannot be part of a node ID: set fullnameOverride to at most 30 of a-z, 0-9 and \"-\", starting with a letter" $name) }}
+{{- end }}
+{{- if and (eq .Values.mode "external") (not $external.urls) }}
+  {{- fail "mode external requires nats.external.urls" }}
+{{- end }}
+{{- if and (ne .Values.mode "external") (or $external.urls $external.tlsSecret $external.tlsFirst) }}
+  {{- fail (printf "nats.external requires mode external, but the mode is %s" .Values.mode) }}
+{{- end }}
+{{- if and .Values.join (eq .Values.mode "single") }}
+  {{- fail "join requires mode sidecar or external" }}
+{{- end }}
+{{- if and $external.clientCertificate (not $external.tlsSecret) }}
+  {{- fail "nats.external.clientCertificate requires nats.external.tlsSecret" }}
+{{- end }}
+{{- if and $s3.url .Values.backup.existingClaim }}
+  {{- fail "backups have one destination: set either backup.s3.url or backup.existingClaim" }}
+{{- end }}
+{{- if and $s3.url (not $s3.existingSecret) }}
+  {{- fail "backup.s3.url requires backup.s3.existingSecret, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" }}
+{{- end }}
+{{- if and (not $s3.url) (or $s3.endpoint $s3.region $s3.existingSecret) }}
+  {{- fail "backup.s3 has no url, so no backup would reach the bucket: set backup.s3.url" }}
+{{- end }}
+{{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.podMonitor.enabled) (not .Values.metrics.job) }}
+  {{- fail "the alerts would match no metrics: set metrics.podMonitor.enabled, or set metrics.job to the name of your scrape job" }}
+{{- end }}
+{{- range $setting, $_ := .Values.settings }}
+  {{- if regexMatch "^(api-token|cluster-secret|callback-proxy-login$|secret-|nats-(password|token|seed|creds))" $setting }}
+    {{- fail (printf "settings.%s is a credential: use existingSecret, callbackSecrets or extraEnv" $setting) }}
+  {{- end }}
+  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|nats-(url|user|tls-first|.*-file))$" $setting }}
+    {{- fail (printf "settings.%s conflicts with the pods that the chart defines: see values.yaml for the supported values" $setting) }}
+  {{- end }}
+{{- end }}
+{{- end }}
