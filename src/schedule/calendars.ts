@@ -23,6 +23,11 @@ export const resolveCalendarName = (calendars: Calendars, referenced: string): s
 export const findCalendar = (name: string, calendars: Calendars = NONE): string | undefined =>
   [name, stripCalendarNamespace(name)].flatMap((one) => (Object.hasOwn(calendars, one) ? [calendars[one]] : []))[0];
 
+export const listMissingCalendars = (schedule: Schedule, calendars: Calendars): readonly string[] =>
+  (schedule.kind === 'once' ? [] : (schedule.within?.except?.calendars ?? []))
+    .filter((name) => findCalendar(name, calendars) === undefined)
+    .map(stripCalendarNamespace);
+
 type MergedDays = Pick<InlinedDaysOff, 'days' | 'extraWorkdays'>;
 
 /** Tasks are repeatedly reloaded from the state with the same excluded days, so the merged result is cached. */

@@ -211,19 +211,24 @@ const formatWorkdays = (workdays: readonly number[] | undefined): string =>
   workdays === undefined ? '' : ` (${formatRanges(workdays, (day) => WEEKDAY_NAMES[day] ?? '')})`;
 
 /** Describes the restrictions, as a continuation of the schedule's description. */
-export function describeRestrictions(schedule: Schedule): string {
+export function describeRestrictions(schedule: Schedule, missingCalendars: readonly string[] = []): string {
   if (schedule.kind === 'once' || schedule.within === undefined) return '';
   const { startsAtMs, endsAtMs, except, otherwise, workdays, jitter } = schedule.within;
   const instant = (ms: number): string => new Date(ms).toISOString().replace('.000Z', 'Z');
   const [first, ...more] = except?.days ?? [];
   const range = first === undefined ? [] : [formatDayRange([first.fromDay, first.throughDay])];
-  const off = [...(except?.calendars ?? []).map((name) => `the days of ${stripCalendarNamespace(name)}`), ...range];
+  const calendars = (except?.calendars ?? []).map(stripCalendarNamespace);
+  const off = [
+    ...calendars.flatMap((name) => (missingCalendars.includes(name) ? [] : `the days of ${name}`)),
+    ...range,
+  ];
   return [
     ...(startsAtMs === undefined ? [] : [`from ${instant(startsAtMs)}`]),
     ...(endsAtMs === undefined ? [] : [`until ${instant(endsAtMs)}`]),
     ...(off.length === 0 ? [] : [`not on ${formatList(off)}${more.length === 0 ? '' : ` and ${more.length} more`}`]),
     ...(otherwise === undefined ? [] : [`otherwise on the ${otherwise.replace('_', ' ')}${formatWorkdays(workdays)}`]),
     ...(jitter === undefined ? [] : [`delayed by up to ${jitter.ms / 1_000} s`]),
+    ...missingCalendars.map((name) => `calendar ${name} is missing and excludes no days`),
   ]
     .map((part) => `, ${part}`)
     .join('');

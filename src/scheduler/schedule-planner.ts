@@ -1,4 +1,4 @@
-import { inlineCalendars } from '../schedule/calendars.ts';
+import { inlineCalendars, listMissingCalendars } from '../schedule/calendars.ts';
 import { findScheduleDaysOffEndMs, latestFireMs, nextFireMs, remapJitteredFireMs } from '../schedule/next-fire.ts';
 import { normalizeScheduleText } from '../schedule/normalize-text.ts';
 import {
@@ -64,6 +64,7 @@ export const schedulePlanner: SchedulePlanner = {
   endOfDayMs,
   deferToWorkdayMs,
   resolveCalendars: (schedule) => schedule,
+  listMissingCalendars: () => [],
 };
 
 const NO_CALENDARS: Calendars = {};
@@ -93,5 +94,6 @@ export function createCalendarPlanner(
     endOfDayMs: planner.endOfDayMs,
     deferToWorkdayMs: (schedule, atMs) => planner.deferToWorkdayMs(resolveCalendars(schedule), atMs),
     resolveCalendars,
+    listMissingCalendars: (schedule) => listMissingCalendars(schedule, calendars()),
   };
 }

@@ -235,4 +235,6 @@ export interface SchedulePlanner {
   deferToWorkdayMs(schedule: Schedule, atMs: number): number;
   /** Returns the schedule with the days of its calendars inlined, for callers that compute fire times themselves. */
   resolveCalendars(schedule: Schedule): Schedule;
+  /** Lists the calendars that the schedule references but that do not exist, as after a rescue. */
+  listMissingCalendars(schedule: Schedule): readonly string[];
 }

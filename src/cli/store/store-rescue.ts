@@ -1,13 +1,16 @@
 import { resolve } from 'node:path';
 import type { EntryRange, SuspectTask, TaskIdAndName } from '../../recovery/salvage/replay.ts';
 import { type RescueReport, rescueStore } from '../../recovery/salvage/rescue-command.ts';
+import type { BlockedTask } from '../../recovery/salvage/safeguards.ts';
+import type { StateLoss } from '../../recovery/salvage/state-losses.ts';
+import type { StateKindName } from '../../tasks/state-kinds.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 
 /**
- * `xcron store rescue`. The exit code is 0 if all tasks were saved, 1 if nothing was written, and 74 if some tasks are
- * missing, which are then listed.
+ * `xcron store rescue`. The exit code is 0 if everything was saved, 1 if nothing was written, and 74 if tasks or other
+ * state are lost or unverified, which are then listed.
  */
 export async function runRescue(
   file: string,
@@ -23,9 +26,10 @@ export async function runRescue(
       return EXIT_CODES.refused;
     }
     const { tasks, doubtful } = result.value;
-    const verified = doubtful.length === 0 ? 'every row verified' : `${doubtful.length} of them suspect`;
+    const losses = [...describeTaskLosses(result.value), ...describeStateLosses(result.value)];
+    const summary = losses.length === 0 ? 'every row verified' : 'but some data is lost or unverified';
+    const verified = doubtful.length === 0 ? summary : `${doubtful.length} of them suspect`;
     terminal.out(`${escapeControlCharacters(resolve(file))}: ${tasks} ${tasks === 1 ? 'task' : 'tasks'}, ${verified}.`);
-    const losses = describeLosses(result.value);
     for (const line of losses.length === 0 ? ['No task is missing.'] : losses) terminal.out(line);
     for (const line of describeUncommittedRisk(result.value)) terminal.out(line);
     terminal.out(
@@ -35,14 +39,7 @@ export async function runRescue(
   });
 }
 
-/** Describes what the rescue lost. The result is empty only if it is certain that nothing was lost. */
-function describeLosses({
-  missing,
-  missingAtMost,
-  doubtful,
-  lostEntries,
-  hasSettings,
-}: RescueReport): readonly string[] {
+function describeTaskLosses({ missing, missingAtMost, doubtful, lostEntries }: RescueReport): readonly string[] {
   const changed = doubtful.filter(({ doubt }) => doubt === 'change');
   const created = doubtful.filter(({ doubt }) => doubt === 'creation');
   return [
@@ -60,13 +57,61 @@ function describeLosses({
           `Suspect: ${created.length}. The data of these tasks is partly corrupt, or cannot be verified. They are saved as paused. Review each one, including its id, URL and body, before you resume it:`,
           ...created.map((task) => `${formatTaskLine(task)}${describeCorruptFields(task)}`),
         ]),
-    ...(hasSettings && lostEntries.length === 0
-      ? []
-      : [
-          'Limits, calendars, target settings, health checks, tokens and a cluster-wide pause may be lost or out of date. "xcron store restore --paused" lets you check them first.',
-        ]),
   ];
 }
+
+function describeStateLosses(report: RescueReport): readonly string[] {
+  const { stateLosses, blocked, rebuiltExpectations, hasPausedScheduling, removedTokens } = report;
+  const section = (heading: string, lines: readonly string[]): readonly string[] =>
+    lines.length === 0 ? [] : [heading, ...lines];
+  const listKinds = (status: StateLoss['status']): readonly string[] =>
+    stateLosses.filter((loss) => loss.status === status).map(formatLossLine);
+  return [
+    ...section('Lost state:', listKinds('lost')),
+    ...section('Unverified state, which may be lost, changed or out of date:', listKinds('unverified')),
+    ...section(
+      `Paused: ${blocked.length}. A calendar or a limit of these tasks is missing. Create it again, then resume them:`,
+      blocked.map((task) => `${formatTaskLine(task)}  (${formatMissingSettings(task)})`),
+    ),
+    ...(rebuiltExpectations === 0 ? [] : [`Expectations rebuilt from their tasks: ${rebuiltExpectations}.`]),
+    ...(removedTokens.length === 0
+      ? []
+      : [`Tokens removed, because their permissions cannot be verified: ${formatNames(removedTokens)}.`]),
+    ...(hasPausedScheduling
+      ? [
+          'All scheduling is saved as paused, because a pause may have been lost. After the restore, check the state listed above, then run "xcron cluster resume".',
+        ]
+      : []),
+  ];
+}
+
+/** What a loss means for the operator, if the name of the kind does not make it obvious. */
+const LOSS_EFFECTS: Partial<Record<StateKindName, string>> = {
+  retention: 'without them, the node deletes history by the default retention as soon as it starts',
+  tokens: 'create missing tokens again, and repeat recent revocations',
+  signingKeys: 'without them, jobs in flight cannot report their results',
+  ledgers: 'reports may have gaps',
+  finishedTasks: 'without its record, a finished task runs again if it is applied again',
+  idempotencyKeys: 'without its key, a repeated request takes effect again',
+};
+
+function formatLossLine({ kind, names }: StateLoss): string {
+  const effect = LOSS_EFFECTS[kind.name];
+  const list = names.length === 0 ? '' : `: ${formatNames(names)}`;
+  return `  ${kind.label}${list}${effect === undefined ? '' : `  (${effect})`}`;
+}
+
+const NAMES_LISTED_MAX = 200;
+
+function formatNames(names: readonly string[]): string {
+  // Row keys separate their components with line breaks.
+  const listed = names.slice(0, NAMES_LISTED_MAX).map((name) => escapeControlCharacters(name.replaceAll('\n', '/')));
+  const more = names.length - listed.length;
+  return `${listed.join(', ')}${more === 0 ? '' : ` and ${more} more`}`;
+}
+
+const formatMissingSettings = ({ missing }: BlockedTask): string =>
+  missing.map(({ type, name }) => `${type} ${escapeControlCharacters(name)}`).join(', ');
 
 function describeMissingTasks(missing: readonly TaskIdAndName[], atMost: number | null): readonly string[] {
   const known = missing.length;

@@ -173,7 +173,7 @@ const previewTask: ApiRoute = {
     const timezone = getScheduleTimeZone(task.definition.schedule) ?? defaults.timezone;
     return previewResponse(
       computePreviewTimes(resumed, context, { count: parseCount(request.query), timezone }),
-      describeTiming(task),
+      describeTiming(task, node.planner.listMissingCalendars(task.definition.schedule)),
       note,
     );
   },
@@ -253,12 +253,12 @@ function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
   return note === null ? [] : [note];
 }
 
-function describeTiming({ definition: { schedule, maxRuns } }: Task): string {
+function describeTiming({ definition: { schedule, maxRuns } }: Task, missingCalendars: readonly string[] = []): string {
   const runs =
     maxRuns === undefined || schedule.kind === 'once'
       ? ''
       : `, ${maxRuns === 1 ? 'one run' : `${maxRuns} runs`} in all`;
-  return `${describeSchedule(schedule)}${describeRestrictions(schedule)}${runs}`;
+  return `${describeSchedule(schedule)}${describeRestrictions(schedule, missingCalendars)}${runs}`;
 }
 
 function previewResponse(times: readonly PreviewTime[], text: string, note: string | null): ApiResponse {

@@ -661,7 +661,7 @@ const resumeTask = createActionRoute(
   'resume',
   'ResumeTask',
   'Resume a paused task; due times that passed in the meantime are skipped',
-  ['task_not_paused', 'schedule_exhausted'],
+  ['task_not_paused', 'schedule_exhausted', 'schedule_refused'],
 );
 
 const deleteTask: ApiRoute = {

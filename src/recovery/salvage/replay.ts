@@ -16,6 +16,7 @@ import { isLaterTaskId, type Task, type TaskId } from '../../tasks/task.ts';
 import { assignTaskKey } from '../../tasks/task-key.ts';
 import type { SalvagedEntry } from './log-reader.ts';
 import { salvageTaskCreations } from './partial-tasks.ts';
+import type { StateLoss } from './state-losses.ts';
 import type { IncompleteTask, SalvagedState, SalvagedTask } from './state-reader.ts';
 
 export interface TaskIdAndName {
@@ -54,6 +55,8 @@ export interface SalvageResult {
   readonly doubtful: readonly SuspectTask[];
   /** Whether the limits, the tokens and the global scheduling pause are known to be intact. */
   readonly hasSettings: boolean;
+  /** What the newest corrupt copy of the state has lost, apart from tasks. */
+  readonly stateLosses: readonly StateLoss[];
 }
 
 /**
@@ -72,7 +75,7 @@ interface SalvageReplay {
 type Suspicion = Pick<SuspectTask, 'doubt' | 'wrong'>;
 
 const TASKS_PER_PAGE = 250;
-const RESCUE_ACTOR = 'xcron store rescue';
+export const RESCUE_ACTOR = 'xcron store rescue';
 /** Exceeds the number of runs that any task retains. */
 const RUNS_PER_TASK_UPPER_BOUND = 100_000;
 
@@ -88,6 +91,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
   let broken: ReadonlyMap<TaskId, IncompleteTask> = new Map();
   let brokenCount: number | null = 0;
   let hasSettings = false;
+  let stateLosses: readonly StateLoss[] = [];
   const removed = new Set<TaskId>();
   const mentioned = new Map<TaskId, TaskIdAndName>();
   const doubtful = new Map<TaskId, Suspicion>();
@@ -225,21 +229,12 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     removed.add(taskId);
   }
 
-  async function* iterateTasks(): AsyncGenerator<Task> {
-    for (let after: TaskId | null = null; ; ) {
-      const page: readonly Task[] = await projection.listTasks({}, after, TASKS_PER_PAGE);
-      yield* page;
-      after = page.at(-1)?.taskId ?? null;
-      if (after === null) return;
-    }
-  }
-
   /**
    * Rebuilds key ownership. A key's recorded owner may be lost, or older than another task with that key. The newest
    * task gets the key, and an older unfinished task loses it.
    */
   async function reassignKeys(): Promise<void> {
-    for await (const task of iterateTasks()) {
+    for await (const task of iterateTasks(projection)) {
       const key = getNamespacedKey(task.definition);
       if (key === null) continue;
       const owner = (await findKeyOwner(projection, key))?.task ?? task;
@@ -274,7 +269,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
       isStarted = true;
       broken = new Map((await copy.findIncomplete()).map((task) => [task.taskId, task]));
       for (const { taskId, name } of broken.values()) recordMention({ taskId, name });
-      for await (const { taskId, state } of iterateTasks()) {
+      for await (const { taskId, state } of iterateTasks(projection)) {
         if (copy.has(taskId) || broken.get(taskId)?.state === state) continue;
         // Either the task was deleted, or its id was corrupt and it never existed.
         if (copy.isComplete && !broken.has(taskId)) await drop(taskId);
@@ -294,7 +289,8 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
       entities.putMeta(meta);
       await advance();
       advanceTo(copy);
-      hasSettings = copy.isComplete;
+      hasSettings = copy.hasSettings;
+      stateLosses = await copy.findLosses();
       if (copy.isComplete) brokenCount = 0;
       else brokenCount = copy.taskCount === null || copy.taskCount < intactCount ? null : copy.taskCount - intactCount;
       // This copy contains the effects of the lost entries, unless nothing of it was readable.
@@ -341,9 +337,18 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
       // comparable.
       projection.markApplied(Math.max(projection.appliedIndex + 1, end.index));
       await projection.flush();
-      return { ...end, lostEntries, missing, missingAtMost, doubtful: paused, hasSettings };
+      return { ...end, lostEntries, missing, missingAtMost, doubtful: paused, hasSettings, stateLosses };
     },
   };
+}
+
+export async function* iterateTasks(projection: Projection): AsyncGenerator<Task> {
+  for (let after: TaskId | null = null; ; ) {
+    const page: readonly Task[] = await projection.listTasks({}, after, TASKS_PER_PAGE);
+    yield* page;
+    after = page.at(-1)?.taskId ?? null;
+    if (after === null) return;
+  }
 }
 
 function findTaskIds(text: string): ReadonlySet<TaskId> {

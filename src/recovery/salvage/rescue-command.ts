@@ -19,9 +19,10 @@ import { groupPaths } from '../../store/store-layout.ts';
 import { withTempDir } from '../../store/temp-dir.ts';
 import { EMPTY_SALVAGED_LOG, openSalvagedLog, type SalvagedEntry, type SalvagedLog } from './log-reader.ts';
 import { createSalvageReplay, type SalvageResult } from './replay.ts';
+import { applySafeguards, type Safeguards } from './safeguards.ts';
 import { openSalvagedState, type SalvagedState } from './state-reader.ts';
 
-export interface RescueReport extends SalvageResult {
+export interface RescueReport extends SalvageResult, Safeguards {
   readonly record: BackupRecord;
   readonly tasks: number;
 }
@@ -85,6 +86,7 @@ async function rescueInto(
     const result = await replayAll(opened, log, projection, progress);
     const tasks = Object.values(projection.counts.tasks).reduce((sum, count) => sum + count, 0);
     if (tasks === 0 && result.missing.length === 0 && result.index === 0) return null;
+    const safeguards = await applySafeguards(projection, result);
     const { index } = await projection.copyTo(join(workDir, BACKUP_FILE));
     const { term, configuration } = result;
     const record = addBackupRecord(
@@ -92,7 +94,7 @@ async function rescueInto(
       { ...origin, madeAtMs: nowMs },
       { index, term, configuration },
     );
-    return { ...result, record, tasks };
+    return { ...result, ...safeguards, record, tasks };
   } finally {
     await projection.close({ flush: false });
     for (const copy of opened) copy.close();

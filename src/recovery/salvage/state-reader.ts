@@ -1,9 +1,11 @@
 import Database from 'better-sqlite3';
 import { createPeriodicYield } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
+import { decodeCalendar } from '../../schedule/calendar-content.ts';
 import { isNonNegativeInteger, parseChecksummedJson } from '../../store/checksummed-json.ts';
 import { type LastIncluded, parseLastIncluded } from '../../store/log/log-store.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
+import { type SettingsChecksums, salvageSettings } from '../../store/repair/settings-checksums.ts';
 import { formatHash, hashRow, type RowKind, sumHashes } from '../../store/state/entity-hash.ts';
 import { FLUSH_TIME_BUDGET_MS } from '../../store/state/projection-limits.ts';
 import {
@@ -20,6 +22,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
 import { findFreePages, readPageRows } from './sqlite-rows.ts';
+import { type Corruption, listStateLosses, type StateLoss } from './state-losses.ts';
 
 /** The readable content of a state file or snapshot that may be corrupt anywhere. */
 export interface SalvagedState {
@@ -28,10 +31,12 @@ export interface SalvagedState {
   /** True if the rows match the stored state hash, so that nothing is missing or corrupt. */
   readonly isIntact: boolean;
   /**
-   * True if the state hash matches the hashes stored with the rows. Every row was then found and `meta` is intact,
-   * although the text of some rows may still be corrupt.
+   * True if the state hash matches the hashes stored with the rows. Every row was then found, although the text of
+   * some rows may still be corrupt.
    */
   readonly isComplete: boolean;
+  /** True if `meta` is verified and complete. */
+  readonly hasSettings: boolean;
   /** The number of tasks that the file records. Null if that is lost too. */
   readonly taskCount: number | null;
   /** The state's metadata, or null if it is lost. */
@@ -43,6 +48,7 @@ export interface SalvagedState {
   has(taskId: TaskId): boolean;
   /** Returns the incomplete tasks of which some rows or index entries were found. */
   findIncomplete(): Promise<readonly IncompleteTask[]>;
+  findLosses(): Promise<readonly StateLoss[]>;
   close(): void;
 }
 
@@ -86,24 +92,45 @@ export async function openSalvagedState(file: string, tempFile: string): Promise
     database.pragma('synchronous = OFF');
     database.exec(CREATE_TABLE_SQL);
     database.exec('BEGIN');
-    const { sum, corruptSum, metaValues } = await collectRows(pages, database);
+    const { sum, corruptSum, corruptRows, metaValues } = await collectRows(pages, database);
     database.exec('COMMIT');
     if (sum === 0n && corruptSum === 0n && metaValues.size === 0) {
       close();
       return null;
     }
-    const format = parseChecksummedJson(metaValues.get(BACKUP_RECORD) ?? '')?.format;
+    const record = parseChecksummedJson(metaValues.get(BACKUP_RECORD) ?? '');
+    const format = record?.format;
     if (isNonNegativeInteger(format) && format > STORE_FORMAT_VERSION)
       throw newerFormatError(file, format, STORE_FORMAT_VERSION);
-    const meta = metaValues.get('state') ?? '';
+    const row = metaValues.get('state') ?? '';
+    const checksums = record?.settings as SettingsChecksums | undefined;
+    const rowHash = checksums === undefined ? hashRow('meta', '', row) : BigInt(checksums.rowHash);
     const isSumOf = (rows: bigint): boolean =>
-      formatHash(sumHashes(rows, hashRow('meta', '', meta))) === metaValues.get('state_hash');
+      [metaValues.get('state_hash'), record?.stateHash].includes(formatHash(sumHashes(rows, rowHash)));
+    const isComplete = isSumOf(sumHashes(sum, corruptSum));
+    // Without checksums, only the state hash can verify the settings row.
+    const { meta, lost } =
+      checksums === undefined
+        ? { meta: parseMeta(row), lost: isComplete ? [] : null }
+        : salvageSettings(row, checksums);
+    const hasSettings = lost?.length === 0;
     return {
       ...readPosition(metaValues),
-      isIntact: isSumOf(sum),
-      isComplete: isSumOf(sumHashes(sum, corruptSum)),
+      isIntact: hasSettings && isSumOf(sum),
+      isComplete,
+      hasSettings,
       taskCount: parseTaskCount(metaValues.get('counts')),
-      meta: parseMeta(meta),
+      meta,
+      async findLosses() {
+        const lostKeys = isSumOf(sum) ? [] : await findLostKeys(pages, database);
+        const corruption: Corruption = {
+          lostSettings: lost,
+          lostKeys,
+          hasLostRuns: corruptRows.executions > 0,
+          hasUnknownRows: !isComplete || corruptRows.keys > lostKeys.length,
+        };
+        return listStateLosses(corruption);
+      },
       ...createReaders(database),
       findIncomplete: () => findIncompleteTasks(pages, database),
       close,
@@ -142,6 +169,7 @@ interface CollectedRows {
   readonly sum: bigint;
   /** The sum of the hashes that are stored with corrupt rows. */
   readonly corruptSum: bigint;
+  readonly corruptRows: { readonly executions: number; readonly keys: number };
   /** The content of the table `meta`, and the record if this is a backup. */
   readonly metaValues: ReadonlyMap<string, string>;
 }
@@ -157,6 +185,12 @@ async function collectRows(pages: SqlitePages, database: Database.Database): Pro
   const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
   let sum = 0n;
   let corruptSum = 0n;
+  const corruptRows = { executions: 0, keys: 0 };
+  const countCorrupt = (rowId: bigint | null, first: unknown, stored: bigint): void => {
+    corruptSum = sumHashes(corruptSum, stored);
+    // Of the hashed tables, only these two have no row id, and only `keys` starts with a text column.
+    if (rowId === null) corruptRows[typeof first === 'string' ? 'keys' : 'executions'] += 1;
+  };
   for (const image of pages.current()) {
     await yieldIfNeeded();
     if (free.has(image.page)) continue;
@@ -169,20 +203,40 @@ async function collectRows(pages: SqlitePages, database: Database.Database): Pro
       // Every hashed row ends with its hash and its document.
       const [stored, document] = values.slice(-2);
       if (values.length < 4 || typeof stored !== 'bigint' || typeof document !== 'string') continue;
+      // A row of SQLite's schema table has the same shape: it ends with a page number and a statement.
+      if (row.rowId !== null && (first === 'table' || first === 'index')) continue;
       const kind = DOCUMENT_PREFIXES.find(([prefix]) => document.startsWith(prefix))?.[1];
       const id = row.rowId ?? first ?? null;
       if (kind === undefined || id === null) {
-        corruptSum = sumHashes(corruptSum, stored);
+        countCorrupt(row.rowId, first, stored);
         continue;
       }
       const run = kind === 'execution' && typeof second === 'bigint' ? Number(second) : 0;
       const key = kind === 'execution' ? formatRunKey(String(id) as TaskId, run) : String(id);
       const hash = hashRow(kind, key, document);
       if (stored === hash) sum = sumHashes(sum, put({ kind, id, run, hash, document }));
-      else corruptSum = sumHashes(corruptSum, stored);
+      else countCorrupt(row.rowId, first, stored);
     }
   }
-  return { sum, corruptSum, metaValues };
+  return { sum, corruptSum, corruptRows, metaValues };
+}
+
+/** Lists the keys that the index `keys_by_expiry` contains, but for which no intact row was found. */
+async function findLostKeys(pages: SqlitePages, database: Database.Database): Promise<readonly string[]> {
+  const select = database.prepare<[string]>("SELECT 1 FROM found WHERE kind = 'key' AND id = ?");
+  const free = findFreePages(pages);
+  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
+  const lost = new Set<string>();
+  for (const image of pages.current()) {
+    await yieldIfNeeded();
+    if (free.has(image.page)) continue;
+    for (const row of readPageRows(image, pages)) {
+      const [expiresAt, key, ...rest] = row.rowId === null ? (row.values() ?? []) : [];
+      const isIndexEntry = typeof expiresAt === 'bigint' && typeof key === 'string' && rest.length === 0;
+      if (isIndexEntry && select.get(key) === undefined) lost.add(key);
+    }
+  }
+  return [...lost];
 }
 
 interface FoundRow {
@@ -263,6 +317,7 @@ function parseMeta(text: string): StateMeta | null {
     const found = decodeMeta(text);
     // Corrupt values may have the wrong type, which would make encoding fail later.
     encodeMeta(found);
+    for (const calendar of Object.values(found.calendars ?? {})) decodeCalendar(calendar);
     return isNonNegativeInteger(found.logTimeMs) && /^\d+$/.test(found.lastTaskId) ? found : null;
   } catch {
     return null;

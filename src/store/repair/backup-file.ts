@@ -10,6 +10,7 @@ import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
 import { writeLastIncluded } from '../state/projection-file.ts';
 import { recomputeStateHash } from '../state/projection-verify.ts';
 import { newerFormatError, STORE_FORMAT_VERSION } from '../store-format.ts';
+import { computeSettingsChecksums } from './settings-checksums.ts';
 
 /**
  * The metadata of a backup. A backup is a single file: a copy of the state plus this record, which identifies the
@@ -39,14 +40,15 @@ export function addBackupRecord(
   metadata: Omit<BackupRecord, 'stateHash' | keyof LastIncluded>,
   end: LastIncluded,
 ): BackupRecord {
-  const { appliedIndex, hash: stateHash } = readSnapshotMetadata(copy);
+  const { appliedIndex, hash: stateHash, meta } = readSnapshotMetadata(copy);
   if (appliedIndex !== end.index)
     throw corruptBackupError(copy, `it ends at entry ${appliedIndex} instead of ${end.index}`);
   const record: BackupRecord = { ...metadata, ...end, stateHash };
   const database = new Database(copy, { fileMustExist: true });
   try {
     database.exec('CREATE TABLE backup (record TEXT NOT NULL) STRICT');
-    database.prepare('INSERT INTO backup VALUES (?)').run(toChecksummedJson({ ...record }));
+    const settings = computeSettingsChecksums(meta);
+    database.prepare('INSERT INTO backup VALUES (?)').run(toChecksummedJson({ ...record, settings }));
   } finally {
     database.close();
   }
@@ -128,7 +130,9 @@ function readRecord(file: string): BackupRecord {
       throw newerFormatError(file, format, STORE_FORMAT_VERSION);
     if (!isNonNegativeInteger(record.index) || !isNonNegativeInteger(record.term))
       throw corruptBackupError(file, 'its record has invalid values');
-    return record as unknown as BackupRecord;
+    // Only `store rescue` reads the checksums of the settings.
+    const { settings: _, ...metadata } = record;
+    return metadata as unknown as BackupRecord;
   } finally {
     database.close();
   }

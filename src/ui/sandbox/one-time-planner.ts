@@ -29,5 +29,6 @@ export const oneTimePlanner: SchedulePlanner = {
   },
   endOfDayMs: (_schedule, atMs) => atMs - (atMs % DAY_MS) + DAY_MS - 1,
   deferToWorkdayMs: (_schedule, atMs) => atMs,
+  listMissingCalendars: () => [],
   resolveCalendars: (schedule) => schedule,
 };

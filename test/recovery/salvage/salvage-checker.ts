@@ -24,7 +24,7 @@ export function checkSalvage(
   const saved = new Map(
     [...readSnapshotEntities(file)].flatMap(({ tasks }) => tasks).map((task) => [task.taskId, task]),
   );
-  const doubtful = new Set(rescue.doubtful.map(({ taskId }) => taskId));
+  const doubtful = new Set([...rescue.doubtful, ...rescue.blocked].map(({ taskId }) => taskId));
   const named = new Set(rescue.missing.map(({ taskId }) => taskId));
   const isLost = (index: number): boolean =>
     rescue.lostEntries.some(({ from, through }) => index >= from && index <= (through ?? index));
