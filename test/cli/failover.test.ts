@@ -15,7 +15,7 @@ test('the CLI fails over to the next node if one is unreachable, and exits with 
     assert.equal((await runCliInProcess(args, environment)).code, 0);
   assert.deepEqual(
     node.requests.map(({ url }) => url),
-    ['/v1/tasks?limit=50', '/livez', '/v1/tasks/1/pause'],
+    ['/v1/tasks?runs=1&limit=50', '/livez', '/v1/tasks/1/pause'],
   );
   const { code, err } = await runCliInProcess([
     'task',

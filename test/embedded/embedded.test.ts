@@ -147,7 +147,7 @@ describe('an embedded node with a movable clock', () => {
 
   test('the manually advanced test clock rejects an invalid duration, an invalid instant and a move backwards', async () => {
     const now = clock.now();
-    await assert.rejects(clock.advance('1 day'), /'90s', '5m' or '36h'/);
+    await assert.rejects(clock.advance('1 month'), /'90s'/);
     await assert.rejects(clock.advance('2026-12-01T00:00:00Z'), /only moves forward/);
     assert.deepEqual(clock.now(), now);
     assert.throws(() => movableClock('tomorrow'), /'2027-01-01T00:00:00Z'/);

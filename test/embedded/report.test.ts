@@ -101,7 +101,7 @@ test('invalid options and a filter without a match have other exit codes than mi
     assert.equal(result.code, code, args.join(' '));
     assert.match(result.err, message);
   }
-  for (const query of ['since=1w', 'cursor=x', 'days=1']) {
+  for (const query of ['since=1y', 'cursor=x', 'days=1']) {
     const response = await fetch(`${url()}/v1/report?${query}`);
     assert.equal(response.status, 400, await response.text());
   }

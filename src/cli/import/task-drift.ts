@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parseDuration, serializeDuration } from '../../duration.ts';
-import { parseRfc3339 } from '../../http/requests/task-draft.ts';
+import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
 import { shellQuote } from '../../shell-quote.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
@@ -108,7 +108,7 @@ const NO_CHECKS: FieldValidators = {
   validateUrl: () => null,
   validateHeaders: () => [],
   validateSignature: () => null,
-  readInstant: parseRfc3339,
+  readInstant: (instant) => Date.parse(normalizeYamlTimestamp(instant) ?? instant) || null,
 };
 
 /** Describes the differences, with the commands that remove them. `namespaceFlag` is inserted into those commands. */

@@ -212,7 +212,9 @@ export const taskSchema = Type.Object(
       { description: 'The remaining ranges of unfinished backfills.' },
     ),
     last_run: lastRunSchema,
-    queued: queuedSchema('Set while an occurrence is due and has no run yet. Null in the response to a creation.'),
+    queued: Type.Optional(
+      queuedSchema('Set while an occurrence is due and has no run yet. Null in the response to a creation.'),
+    ),
     created_at: timestampSchema('When the task was created.'),
     updated_at: timestampSchema('When a client last changed the task.'),
     finished_at: toSchema(orNull(timestampSchema('When the task was completed or cancelled.'))),
