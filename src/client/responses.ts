@@ -170,7 +170,7 @@ export interface Task {
   /** The most recent run; null before the first one, and after it was deleted. */
   readonly last_run: LastRun | null;
   /** Set while an occurrence is due and has no run yet. Null in the response to a creation. */
-  readonly queued: {
+  readonly queued?: {
     /** What the run waits for now. Null if it is not known. */
     readonly reason:
       | 'target_concurrency'
