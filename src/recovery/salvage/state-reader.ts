@@ -17,7 +17,7 @@ import {
   formatRunKey,
 } from '../../store/state/rows.ts';
 import { newerFormatError, STORE_FORMAT_VERSION } from '../../store/store-format.ts';
-import type { IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
+import { EMPTY_META, type IdempotencyRecord, type StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
@@ -120,7 +120,7 @@ export async function openSalvagedState(file: string, tempFile: string): Promise
       isComplete,
       hasSettings,
       taskCount: parseTaskCount(metaValues.get('counts')),
-      meta,
+      meta: meta && { ...EMPTY_META, ...meta },
       async findLosses() {
         const lostKeys = isSumOf(sum) ? [] : await findLostKeys(pages, database);
         const corruption: Corruption = {

@@ -1,4 +1,4 @@
-import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
 import { formatHash, hashRow } from '../state/entity-hash.ts';
 import { encodeMeta } from '../state/rows.ts';
 
@@ -48,7 +48,7 @@ export function computeSettingsChecksums(meta: StateMeta): SettingsChecksums {
 export function salvageSettings(
   row: string,
   { parts }: SettingsChecksums,
-): { readonly meta: StateMeta; readonly lost: readonly SettingsPart[] } {
+): { readonly meta: Partial<StateMeta>; readonly lost: readonly SettingsPart[] } {
   const fields: Record<string, unknown> = {};
   const lost: SettingsPart[] = [];
   for (const part of parts) {
@@ -58,7 +58,7 @@ export function salvageSettings(
     else if (name === undefined) fields[field] = JSON.parse(json);
     else fields[field] = { ...(fields[field] as object | undefined), [name]: JSON.parse(json) };
   }
-  return { meta: { ...EMPTY_META, ...fields }, lost };
+  return { meta: fields, lost };
 }
 
 function findPart(row: string, { field, name, length, hash }: PartChecksum): string | null {
