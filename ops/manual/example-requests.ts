@@ -155,6 +155,7 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'listLimits' });
   await record({ route: 'removeLimitCluster', body: { name: 'mail' } });
   await record({ route: 'setQuotaCluster', body: { namespace: 'mail', tasks: 10_000, in_flight: 20 } });
+  await record({ route: 'readQuota', params: ['mail'] });
   await record({ route: 'setRetentionCluster', body: { runs: 200, dead_letters: '14d' } });
 
   const url = 'https://api.example';

@@ -72,7 +72,7 @@ groups:
         # A configured limit and a pause delay runs on purpose. XcronTargetDown covers targets that are down, and their retry budgets.
         expr: |
           max by (job, target, task_namespace) (
-            xcron_queue_oldest_age_seconds{job="xcron",blocked_by!~"rate_limit|limit_concurrency|target_down|retry_budget|no_sender"}
+            xcron_queue_oldest_age_seconds{job="xcron",blocked_by!~"rate_limit|limit_concurrency|namespace_quota|target_down|retry_budget|no_sender"}
           ) > 300
         for: 10m
         labels: { severity: ticket }

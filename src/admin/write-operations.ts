@@ -115,7 +115,15 @@ const runTaskOperation: AdminOperation = {
     },
     noAdditionalProperties,
   ),
-  errors: ['task_not_found', 'task_finished', 'key_taken', 'task_paused', 'task_busy', 'outcome_unknown'],
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'key_taken',
+    'task_paused',
+    'task_busy',
+    'quota_exceeded',
+    'outcome_unknown',
+  ],
   async run(input, { node, requestContext, requestId }) {
     const name = parseTaskName(toText(input.task_id));
     const read = name === null || typeof name === 'string' ? null : await node.readTask(name);

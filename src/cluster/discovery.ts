@@ -283,4 +283,5 @@ const UNAVAILABLE_OVERVIEW: OverviewService = {
   forecast: unavailableRead,
   inventory: unavailableRead,
   namespaces: unavailableRead,
+  quota: unavailableRead,
 };

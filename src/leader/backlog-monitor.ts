@@ -58,7 +58,7 @@ const isReportedElsewhere = ({ blockedBy }: QueueStats): boolean =>
   blockedBy === 'target_down' || blockedBy === 'retry_budget' || blockedBy === 'no_sender';
 
 const isThrottled = ({ blockedBy }: QueueStats): boolean =>
-  blockedBy === 'rate_limit' || blockedBy === 'limit_concurrency';
+  blockedBy === 'rate_limit' || blockedBy === 'limit_concurrency' || blockedBy === 'namespace_quota';
 
 function findOldest(queues: readonly QueueStats[]): QueueStats | undefined {
   let oldest: QueueStats | undefined;

@@ -45,7 +45,7 @@ import type {
   TargetSettings,
 } from '../tasks/operation.ts';
 import type { TaskDraftKey } from '../tasks/put.ts';
-import type { Quotas } from '../tasks/quotas.ts';
+import type { Quota, Quotas } from '../tasks/quotas.ts';
 import type { RetentionSettings } from '../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
@@ -309,6 +309,11 @@ export interface OverviewService {
   forecast(consistency?: Consistency): Promise<ReadOutcome<RunForecast>>;
   /** Counts the unfinished tasks by namespace, target and limit. */
   inventory(scope: InventoryScope, consistency?: Consistency): Promise<ReadOutcome<TaskInventory>>;
+  /** Reads the quotas of a namespace. `unfinishedTasks` is null if it has no task quota. */
+  quota(
+    namespace: string,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<Quota & { readonly unfinishedTasks: number | null }>>;
   /** Lists the namespaces that have tasks in any state, sorted by name. */
   namespaces(limit: number, consistency?: Consistency): Promise<ReadOutcome<readonly string[]>>;
 }

@@ -24,6 +24,7 @@ import { QueryService } from '../service/queries.ts';
 import { QueueQueries } from '../service/queue-queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskHealthReader } from '../service/task-health.ts';
+import { TaskQuotaGuard } from '../service/task-quota.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
 import type { DecisionContext } from '../tasks/decide.ts';
 import type { StateMeta } from '../tasks/entities.ts';
@@ -97,7 +98,9 @@ export class RequestServices {
     };
     const changeBarrier = new ChangeBarrier(core);
     const level = (): number => featureLevelOf(core.configuration);
+    const quotas = new TaskQuotaGuard(projection, () => leadership.mayDecide);
     const commandHandler = new CommandHandler({
+      quotas,
       projection,
       replica,
       planner,
@@ -126,6 +129,7 @@ export class RequestServices {
         findCreationOutcome(commandId, command, this.#contextOf(by), options),
     });
     const bulkCommandHandler = new BulkCommandHandler({
+      quotas,
       projection,
       replica,
       leadership,

@@ -32,8 +32,10 @@ export const TRACE_RPC_TIMEOUT_MS = 400;
 export const TRACE_HISTORY_RPC_TIMEOUT_MS = 1_500;
 /** Tracing stops this long after the last request for the trace. */
 export const TRACE_WATCH_MS_MAX = 10_000;
-/** The maximum number of concurrent event subscribers. Further ones are refused as `too_many_subscribers`. */
+/** The maximum number of event subscribers on a node for each namespace, and for the callers without one. */
 export const SUBSCRIBERS_MAX = 128;
+/** The total for all namespaces. Callers without a namespace do not count, so an operator can always subscribe. */
+export const ALL_NAMESPACES_SUBSCRIBERS_MAX = 1_024;
 /** How often events are published to subscribers, and how much event loop time each round may take. */
 export const FEED_PUBLISH_INTERVAL_MS = 10;
 export const FEED_TIME_SLICE_MS = 3;

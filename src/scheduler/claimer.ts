@@ -357,7 +357,9 @@ export class Claimer {
     // A worker that polls only offers the slot of the replaced run after it has been told to stop that run.
     const replacesLease = mayReplace && task.openRuns.length > 0 && this.#isPolled(key.target);
     const isReplacing = replacesLease || (mayReplace && limiter.hasClaims(taskId));
-    const free = replacesLease ? limiter.freeInLimit(key, taskId) : limiter.free(key, isReplacing ? taskId : null);
+    const free = replacesLease
+      ? Math.min(limiter.freeInLimit(key, taskId), limiter.freeInQuota(key, taskId))
+      : limiter.free(key, isReplacing ? taskId : null);
     const isFromSlotQueue = due.key.kind === 'first_attempt' || due.key.kind === 'retry' || isReplacing;
     if (freeForTask <= 0) this.#block(due, { ...key, taskId }, context.nowMs);
     // In its normal queue, a replacing run would wait for the slot that it is about to free (invariant Q5 in

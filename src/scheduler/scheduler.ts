@@ -69,7 +69,7 @@ import { WaitTracker } from './wait-tracker.ts';
  * - Q2: A run is in at most one queue. An entry is a hint: the state and the log's preconditions decide.
  * - Q3: A run never leaves its queue because its rows are not in memory.
  * - Q4: Whatever blocks a queue wakes it. The limiter wakes a pool that frees a slot, a circuit breaker or a retry
- *   budget wakes its gate or names a time, and named limits that block a queue are polled in each turn.
+ *   budget wakes its gate or names a time, and named limits and quotas that block a queue are polled in each turn.
  * - Q5: A decision that frees a slot never waits for that slot.
  * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
  * - Q7: The number of queues is bounded.
@@ -172,6 +172,7 @@ export class Scheduler {
     this.#router = new QueueRouter(this.#speeds, () => clock.monotonicMs());
     this.#limiter = new ConcurrencyLimiter({
       limits: () => projection.entities.meta().limits,
+      quotas: () => projection.entities.meta().quotas,
       workers: this.#workers,
       needsFreeSlot: (pool) => this.#queues.needsFreeSlot(pool),
       onSlotFreed: (pool) => this.#queues.wake(pool),

@@ -8,7 +8,8 @@ import type { WaitCause } from './queues/wait-timeline.ts';
 /** Converts the blocker of a queue to the cause that its runs record. A target is named by its origin. */
 export function toWaitCause(key: QueueKey, blocker: WaitReason, isConnected: (worker: string) => boolean): WaitCause {
   if (blocker === 'limit_concurrency' || blocker === 'rate_limit') return { reason: blocker, name: key.limit };
-  if (blocker === 'node_concurrency' || blocker === 'no_sender') return { reason: blocker, name: null };
+  if (blocker === 'node_concurrency' || blocker === 'namespace_quota' || blocker === 'no_sender')
+    return { reason: blocker, name: null };
   const name = key.target === null ? null : resolveTaskTarget({ callback: { url: key.target } });
   if (blocker !== 'target_down') return { reason: blocker, name };
   const worker = parseReceiverName(name ?? '');

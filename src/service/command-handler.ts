@@ -39,9 +39,11 @@ import type { Execution } from '../tasks/execution.ts';
 import { isManualRunCommand } from '../tasks/manual-runs.ts';
 import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
+import { revivesTask } from '../tasks/quotas.ts';
 import { nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
 import { DECISION_ATTEMPTS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
+import type { QuotaReservation, TaskQuotaGuard } from './task-quota.ts';
 
 /**
  * Decides client commands on the leader, against the applied state, with optimistic concurrency: if the state changes
@@ -53,6 +55,7 @@ interface CommandHandlerOptions {
   readonly planner: SchedulePlanner;
   readonly clock: Clock;
   readonly taskIdAt: (nowMs: number) => TaskId;
+  readonly quotas: TaskQuotaGuard;
   /** The newest entry version that every member can read. */
   readonly level: () => number;
   /**
@@ -141,27 +144,54 @@ export class CommandHandler {
     command: CreateTask,
     context: DecisionContext,
     commandId: CommandId | null,
-    { former, scheduledRuns, retry, originalCommand }: KeyedCreateOptions = UNKEYED,
+    keyed: KeyedCreateOptions = UNKEYED,
+    reservation?: QuotaReservation,
   ): Promise<SubmitOutcome> {
+    const { namespace } = command.draft;
+    if (reservation === undefined && this.#options.quotas.hasQuota(namespace))
+      return this.#createWithinQuota(namespace, command, context.by, commandId, keyed);
+    const { former, scheduledRuns, retry, originalCommand } = keyed;
     const taskId = this.#options.taskIdAt(context.nowMs);
     const decided = decideCreate(command, taskId, context, former, scheduledRuns);
-    if (!decided.ok) return this.#refuseOrReplay(command, decided.error);
+    if (!decided.ok) {
+      reservation?.release();
+      return this.#refuseOrReplay(command, decided.error);
+    }
     // With a command id, any leader can look up the outcome in its log on a retry, so this node need not wait for it.
     const deposedPolicy = commandId === null ? 'follow' : 'doubt';
-    return this.#propose(withCommandResult(decided.value, commandId, { taskId }), () => {}, deposedPolicy).then(
-      (outcome) => {
-        if (outcome.kind !== 'not-applied') return this.#toSubmitOutcome(outcome, taskId, true);
-        if (commandId !== null && isDuplicateCommand(outcome.failed))
-          return this.#replayCommand(originalCommand ?? command, context.by, commandId);
-        if (outcome.failed.type === 'task-key-is-free') return retry();
-        invariant(
-          outcome.failed.type === 'key-is-free',
-          'I5',
-          `a task creation failed the precondition ${outcome.failed.type}`,
-        );
-        return this.#replay(command);
-      },
-    );
+    const decision = withCommandResult(decided.value, commandId, { taskId });
+    return this.#propose(decision, () => {}, deposedPolicy, reservation).then((outcome) => {
+      if (outcome.kind !== 'not-applied') return this.#toSubmitOutcome(outcome, taskId, true);
+      if (commandId !== null && isDuplicateCommand(outcome.failed))
+        return this.#replayCommand(originalCommand ?? command, context.by, commandId);
+      if (outcome.failed.type === 'task-key-is-free') return retry();
+      invariant(
+        outcome.failed.type === 'key-is-free',
+        'I5',
+        `a task creation failed the precondition ${outcome.failed.type}`,
+      );
+      return this.#replay(command);
+    });
+  }
+
+  async #createWithinQuota(
+    namespace: string,
+    command: CreateTask,
+    by: string,
+    commandId: CommandId | null,
+    keyed: KeyedCreateOptions,
+  ): Promise<SubmitOutcome> {
+    const { projection, quotas } = this.#options;
+    const reserved = await quotas.reserve(namespace);
+    if (reserved.ok) return this.#create(command, this.contextOf(by), commandId, keyed, reserved.value);
+    if (reserved.error === 'no_leader') return unavailableOutcome('no_leader');
+    // The task that has filled the quota may be this one, from a duplicate of the request.
+    const original = keyed.originalCommand ?? command;
+    const stored = commandId === null ? null : await this.#findStoredOutcome(original, by, commandId);
+    if (stored !== null) return stored;
+    const key = getNamespacedKey(command.draft);
+    if (key !== null && (await findKeyOwner(projection, key))?.isActive === true) return keyed.retry();
+    return this.#refuseOrReplay(command, reserved.error);
   }
 
   /**
@@ -235,7 +265,7 @@ export class CommandHandler {
     commandId: CommandId | null,
     originalCommand: Command = command,
   ): Promise<SubmitOutcome | null> {
-    const { projection, waitForSenders } = this.#options;
+    const { projection, quotas, waitForSenders } = this.#options;
     const { taskId } = command;
     if (command.type === 'RunTask' && (await this.#hasIdempotencyRecord(command))) return this.#replay(command);
     const open = task === undefined ? [] : await this.#readRunsFor(command, task);
@@ -246,17 +276,27 @@ export class CommandHandler {
     const context = this.contextOf(by);
     const decided = decideChange(command, task, open, context, owner?.taskId);
     if (!decided.ok) return refusedOutcome(decided.error);
+    const namespace = task?.finishedAtMs == null ? undefined : task.definition.namespace;
+    const reserved =
+      quotas.hasQuota(namespace) && decided.value.events.some(revivesTask) ? await quotas.reserve(namespace) : null;
+    if (reserved?.ok === false) {
+      if (reserved.error === 'no_leader') return unavailableOutcome('no_leader');
+      // A task that another request has revived meanwhile needs no reservation.
+      return (await projection.readTask(taskId))?.finishedAtMs === null ? null : refusedOutcome(reserved.error);
+    }
     const version = (task?.version ?? 0) + (isManualRunCommand(command) ? 0 : 1);
     const withdraws = decided.value.events.some(({ type }) => type === 'ExecutionsWithdrawn');
     const result = context.level < FEATURE_LEVELS.runs ? { taskId } : { taskId, version };
     let sendersStopped: Promise<boolean> | null = null;
     let resultingTask: Task | undefined;
-    const outcome = await this.#propose(withCommandResult(decided.value, commandId, result), (index) => {
+    const onApplied = (index: LogIndex): void => {
       // Read the task now, because other commands may change it while this one waits for the senders.
       resultingTask = projection.entities.task(taskId);
       if (invalidatesClaims(command) && (withdraws || command.type !== 'SkipRun'))
         sendersStopped = waitForSenders(index, taskId);
-    });
+    };
+    const decision = withCommandResult(decided.value, commandId, result);
+    const outcome = await this.#propose(decision, onApplied, 'doubt', reserved?.value);
     if ((await sendersStopped) === false) return { outcome: 'unknown', taskId };
     if (outcome.kind === 'applied') return committedOutcome(taskId, resultingTask, false);
     if (outcome.kind !== 'not-applied') return this.#toSubmitOutcome(outcome, taskId, false);
@@ -287,6 +327,7 @@ export class CommandHandler {
     decision: LogDecision,
     applied: (index: LogIndex) => void,
     deposedPolicy: LeadershipLossPolicy = 'doubt',
+    reservation?: QuotaReservation,
   ): Promise<ProposeOutcome> {
     const { replica, clock } = this.#options;
     return new Promise((settle) => {
@@ -295,6 +336,8 @@ export class CommandHandler {
       const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
       const settled = (outcome: ProposeOutcome): void => {
         deadline.cancel();
+        // The deadline must not release the reservation, because the decision can still be applied after it.
+        reservation?.release();
         if (outcome.kind === 'applied') applied(outcome.index);
         settle(outcome);
       };
@@ -463,6 +506,7 @@ interface BulkCommandHandlerOptions {
   readonly replica: Replica;
   readonly leadership: LeadershipTracker;
   readonly commandHandler: CommandHandler;
+  readonly quotas: TaskQuotaGuard;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly group: number;
 }
@@ -502,14 +546,18 @@ export class BulkCommandHandler {
 
   /** The ids are consecutive only if they are all allocated synchronously. */
   #prepareCreation(commands: readonly WriteCommand[], by: string, commandId: CommandId) {
-    const { commandHandler, taskIdAt } = this.#options;
+    const { commandHandler, quotas, taskIdAt } = this.#options;
     const context = commandHandler.contextOf(by);
     if (commands.some(isSimpleCreate)) {
       const requires = [{ type: 'key-is-free', key: formatCommandResultKey(commandId) }] as const;
       const taskId = taskIdAt(context.nowMs);
       void this.#propose({ requires, events: [{ type: 'CommandDone', commandId, taskId }], by });
     }
-    return (command: CreateTask): Promise<BulkItemOutcome> => this.#create(command, taskIdAt(context.nowMs), context);
+    return (command: CreateTask): Promise<BulkItemOutcome> | null => {
+      // A task under a quota is submitted on its own. It still uses up an id, because a lookup knows no quotas.
+      const taskId = taskIdAt(context.nowMs);
+      return quotas.hasQuota(command.draft.namespace) ? null : this.#create(command, taskId, context);
+    };
   }
 
   async #create(command: CreateTask, taskId: TaskId, context: DecisionContext): Promise<BulkItemOutcome> {

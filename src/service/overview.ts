@@ -21,6 +21,7 @@ import type { SchedulePlanner } from '../tasks/due-times.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { excludeNotifications } from '../tasks/notification.ts';
 import { isVisibleToClients } from '../tasks/preclaim.ts';
+import { findQuota } from '../tasks/quotas.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { TaskInventoryCache } from './task-inventory.ts';
 
@@ -80,12 +81,22 @@ export function createOverviewService(
         };
       }, consistency),
     inventory: (scope, consistency) => list(() => inventoryCache.read(scope), consistency),
+    quota: (namespace, consistency) => list((from) => readQuota(from, namespace), consistency),
     namespaces: (limit, consistency) => list((from) => from.listNamespaces(limit), consistency),
     async forecast(consistency) {
       const allowed = await list(async () => null, consistency);
       return allowed.ok ? { ok: true, value: await forecastCache.read() } : allowed;
     },
   };
+}
+
+async function readQuota({ entities, taskUsage }: Projection, namespace: string) {
+  for (;;) {
+    const quota = findQuota(entities.meta().quotas, namespace);
+    const unfinishedTasks = quota?.tasks === undefined ? null : taskUsage.get(namespace);
+    if (quota?.tasks === undefined || unfinishedTasks !== null) return { ...quota, unfinishedTasks };
+    await taskUsage.load(namespace);
+  }
 }
 
 const START_POSITION = { dueAtMs: 0, taskId: '1' as TaskId, run: 0 };

@@ -167,6 +167,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       inventory: (filter, consistency) => node.overview.inventory(scopeFilter(filter), consistency),
       // The index covers all tasks. A scoped caller finds its namespaces in the inventory.
       namespaces: async () => ok([]),
+      quota: (wanted, consistency) => node.overview.quota(namespace ?? wanted, consistency),
     },
     taskHealth: {
       summarize: (wanted, consistency) =>

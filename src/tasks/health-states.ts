@@ -16,6 +16,7 @@ export const CAUSE_KINDS = [
   'limit',
   'target_concurrency',
   'node_concurrency',
+  'namespace_quota',
   /** A run is late, and the reason is not known. */
   'queued',
 ] as const;

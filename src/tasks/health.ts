@@ -183,6 +183,7 @@ const CAUSE_BY_WAIT_REASON: Readonly<Record<WaitReason, CauseKind>> = {
   limit_concurrency: 'limit',
   rate_limit: 'limit',
   node_concurrency: 'node_concurrency',
+  namespace_quota: 'namespace_quota',
   circuit_breaker: 'target_down',
   retry_budget: 'target_down',
   no_worker: 'no_worker',
@@ -202,7 +203,8 @@ function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): 
   const { reason = null, name = null } = held.find((run) => run.reason !== null) ?? {};
   const kind = reason === null ? 'queued' : CAUSE_BY_WAIT_REASON[reason];
   if (kind === 'limit') return blockedBy(createCause(kind, { limit: name ?? task.definition.limit ?? null }));
-  if (kind === 'no_sender' || kind === 'node_concurrency') return blockedBy(createCause(kind));
+  if (kind === 'no_sender' || kind === 'node_concurrency' || kind === 'namespace_quota')
+    return blockedBy(createCause(kind));
   const outage = findOutage(task, facts);
   if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
   return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task) }));

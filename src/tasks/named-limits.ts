@@ -3,13 +3,15 @@ import type { NamedLimit, TargetSettings } from './operation.ts';
 import type { Quota } from './quotas.ts';
 
 /**
- * Calendars are limited, because all of them are stored in one row of the state. Ten years of public holidays take
- * 2,000 characters.
+ * Calendars are limited, because all of them are stored in one row of the state. The limits apply to each namespace,
+ * and to the calendars without one. Ten years of public holidays take 2,000 characters.
  */
 export const CALENDARS_MAX = 200;
 export const CALENDARS_CHARS_MAX = 400_000;
-/** The additional size of the event names of all calendars. Every flush serializes and hashes that row. */
+/** The additional size of the event names. Every flush serializes and hashes that row. */
 export const CALENDARS_EVENTS_CHARS_MAX = 64_000;
+/** The totals for all namespaces. Calendars without a namespace do not count, so an operator always has room. */
+export const ALL_NAMESPACES_CALENDARS_MAX = { count: 2_000, dayChars: 2_000_000, eventChars: 320_000 } as const;
 
 /** Named limits and target settings are limited in number, because all of them are stored in one row of the state. */
 export const CONFIGURED_LIMITS_MAX = 100;

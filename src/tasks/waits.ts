@@ -5,6 +5,7 @@ export const RUN_WAIT_REASONS = [
   'task_concurrency',
   'limit_concurrency',
   'node_concurrency',
+  'namespace_quota',
   'rate_limit',
   'circuit_breaker',
   'retry_budget',
@@ -95,6 +96,8 @@ export function describeWaitCause({
       return `behind ${named('limit')}`;
     case 'node_concurrency':
       return 'for a slot on a node';
+    case 'namespace_quota':
+      return 'behind the in-flight quota of its namespace';
     case 'rate_limit':
       return `behind ${named('rate limit')}`;
     case 'circuit_breaker':

@@ -22,6 +22,7 @@ const ROUTES_NOT_IN_CLIENT = [
     'listNamespaces',
     'readInstallation',
     'listInstallationTasks',
+    'readQuota',
     'testNotification',
     'readTargetStats',
     'listLimits',

@@ -180,6 +180,7 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
     readTask: async (taskId: TaskId) => state.task(taskId),
     readExecution: async (taskId: TaskId, run: number) => state.execution(taskId, run),
     readKey: async (key: string) => state.key(key),
+    taskUsage: { get: reads.countUnfinishedTasks },
   } as unknown as Projection;
   const taskHealth = new TaskHealthReader({
     queues: { statusOf: async (subjects) => subjects.map(() => null) },

@@ -29,6 +29,7 @@ import { type Execution, hasOpenAttempt } from '../../src/tasks/execution.ts';
 import type { JobReport } from '../../src/tasks/job.ts';
 import type { NamedLimit } from '../../src/tasks/operation.ts';
 import type { AttemptOutcome } from '../../src/tasks/outcome.ts';
+import type { Quota } from '../../src/tasks/quotas.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { IndexedEntities } from '../scheduler/indexed-entities.ts';
 import { LocalQueues } from '../scheduler/local-queues.ts';
@@ -299,6 +300,10 @@ export class SchedulerSimulator {
 
   setLimit(name: string, limit: NamedLimit): void {
     this.#apply([{ requires: [], events: [{ type: 'LimitSet', name, limit }], by: 'test' }]);
+  }
+
+  setQuota(namespace: string, quota: Quota | null): void {
+    this.#apply([{ requires: [], events: [{ type: 'QuotaSet', namespace, quota }], by: 'test' }]);
   }
 
   setHealthCheck(prefix: string, url: string): void {

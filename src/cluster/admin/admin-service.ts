@@ -233,6 +233,7 @@ export class AdminService {
       self: nodeIdOf(replica.core.self),
       members: replica.core.configuration.members,
       meta: meta(),
+      level: featureLevelOf(this.#options.replica.core.configuration),
       nowMs: this.#options.clock.nowMs(),
       isAlive: (nodeId) => this.#isAlive(nodeId),
     };

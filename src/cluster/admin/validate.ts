@@ -3,10 +3,12 @@ import type { OperationRefusalCode } from '../../node/api.ts';
 import type { LogIndex, Member } from '../../raft/types.ts';
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../tasks/entry-version.ts';
 import type { TaskEvent } from '../../tasks/event.ts';
 import { isExpired } from '../../tasks/grant.ts';
 import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
 import {
+  ALL_NAMESPACES_CALENDARS_MAX,
   CALENDARS_CHARS_MAX,
   CALENDARS_EVENTS_CHARS_MAX,
   CALENDARS_MAX,
@@ -23,6 +25,8 @@ export interface OperationValidationContext {
   readonly members: readonly Member[];
   readonly meta: StateMeta;
   readonly nowMs: number;
+  /** The feature level of the cluster. Defaults to the newest. */
+  readonly level?: number;
   /** Whether the given node has responded recently. */
   readonly isAlive: (nodeId: string) => boolean;
 }
@@ -145,7 +149,7 @@ export function validateOperation(
     case 'set-target':
       return validateSetTarget(operation, meta);
     case 'set-calendar':
-      return validateSetCalendar(operation, meta);
+      return validateSetCalendar(operation, view);
     case 'remove-calendar':
       return Object.hasOwn(meta.calendars ?? {}, operation.name)
         ? approve({ type: 'CalendarRemoved', name: operation.name })
@@ -212,24 +216,50 @@ function validateSetTarget(
   return approve({ type: 'TargetSet', target, concurrency, healthCheck });
 }
 
+interface CalendarBudget {
+  /** The calendars that share the budget, as a phrase that follows "calendars". */
+  readonly scope: string;
+  readonly covers: (name: string) => boolean;
+  readonly max: { readonly count: number; readonly dayChars: number; readonly eventChars: number };
+}
+
+function listCalendarBudgets(name: string, level: number): readonly CalendarBudget[] {
+  const max = { count: CALENDARS_MAX, dayChars: CALENDARS_CHARS_MAX, eventChars: CALENDARS_EVENTS_CHARS_MAX };
+  // An older leader applies the limits to all calendars together, and would reject every change beyond them.
+  if (level < FEATURE_LEVELS.quotas) return [{ scope: 'in the cluster', covers: () => true, max }];
+  const hasNamespace = (other: string): boolean => other.includes('/');
+  if (!hasNamespace(name)) return [{ scope: 'without a namespace', covers: (other) => !hasNamespace(other), max }];
+  const namespace = name.slice(0, name.indexOf('/'));
+  return [
+    { scope: `in the namespace ${namespace}`, covers: (other) => other.startsWith(`${namespace}/`), max },
+    { scope: 'in all namespaces together', covers: hasNamespace, max: ALL_NAMESPACES_CALENDARS_MAX },
+  ];
+}
+
 function validateSetCalendar(
   { name, days: requested = '' }: Extract<ClusterOperation, { type: 'set-calendar' }>,
-  { calendars = {} }: StateMeta,
+  { meta: { calendars = {} }, level = ENTRY_VERSION }: OperationValidationContext,
 ): OperationValidationResult {
-  const others = Object.entries(calendars).flatMap(([other, stored]) => (other === name ? [] : [stored]));
-  const all = [...others, requested];
-  const dayChars = all.reduce((sum, stored) => sum + stripCalendarEvents(stored).length, 0);
-  const eventChars = all.reduce((sum, stored) => sum + stored.length, 0) - dayChars;
+  const changed = Object.entries({ ...calendars, [name]: requested });
+  const budgets = listCalendarBudgets(name, level).map((budget) => {
+    const all = changed.flatMap(([other, stored]) => (budget.covers(other) ? [stored] : []));
+    const dayChars = all.reduce((sum, stored) => sum + stripCalendarEvents(stored).length, 0);
+    const eventChars = all.reduce((sum, stored) => sum + stored.length, 0) - dayChars;
+    return { ...budget, count: all.length, dayChars, eventChars };
+  });
   // Event names are only displayed, so a lack of space for them must not block an update of the days.
-  const days = eventChars > CALENDARS_EVENTS_CHARS_MAX ? stripCalendarEvents(requested) : requested;
+  const fitsEvents = budgets.every(({ eventChars, max }) => eventChars <= max.eventChars);
+  const days = fitsEvents ? requested : stripCalendarEvents(requested);
   if (calendars[name] === days) return NO_CHANGE;
-  if (others.length >= CALENDARS_MAX)
-    return refuse('operation_refused', `there are already ${CALENDARS_MAX} calendars, which is the maximum`);
-  if (dayChars > CALENDARS_CHARS_MAX)
-    return refuse(
-      'operation_refused',
-      'the calendars have too many excluded days in total: remove some, or merge consecutive days into ranges',
-    );
+  for (const { scope, count, dayChars, max } of budgets) {
+    if (count > max.count)
+      return refuse('operation_refused', `there are already ${max.count} calendars ${scope}, which is the maximum`);
+    if (dayChars > max.dayChars)
+      return refuse(
+        'operation_refused',
+        `the calendars ${scope} have too many excluded days in total: remove some, or merge consecutive days into ranges`,
+      );
+  }
   return approve({ type: 'CalendarSet', name, days });
 }
 

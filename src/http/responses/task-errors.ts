@@ -12,6 +12,7 @@ type TaskErrorCode =
       | 'schedule_exhausted'
       | `run_${string}`
       | 'limit_unknown'
+  | 'quota_exceeded'
     >
   | 'execution_not_found'
   | 'notification_url_missing'
@@ -95,6 +96,15 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     title: 'The limit does not exist',
     meaning: 'The task references a limit that is not defined in the cluster. Nothing was changed.',
     remedy: 'Set the limit with `POST /v1/cluster/set-limit`, or correct its name in the task.',
+  },
+  quota_exceeded: {
+    number: 1007,
+    status: 409,
+    title: 'The namespace has reached its task quota',
+    meaning:
+      'The request would create a task or revive a finished one, but the namespace has as many unfinished tasks as its quota allows. Nothing was changed.',
+    remedy:
+      'Cancel tasks, wait until some have finished, or have an operator raise the quota with `xcron cluster set-quota`.',
   },
   version_mismatch: {
     number: 1007,

@@ -19,6 +19,7 @@ import { occurrenceReportRoute } from './occurrence-report.ts';
 import { originalApiRoutes } from './original-api.ts';
 import { overviewRoutes } from './overview.ts';
 import { pollReceiverRoute } from './polls.ts';
+import { readQuotaRoute } from './quota.ts';
 import { connectReceiverRoute } from './receivers.ts';
 import { reportRunRoute } from './reports.ts';
 import { resourceStatsRoutes } from './resource-stats.ts';
@@ -59,6 +60,7 @@ export const BASE_ROUTES: readonly ApiRoute[] = [
   ...calendarRoutes,
   ...installationRoutes,
   listNamespacesRoute,
+  readQuotaRoute,
   ...tokenRoutes,
   ...eventRoutes,
   statisticsRoute,

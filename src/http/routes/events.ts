@@ -4,7 +4,7 @@ import type { SchedulerNode } from '../../node/api.ts';
 import type { EventStartPosition, SubscribeRefusal } from '../../observability/events/event-feed.ts';
 import { EVENT_KINDS, type FeedEvent } from '../../observability/events/feed-event.ts';
 import type { EventSubscriber, EventSubscription } from '../../observability/events/subscription.ts';
-import { SUBSCRIBERS_MAX } from '../../observability/limits.ts';
+import { ALL_NAMESPACES_SUBSCRIBERS_MAX, SUBSCRIBERS_MAX } from '../../observability/limits.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskName, TASK_NAME_PATTERN } from '../../tasks/task-name.ts';
 import {
@@ -67,9 +67,10 @@ const readEvents: ApiRoute = {
   async handle(request, { node, clock, caller }) {
     const filter = await parseEventFilter(request, node);
     if (!filter.ok) return filter.error;
-    const stream = new EventStream(clock, filter.value, caller.isRevocable ? () => caller.isStillValid() : null);
+    const isTokenValid = caller.isRevocable ? () => caller.isStillValid() : null;
+    const stream = new EventStream(clock, filter.value, isTokenValid, caller.namespace);
     const subscribed = node.feed.subscribe(parseResumePosition(request), stream);
-    if (!subscribed.ok) return toSubscribeError(subscribed.error);
+    if (!subscribed.ok) return toSubscribeError(subscribed.error, caller.namespace);
     return {
       status: 200,
       contentType: 'text/event-stream; charset=utf-8',
@@ -100,22 +101,26 @@ async function parseEventFilter(
   return ok((event) => (kinds === null || kinds.has(event.kind)) && (taskId === null || event.taskId === taskId));
 }
 
-function toSubscribeError(reason: SubscribeRefusal): ApiError {
+function toSubscribeError(reason: SubscribeRefusal, namespace: string | null): ApiError {
   switch (reason) {
     case 'malformed':
       return eventIdRefused('the id was not issued by this API');
     case 'foreign':
       return eventIdRefused('the id comes from another cluster');
     case 'too_many_subscribers':
-      return {
-        ...apiError(reason, `this node has reached its limit of ${SUBSCRIBERS_MAX} event subscribers`),
-        headers: { 'retry-after': String(EVENTS_RETRY_AFTER_MS / 1_000) },
-      };
+      return subscriberLimitError(SUBSCRIBERS_MAX, namespace === null ? '' : ` for the namespace ${namespace}`);
+    case 'too_many_in_all_namespaces':
+      return subscriberLimitError(ALL_NAMESPACES_SUBSCRIBERS_MAX, ' for all namespaces together');
     case 'starting':
     case 'stopping':
       return unavailableError(reason, EVENTS_RETRY_AFTER_MS);
   }
 }
+
+const subscriberLimitError = (limit: number, scope: string): ApiError => ({
+  ...apiError('too_many_subscribers', `this node has reached its limit of ${limit} event subscribers${scope}`),
+  headers: { 'retry-after': String(EVENTS_RETRY_AFTER_MS / 1_000) },
+});
 
 const eventIdRefused = (detail: string): ApiError =>
   apiError('event_id_refused', detail, [{ path: '/after', message: 'must be the id of an event, or oldest' }]);
@@ -131,6 +136,7 @@ export const eventRoutes: readonly ApiRoute[] = [readEvents];
  */
 export class EventStream implements EventSubscriber {
   readonly wants: (event: FeedEvent) => boolean;
+  readonly namespace: string | null;
   readonly #clock: Clock;
   readonly #isTokenValid: (() => boolean) | null;
   #subscription: EventSubscription | null = null;
@@ -143,7 +149,13 @@ export class EventStream implements EventSubscriber {
    * `isTokenValid` reports whether the subscriber's token is still valid. It is null if the token cannot be revoked or
    * expire.
    */
-  constructor(clock: Clock, wants: (event: FeedEvent) => boolean, isTokenValid: (() => boolean) | null = null) {
+  constructor(
+    clock: Clock,
+    wants: (event: FeedEvent) => boolean,
+    isTokenValid: (() => boolean) | null = null,
+    namespace: string | null = null,
+  ) {
+    this.namespace = namespace;
     this.#clock = clock;
     this.wants = wants;
     this.#isTokenValid = isTokenValid;

@@ -151,6 +151,7 @@ const retryRun: ApiRoute = {
     'task_finished',
     'task_paused',
     'task_busy',
+    'quota_exceeded',
     'version_mismatch',
     'if_match_refused',
     'outcome_unknown',

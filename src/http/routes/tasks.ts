@@ -89,6 +89,7 @@ const FIELD_ERROR_CODES: readonly ErrorCode[] = [
   'instant_past',
   'timezone_refused',
   'limit_unknown',
+  'quota_exceeded',
   'callback_url_refused',
   'callback_headers_refused',
   'callback_body_too_large',

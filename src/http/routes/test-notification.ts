@@ -57,6 +57,7 @@ export const testNotificationRoute: ApiRoute = {
     schema: taskSchema,
   },
   errors: [
+    'quota_exceeded',
     'task_not_found',
     'notification_url_missing',
     'callback_url_refused',

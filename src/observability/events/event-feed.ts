@@ -3,7 +3,12 @@ import { termAt } from '../../raft/raft-log.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { ok, type Result, refused } from '../../result.ts';
 import type { EntryContent } from '../../tasks/entry.ts';
-import { FEED_PUBLISH_INTERVAL_MS, FEED_TIME_SLICE_MS, SUBSCRIBERS_MAX } from '../limits.ts';
+import {
+  ALL_NAMESPACES_SUBSCRIBERS_MAX,
+  FEED_PUBLISH_INTERVAL_MS,
+  FEED_TIME_SLICE_MS,
+  SUBSCRIBERS_MAX,
+} from '../limits.ts';
 import { type EventIdErrorCode, type EventPosition, parseEventId } from './feed-event.ts';
 import {
   EntryEventCache,
@@ -25,7 +30,12 @@ interface EventFeedOptions extends EntryEventCacheOptions {
   readonly appliedIndex: () => LogIndex;
 }
 
-export type SubscribeRefusal = EventIdErrorCode | 'too_many_subscribers' | 'starting' | 'stopping';
+export type SubscribeRefusal =
+  | EventIdErrorCode
+  | 'too_many_subscribers'
+  | 'too_many_in_all_namespaces'
+  | 'starting'
+  | 'stopping';
 
 /** Where a subscription starts: after the event with this id, at the oldest retained event, or now. */
 export type EventStartPosition = { readonly id: string } | 'oldest' | 'now';
@@ -52,6 +62,7 @@ export class AppliedEventFeed implements EventFeed {
   readonly #options: EventFeedOptions;
   readonly #entries: EntryEventCache;
   readonly #subscriptions = new Set<Subscription>();
+  readonly #namespaces = new WeakMap<Subscription, string>();
   #timer: Timer | null = null;
   #stopped = false;
   #published = 0;
@@ -78,7 +89,11 @@ export class AppliedEventFeed implements EventFeed {
 
   subscribe(after: EventStartPosition, subscriber: EventSubscriber): Result<EventSubscription, SubscribeRefusal> {
     if (this.#stopped) return refused('stopping');
-    if (this.#subscriptions.size >= SUBSCRIBERS_MAX) return refused('too_many_subscribers');
+    const { namespace = null } = subscriber;
+    const open = [...this.#subscriptions].map((one) => this.#namespaces.get(one) ?? null);
+    if (open.filter((other) => other === namespace).length >= SUBSCRIBERS_MAX) return refused('too_many_subscribers');
+    if (namespace !== null && open.filter((other) => other !== null).length >= ALL_NAMESPACES_SUBSCRIBERS_MAX)
+      return refused('too_many_in_all_namespaces');
     const position = this.#resolvePosition(after);
     if (!position.ok) return position;
     const { clusterId, core } = this.#options;
@@ -97,6 +112,7 @@ export class AppliedEventFeed implements EventFeed {
         if (this.#subscriptions.size === 0) this.#entries.clear();
       },
     });
+    if (namespace !== null) this.#namespaces.set(subscription, namespace);
     this.#subscriptions.add(subscription);
     this.#schedulePublish();
     return ok(subscription);

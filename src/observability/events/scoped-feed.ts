@@ -44,6 +44,10 @@ class ScopedSubscription implements EventSubscriber, EventSubscription {
     this.#id = subscription.id;
   }
 
+  get namespace(): string | null {
+    return this.#subscriber.namespace ?? null;
+  }
+
   get id(): string {
     if (!this.#isFiltering) this.#id = this.#subscription?.id ?? this.#id;
     return this.#id;

@@ -17,6 +17,8 @@ import { PreclaimEventBuffer } from './preclaimed-runs.ts';
 
 /** A consumer of the event feed. It must accept every batch, and applies backpressure by pausing its subscription. */
 export interface EventSubscriber {
+  /** The namespace of the subscriber's token, whose limit the subscription counts against. */
+  readonly namespace?: string | null;
   wants(event: FeedEvent): boolean;
   /**
    * Receives one or more events in log order. The exception is a preclaimed run, whose claim arrives at its due time.

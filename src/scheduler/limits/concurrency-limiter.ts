@@ -3,6 +3,7 @@ import { Heap } from '../../heap-and-queue.ts';
 import type { RunRef } from '../../store/state/projection.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/event.ts';
+import { findQuota } from '../../tasks/quotas.ts';
 import { parseReceiverName } from '../../tasks/receiver.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { YoungGenerationMap } from '../../young-map.ts';
@@ -25,11 +26,12 @@ import { type HolderClaimCount, OpenClaimCounter } from './claim-holders.ts';
 import { RateLimiter } from './rate-limiter.ts';
 
 /**
- * The concurrency limiter counts open claims and decides whether another run may start. Four limits apply:
+ * The concurrency limiter counts open claims and decides whether another run may start. Five limits apply:
  *
  * - the concurrency of the target's pool, plus a short local queue at the senders (decision 0023);
  * - the task's share of that pool;
  * - the task's named limit: a concurrency and a rate;
+ * - the namespace's in-flight quota;
  * - the namespace's share of the slots of all nodes.
  *
  * Runs in the `failing` lane get at most half of a target's slots, and half of a named limit.
@@ -71,6 +73,7 @@ export interface ClusterCapacity {
 
 interface ConcurrencyLimiterOptions {
   readonly limits: () => StateMeta['limits'];
+  readonly quotas?: () => StateMeta['quotas'];
   readonly workers: WorkerSlots;
   /**
    * Whether queued runs need a free slot of this pool. Until they get one, the senders' local queues are not refilled.
@@ -126,6 +129,7 @@ type Claim = { readonly limit: string | null; readonly sinceMs: number } & (
 type NodeClaim = Exclude<Claim, { state: 'job' }>;
 
 type LimitKey = Pick<SlotPoolKey, 'limit' | 'lane'>;
+type NamespaceKey = Pick<TargetQueueKey, 'namespace'>;
 
 const FAILING_LANE_SHARE = 1 / 2;
 const NO_CLAIMS: readonly Claim[] = [];
@@ -142,6 +146,7 @@ export class ConcurrencyLimiter {
   readonly #failingLimits: RateLimiter;
   readonly #failingByLimit = new Map<string, number>();
   readonly #slotsByNamespace = new Map<string | null, number>();
+  readonly #claimsByNamespace = new Map<string, number>();
   #slotsHeld = 0;
   #sequence = 0;
   #capacity: ClusterCapacity = { nodes: 1, members: 1, slots: Number.POSITIVE_INFINITY, targets: undefined };
@@ -188,8 +193,9 @@ export class ConcurrencyLimiter {
     return this.#freeInPool(key, null) <= 0 ? 'target_concurrency' : this.limitBlocker(key);
   }
 
-  limitBlocker(key: LimitKey): WaitReason | null {
-    if (this.freeInLimit(key, null) > 0) return null;
+  /** Checks the limits that span targets: the named limit, and then the quota. */
+  limitBlocker(key: LimitKey & NamespaceKey): WaitReason | null {
+    if (this.freeInLimit(key, null) > 0) return this.freeInQuota(key, null) > 0 ? null : 'namespace_quota';
     return this.nextTokenAtMs(key) === null ? 'limit_concurrency' : 'rate_limit';
   }
 
@@ -198,7 +204,23 @@ export class ConcurrencyLimiter {
    * not count.
    */
   free(key: TargetQueueKey, replacing: TaskId | null = null): number {
-    return Math.min(this.#freeInPool(key, replacing), this.freeInLimit(key, replacing));
+    return Math.min(
+      this.#freeInPool(key, replacing),
+      this.freeInLimit(key, replacing),
+      this.freeInQuota(key, replacing),
+    );
+  }
+
+  /** Every claim may become a request at any time, so the quota counts claims (invariant I14). */
+  freeInQuota({ namespace }: NamespaceKey, replacing: TaskId | null): number {
+    const quota = this.#inFlightQuotaOf(namespace);
+    if (namespace === null || quota === undefined) return Number.POSITIVE_INFINITY;
+    const replaced = this.#countClaims(replacing, (claim) => claim.state !== 'job');
+    return quota - (this.#claimsByNamespace.get(namespace) ?? 0) + replaced;
+  }
+
+  #inFlightQuotaOf(namespace: string | null): number | undefined {
+    return namespace === null ? undefined : findQuota(this.#options.quotas?.(), namespace)?.inFlight;
   }
 
   /**
@@ -206,7 +228,8 @@ export class ConcurrencyLimiter {
    * as it has recently completed within the look-ahead, so preclaims never pile up for a slow target.
    */
   freeForPreclaims(key: TargetQueueKey): number {
-    if (this.#isLeaderEnforced(key.target)) return 0;
+    // Under a quota, a preclaim would hold a slot that a due run needs.
+    if (this.#isLeaderEnforced(key.target) || this.#inFlightQuotaOf(key.namespace) !== undefined) return 0;
     const pool = this.#pools.get(formatSlotPoolId(key));
     if (pool === undefined) return this.#freeInPool(key, null);
     this.#rollWindow(pool);
@@ -519,6 +542,7 @@ export class ConcurrencyLimiter {
     for (const all of [this.#pools, this.#targets, this.#claims, this.#holders, this.#ahead, this.#limits]) all.clear();
     for (const all of [this.#openByLimit, this.#failingLimits, this.#failingByLimit]) all.clear();
     this.#slotsByNamespace.clear();
+    this.#claimsByNamespace.clear();
     this.#slotsHeld = 0;
   }
 
@@ -577,6 +601,7 @@ export class ConcurrencyLimiter {
     addToCount(this.#slotsByNamespace, key.namespace, updateUsage(namespaceUsage, change, concurrency));
     storeOrDeleteUsage(target.byNamespace, key.namespace, namespaceUsage);
     storeOrDeleteUsage(this.#targets, key.target, target);
+    if (key.namespace !== null) addToCount(this.#claimsByNamespace, key.namespace, change);
     pool.claims += change;
     addToCount(pool.claimsByNode, holder.nodeId, change);
     if (key.lane === 'failing') pool.failing += change;

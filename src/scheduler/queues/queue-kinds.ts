@@ -16,6 +16,8 @@ export const WAIT_REASONS = [
   'task_concurrency',
   'limit_concurrency',
   'rate_limit',
+  /** The namespace has as many requests in flight as its quota allows. */
+  'namespace_quota',
   /** The namespace has used up its share of the slots of all nodes (`--max-in-flight`). */
   'node_concurrency',
   'target_down',

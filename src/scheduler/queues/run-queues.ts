@@ -44,7 +44,7 @@ export type QueuePriority = (typeof PRIORITIES)[number];
 export interface QueuePolicy {
   /**
    * Returns why the head of this queue cannot start, or null if it can. After `target_concurrency` and
-   * `task_concurrency`, the caller must call `wake` when the pool frees a slot. Named limits are polled in each turn.
+   * `task_concurrency`, the caller must call `wake` when the pool frees a slot. Limits and quotas are polled.
    */
   blockerOf(key: QueueKey): WaitReason | null;
   priorityOf(key: QueueKey, isOnTime: boolean): QueuePriority;
@@ -91,6 +91,8 @@ interface Queue {
   state: 'sleeping' | 'ready' | 'blocked' | 'loading' | 'deleted';
   /** The set that holds the queue while it is ready, or blocked by a named limit. */
   list: Set<Queue> | null;
+  /** The key in `#limitWaiters` under which the queue was last blocked. */
+  limitId: string;
   /** Set while the queue sleeps, or waits for its gate to open. Any other timer of the queue is stale. */
   timer: QueueTimer | null;
   /** Whether the head missed the row cache, and no run has been taken since. */
@@ -134,7 +136,7 @@ interface PoolWaiters {
   needingFreeSlot: number;
 }
 
-/** The queues that one named limit blocks, by namespace. */
+/** The queues that one named limit or in-flight quota blocks, by namespace. */
 type LimitWaiters = Map<Namespace, Set<Queue>>;
 
 const compareTimers = (a: QueueTimer, b: QueueTimer): number => a.atMs - b.atMs || a.sequence - b.sequence;
@@ -258,7 +260,7 @@ export class RunQueues {
     for (const [limit, waiters] of this.#limitWaiters) {
       const key = firstWaiter(waiters)?.key;
       const blocker = key === undefined ? null : this.#policy.blockerOf(key);
-      if (key === undefined || !isLimitBlocker(blocker)) this.#wakeLimit(limit, waiters);
+      if (key === undefined || !isBlockedBy(limit, key, blocker)) this.#wakeLimit(limit, waiters);
       else this.#limitTimelines.get(limit)?.set(this.#policy.causeOf(key, blocker), nowMs);
     }
     for (const timers of [this.#timers, this.#gateTimers])
@@ -310,7 +312,7 @@ export class RunQueues {
   *blockedByLimits(): Iterable<QueueKey> {
     for (const waiters of this.#limitWaiters.values()) {
       const queue = firstWaiter(waiters);
-      if (queue !== undefined) yield queue.key;
+      if (queue !== undefined && queue.limitId === limitIdOf(queue.key)) yield queue.key;
     }
   }
 
@@ -521,7 +523,8 @@ export class RunQueues {
       queue.waits.block(cause, this.#nowMs);
       return;
     }
-    const limit = limitIdOf(queue.key);
+    const limit = blockerIdOf(queue.key, reason);
+    queue.limitId = limit;
     const timeline = this.#limitTimelines.get(limit) ?? new WaitTimeline();
     this.#limitTimelines.set(limit, timeline);
     timeline.set(cause, this.#nowMs);
@@ -541,7 +544,7 @@ export class RunQueues {
       namespace.readyQueues -= 1;
       if (namespace.readyQueues === 0) this.#readyNamespaces.delete(namespace);
     } else if (state === 'blocked' && list?.size === 0) {
-      const limit = limitIdOf(queue.key);
+      const limit = queue.limitId;
       const waiters = this.#limitWaiters.get(limit);
       if (waiters?.delete(namespace) && waiters.size === 0)
         for (const byLimit of [this.#limitWaiters, this.#limitTimelines]) byLimit.delete(limit);
@@ -608,7 +611,7 @@ export class RunQueues {
   #isOpen(waiters: LimitWaiters): boolean {
     const queue = firstWaiter(waiters);
     if (queue === undefined) return false;
-    return !isLimitBlocker(this.#policy.blockerOf(queue.key));
+    return !isBlockedBy(queue.limitId, queue.key, this.#policy.blockerOf(queue.key));
   }
 
   #isInItsList(queue: Queue): boolean {
@@ -684,6 +687,7 @@ export class RunQueues {
       isBulk: placement !== 'normal',
       state: 'sleeping',
       list: null,
+      limitId: '',
       timer: null,
       hadCacheMiss: false,
       waits: null,
@@ -739,6 +743,13 @@ const overflowKey = ({ namespace, limit, kind, lane }: QueueKey): QueueKey => ({
 
 /** Failing runs get only a share of a named limit, so they wait for it separately. */
 const limitIdOf = ({ limit, lane }: QueueKey): string => `${limit}${lane === 'failing' ? ' failing' : ''}`;
+
+/** A quota blocks queues as a named limit does. The name of a limit contains no line break. */
+const blockerIdOf = (key: QueueKey, blocker: WaitReason): string =>
+  blocker === 'namespace_quota' ? `quota\n${key.namespace}` : limitIdOf(key);
+
+const isBlockedBy = (limitId: string, key: QueueKey, blocker: WaitReason | null): blocker is WaitReason =>
+  isLimitBlocker(blocker) && blockerIdOf(key, blocker) === limitId;
 
 const first = <T>(set: ReadonlySet<T>): T | undefined => (set.size === 0 ? undefined : set.values().next().value);
 

@@ -4,9 +4,9 @@ import type { TaskId } from '../../tasks/task.ts';
 import type { WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 import { encodeNamespaceAsTag } from './row-columns.ts';
 
-type HealthQueryName = 'failing-of' | 'missed-deadlines' | 'task-totals';
+type HealthQueryName = 'failing-of' | 'missed-deadlines' | 'task-totals' | 'unfinished-tasks';
 
-/** The worker's queries for task health. None of them reads the row of a healthy task. */
+/** The worker's queries for task health and task counts. None of them decodes a task. */
 export function createHealthQueries(database: Database.Database): {
   readonly [Name in HealthQueryName]: (request: WorkerRequest<Name>) => WorkerResponse<Name>;
 } {
@@ -41,9 +41,23 @@ export function createHealthQueries(database: Database.Database): {
     `${inScope} AND NOT ${hasTag('@notification')}`,
   );
 
+  const namespaceTasks = database
+    .prepare<[string, bigint, number], [taskId: TaskId, isUnfinished: number]>(
+      `SELECT CAST(id AS TEXT), finished_at IS NULL FROM tags CROSS JOIN tasks ON id = task_id
+       WHERE tag = ? AND task_id > ? ORDER BY task_id LIMIT ?`,
+    )
+    .raw();
+
   return {
     'failing-of': (taskIds) => failingOf.all(`[${taskIds.join()}]`),
     'missed-deadlines': ({ limit }) => missedDeadlines.all(limit),
+    'unfinished-tasks'({ namespace, after, limit }) {
+      const examined = namespaceTasks.all(encodeNamespaceAsTag(namespace), BigInt(after ?? 0), limit);
+      return {
+        rows: examined.flatMap(([taskId, isUnfinished]) => (isUnfinished === 1 ? [taskId] : [])),
+        through: examined[limit - 1]?.[0] ?? null,
+      };
+    },
     'task-totals'({ namespace, within }) {
       const scope = {
         namespace: namespace === undefined ? null : encodeNamespaceAsTag(namespace),

@@ -7,6 +7,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { formatRunKey } from './rows.ts';
+import { UnfinishedTaskCounter } from './task-usage.ts';
 
 interface ExecutionChangeInfo {
   /**
@@ -41,6 +42,7 @@ export interface Overlay {
   readonly cachedEntities: number;
   /** The number of tasks in each state at the applied index. */
   readonly taskCounts: ProjectionCounts['tasks'];
+  readonly unfinishedTasks: UnfinishedTaskCounter;
   findMissing(refs: readonly EntityRef[]): readonly EntityRef[];
   pin(refs: readonly EntityRef[]): void;
   /**
@@ -103,6 +105,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
   let meta = options.meta;
   let appliedIndex = options.appliedIndex;
   let taskCounts = { ...options.taskCounts };
+  const unfinishedTasks = new UnfinishedTaskCounter();
   let betweenEntries = true;
   /** The tasks created by the current entry, by the earlier entries of this batch, and by the previous batch. */
   let creating: EntryCreations | null = null;
@@ -114,6 +117,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     addTask(task) {
       betweenEntries = false;
       taskCounts[task.state] += 1;
+      unfinishedTasks.onTaskChanged(undefined, task);
       creating ??= new EntryCreations();
       tasks.set(task.taskId, creating.add(task));
     },
@@ -123,6 +127,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       const earlier = tasks.pending(task.taskId)?.note;
       if (before !== undefined) taskCounts[before.state] -= 1;
       taskCounts[task.state] += 1;
+      unfinishedTasks.onTaskChanged(before, task);
       const resuming = before !== undefined && before.state !== 'scheduled' && task.state === 'scheduled';
       tasks.put(task.taskId, task, {
         definitionChanged:
@@ -138,6 +143,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       betweenEntries = false;
       const before = tasks.has(taskId) ? tasks.get(taskId) : undefined;
       if (before !== undefined) taskCounts[before.state] -= 1;
+      unfinishedTasks.onTaskChanged(before, undefined);
       tasks.put(taskId, undefined, { definitionChanged: true, resumed: false, createdBy: null });
     },
     execution: (taskId, run) => executions.get(formatRunKey(taskId, run)),
@@ -164,6 +170,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     meta: () => meta,
     putMeta(changed) {
       betweenEntries = false;
+      if (changed.quotas !== meta.quotas) unfinishedTasks.onQuotasChanged(changed.quotas);
       meta = changed;
     },
   };
@@ -199,6 +206,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     tasks,
     executions,
     keys,
+    unfinishedTasks,
     get appliedIndex() {
       return appliedIndex;
     },
@@ -259,6 +267,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       createdBefore = [];
       appliedIndex = index;
       meta = stored;
+      unfinishedTasks.counts.clear();
       taskCounts = { ...counts };
       betweenEntries = true;
     },

@@ -44,6 +44,8 @@ export function describeIncident({ kind, health, target, limit, cause, task_coun
         : { title: `Queued behind limit ${limit}`, href: limitUrl(limit) };
     case 'target_concurrency':
       return { title: `Concurrency limit reached: ${name}`, href: targetHref };
+    case 'namespace_quota':
+      return { title: 'Queued behind the in-flight quota of a namespace', href: tasksHref };
     case 'node_concurrency':
       return { title: 'All slots of the nodes are in use', href: '#/targets' };
     case 'scheduling_paused':

@@ -14,6 +14,7 @@ const CAUSE_LABELS: Readonly<Record<CauseKind, string>> = {
   limit: 'limit',
   target_concurrency: 'no slot at target',
   node_concurrency: 'no slot on a node',
+  namespace_quota: 'in-flight quota reached',
   queued: 'queued, reason not known',
 };
 

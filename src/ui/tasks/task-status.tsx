@@ -73,6 +73,8 @@ function describeHealthCause({ kind, name }: NonNullable<TaskWithHealth['health_
       return [link('limit', limitUrl), ' is exhausted'];
     case 'target_concurrency':
       return [link('target'), ' has no free slot'];
+    case 'namespace_quota':
+      return 'the namespace has reached its in-flight quota';
     case 'node_concurrency':
       return <a href="#/cluster">the nodes have no free slot</a>;
     case 'queued':

@@ -1,3 +1,4 @@
+import { createScopedFeed } from '../../../src/observability/events/scoped-feed.ts';
 import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -199,6 +200,22 @@ test('the event feed reports a gap for an unknown event id, and rejects malforme
   ] as const) {
     assert.deepEqual(node.feed.subscribe({ id }, subscriber), { ok: false, error: why });
   }
+});
+
+test('each namespace has its own limit of subscribers, and their total leaves room for an operator', () => {
+  const opened: { close(why: 'done'): void }[] = [];
+  function open(namespace: string | null): string {
+    const subscriber = { namespace, wants: () => false, events() {}, gap() {}, ended() {} };
+    const subscribed = createScopedFeed(node.feed, async () => true).subscribe('now', subscriber);
+    if (subscribed.ok) opened.push(subscribed.value);
+    return subscribed.ok ? 'ok' : subscribed.error;
+  }
+  for (let team = 0; team < 8; team += 1) {
+    for (let count = 0; count < SUBSCRIBERS_MAX; count += 1) assert.equal(open(`team${team}`), 'ok');
+    assert.equal(open(`team${team}`), 'too_many_subscribers');
+  }
+  assert.deepEqual([open('other'), open(null)], ['too_many_in_all_namespaces', 'ok']);
+  for (const subscription of opened) subscription.close('done');
 });
 
 test('the event feed limits its subscribers and ends all of them before the log is closed', async () => {

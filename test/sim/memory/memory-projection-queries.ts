@@ -54,7 +54,7 @@ type MemoryQueries = {
     | 'deadLettersBefore'
     | 'finishedTasksBefore'
     | 'keysExpiredBefore']: Synchronous<Projection[Name]>;
-};
+} & { countUnfinishedTasks(namespace: string): number };
 
 interface MemoryState {
   readonly tasks: ReadonlyMap<string, Task>;
@@ -192,6 +192,9 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .sort((a, b) => (lastMissedDeadlineMs(b) ?? 0) - (lastMissedDeadlineMs(a) ?? 0))
         .slice(0, limit)
         .map(({ taskId }) => taskId),
+    countUnfinishedTasks: (namespace) =>
+      [...tasks.values()].filter((task) => task.finishedAtMs === null && task.definition.namespace === namespace)
+        .length,
     countTasks(scope) {
       const counted = [...tasks.values()].filter(
         (task) => isInScope(task, scope) && !task.definition.tags.includes(NOTIFICATION_TAG),

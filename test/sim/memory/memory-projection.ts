@@ -232,6 +232,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     newestFailures: (...args) => afterDelay(() => reads.newestFailures(...args)),
     failingOf: (...args) => afterDelay(() => reads.failingOf(...args)),
     missedDeadlines: (...args) => afterDelay(() => reads.missedDeadlines(...args)),
+    taskUsage: { get: (namespace) => reads.countUnfinishedTasks(namespace), load: async () => {} },
     countTasks: (...args) => afterDelay(() => reads.countTasks(...args)),
     newestFailing: (...args) => afterDelay(() => reads.newestFailing(...args)),
     dueSchedules: (...args) => afterDelay(() => reads.dueSchedules(...args)),

@@ -55,7 +55,11 @@ export class WaitChecker {
       if (event.waits !== undefined && !this.#hasClockStepped) this.#check(execution, attempt, event.waits, atMs);
       const { definition } = task;
       this.#begin(`${taskId}/${run}`, [`task ${taskId}`], atMs);
-      this.#begin(`${taskId}/${run}/claim`, [`limit ${definition.limit}`, resolveTaskTarget(definition)], atMs);
+      this.#begin(
+        `${taskId}/${run}/claim`,
+        [`limit ${definition.limit}`, `namespace ${definition.namespace}`, resolveTaskTarget(definition)],
+        atMs,
+      );
     } else if (execution.state === 'waiting' || execution.endedAtMs !== null) {
       this.#end(`${taskId}/${run}/claim`, atMs);
       if (execution.endedAtMs !== null) this.#end(`${taskId}/${run}`, atMs);
@@ -76,6 +80,7 @@ export class WaitChecker {
         paused: () => ms <= heldMs('paused', `paused ${taskId}`),
         overlap: () => trigger === 'backfill' || ms <= heldMs(`task ${taskId}`) || this.#hasRequestedRun(taskId),
         limit_concurrency: () => ms <= heldMs(`limit ${name}`),
+        namespace_quota: () => ms <= heldMs(`namespace ${this.#state.task(taskId)?.definition.namespace}`),
         rate_limit: () => this.#ratedLimits.has(name),
         // A worker can be busy with jobs that have ended in the log.
         target_concurrency: () => isOwnTarget && (name.startsWith('xcron:') || ms <= heldMs(name)),

@@ -1,0 +1,51 @@
+import { Type } from 'typebox';
+import { consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
+import { apiError, unavailableError } from '../responses/api-error.ts';
+import type { ApiRoute } from '../route.ts';
+
+const noAdditionalProperties = { additionalProperties: false } as const;
+
+const usageSchema = (subject: string) =>
+  Type.Object(
+    {
+      quota: Type.Unsafe<number | null>({
+        type: ['integer', 'null'],
+        description: `The maximum number of ${subject}. Null is unlimited.`,
+      }),
+      used: Type.Unsafe<number | null>({
+        type: ['integer', 'null'],
+        description: `The current number of ${subject}. Null if there is no quota.`,
+      }),
+    },
+    noAdditionalProperties,
+  );
+
+export const readQuotaRoute: ApiRoute = {
+  id: 'readQuota',
+  method: 'GET',
+  path: '/v1/namespaces/{namespace}/quota',
+  summary: 'Read the quotas of a namespace and their usage',
+  query: consistencyQuerySchema,
+  success: {
+    status: 200,
+    description: 'The quotas. Only an operator can change them, with `POST /v1/cluster/set-quota`.',
+    schema: Type.Object(
+      { tasks: usageSchema('unfinished tasks'), in_flight: usageSchema('requests in flight') },
+      noAdditionalProperties,
+    ),
+  },
+  errors: [],
+  async handle({ params: { namespace = '' }, query }, { node, caller }) {
+    if (caller.tags !== null)
+      return apiError('forbidden', 'this request covers a whole namespace, but your token is scoped to tags');
+    const read = await node.overview.quota(namespace, parseConsistency(query));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { tasks = null, inFlight = null, unfinishedTasks } = read.value;
+    // The node is scoped to the namespace in the path.
+    const running = inFlight === null ? null : await node.overview.running(Number.MAX_SAFE_INTEGER, 'stale');
+    if (running?.ok === false) return unavailableError(running.reason, running.retryAfterMs);
+    const requests = running?.value.runs.filter(({ execution }) => execution.state !== 'running').length ?? null;
+    const body = { tasks: { quota: tasks, used: unfinishedTasks }, in_flight: { quota: inFlight, used: requests } };
+    return { status: 200, body: JSON.stringify(body) };
+  },
+};
