@@ -146,6 +146,7 @@ export interface Task {
       | 'limit'
       | 'target_concurrency'
       | 'node_concurrency'
+      | 'namespace_quota'
       | 'queued';
     /** The limit, the target or the worker. */
     readonly name: string | null;
@@ -177,6 +178,7 @@ export interface Task {
       | 'task_concurrency'
       | 'limit_concurrency'
       | 'node_concurrency'
+      | 'namespace_quota'
       | 'rate_limit'
       | 'circuit_breaker'
       | 'retry_budget'
@@ -230,6 +232,7 @@ export interface Wait {
     | 'task_concurrency'
     | 'limit_concurrency'
     | 'node_concurrency'
+    | 'namespace_quota'
     | 'rate_limit'
     | 'circuit_breaker'
     | 'retry_budget'
@@ -343,6 +346,7 @@ export interface Execution {
       | 'task_concurrency'
       | 'limit_concurrency'
       | 'node_concurrency'
+      | 'namespace_quota'
       | 'rate_limit'
       | 'circuit_breaker'
       | 'retry_budget'
@@ -675,6 +679,7 @@ export interface Incident {
     | 'limit'
     | 'target_concurrency'
     | 'node_concurrency'
+    | 'namespace_quota'
     | 'queued';
   /** The worst state that the cause has led to. */
   readonly health: 'overdue' | 'failing' | 'blocked';
@@ -774,6 +779,7 @@ export interface TargetQueue {
     | 'task_concurrency'
     | 'limit_concurrency'
     | 'rate_limit'
+    | 'namespace_quota'
     | 'node_concurrency'
     | 'target_down'
     | 'retry_budget'

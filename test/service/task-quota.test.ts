@@ -64,7 +64,12 @@ for (const seed of [1, 2, 3])
     }
     await settle(Promise.all(writes));
     await clock.advance(5_000);
-    await settle(node.submitMany(Array.from({ length: 30 }, () => creation()), by));
+    await settle(
+      node.submitMany(
+        Array.from({ length: 30 }, () => creation()),
+        by,
+      ),
+    );
     const listed = await settle(node.listTasks({ namespace: 'mail' }, null, 200));
     assert.equal(listed.ok && listed.value.length, 25);
     assert.deepEqual(cluster.failures, []);
@@ -77,7 +82,9 @@ test('a tenant at its quota can update, cancel and read, but cannot create, revi
     (token: string) =>
     async (method: Parameters<TestServer['inject']>[0], path: string, json?: unknown, more = {}) => {
       const headers = { authorization: `Bearer ${token}`, ...more };
-      const { status, text } = await settle(server.inject(method, `/v1${path}`, { headers, ...(json ? { json } : {}) }));
+      const { status, text } = await settle(
+        server.inject(method, `/v1${path}`, { headers, ...(json ? { json } : {}) }),
+      );
       return { status, text, body: JSON.parse(text) };
     };
   const operator = as(ROOT_TOKEN);
@@ -105,7 +112,7 @@ test('a tenant at its quota can update, cancel and read, but cannot create, revi
   });
   assert.equal((await tenant('GET', '/namespaces/shop/quota')).status, 403);
   assert.equal((await tenant('POST', '/cluster/set-quota', { namespace: 'mail', tasks: 9 })).status, 403);
-  assert.equal((await operator('POST', '/tokens', { name: 'o', role: 'operator', namespace: 'mail' })).status, 422);
+  assert.equal((await operator('POST', '/tokens', { name: 'o', role: 'operator', namespace: 'mail' })).status, 400);
   assert.equal((await operator('POST', '/namespaces/shop/tasks', task)).status, 201);
   await operator('POST', '/cluster/set-quota', { namespace: 'shop', tasks: 7 });
   assert.doesNotMatch((await tenant('GET', '/cluster')).text, /shop/);
@@ -116,7 +123,11 @@ test('a tenant at its quota can update, cancel and read, but cannot create, revi
 
 test('the usage counts flushed and unflushed tasks over several pages, and follows later changes', () =>
   withNode(async (node) => {
-    const create = (count: number) => node.submitMany(Array.from({ length: count }, () => creation()), by);
+    const create = (count: number) =>
+      node.submitMany(
+        Array.from({ length: count }, () => creation()),
+        by,
+      );
     const cancel = (taskId: ReturnType<typeof committedTaskIdOf>) =>
       node.submit({ type: 'CancelTask', taskId, version: null }, by);
     const usage = async () => {

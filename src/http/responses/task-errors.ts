@@ -12,7 +12,7 @@ type TaskErrorCode =
       | 'schedule_exhausted'
       | `run_${string}`
       | 'limit_unknown'
-  | 'quota_exceeded'
+      | 'quota_exceeded'
     >
   | 'execution_not_found'
   | 'notification_url_missing'

@@ -284,6 +284,7 @@ export interface QueueResponse {
     | 'task_concurrency'
     | 'limit_concurrency'
     | 'rate_limit'
+    | 'namespace_quota'
     | 'node_concurrency'
     | 'target_down'
     | 'retry_budget'

@@ -1,4 +1,3 @@
-import { createScopedFeed } from '../../../src/observability/events/scoped-feed.ts';
 import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +7,7 @@ import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import type { EventStartPosition } from '../../../src/observability/events/event-feed.ts';
 import type { FeedEvent } from '../../../src/observability/events/feed-event.ts';
+import { createScopedFeed } from '../../../src/observability/events/scoped-feed.ts';
 import type { EventGap, EventSubscription } from '../../../src/observability/events/subscription.ts';
 import { FEED_CACHE_EVENTS_MAX, SUBSCRIBERS_MAX } from '../../../src/observability/limits.ts';
 import type { NodeId } from '../../../src/raft/types.ts';
