@@ -39,11 +39,10 @@ import type { Execution } from '../tasks/execution.ts';
 import { isManualRunCommand } from '../tasks/manual-runs.ts';
 import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
-import { revivesTask } from '../tasks/quotas.ts';
 import { nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
 import { DECISION_ATTEMPTS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
-import type { QuotaReservation, TaskQuotaGuard } from './task-quota.ts';
+import { type QuotaReservation, revivesTask, type TaskQuotaGuard } from './task-quota.ts';
 
 /**
  * Decides client commands on the leader, against the applied state, with optimistic concurrency: if the state changes

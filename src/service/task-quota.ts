@@ -1,6 +1,7 @@
 import { ok, type Result, refused } from '../result.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { createRefusal, type Refusal } from '../tasks/command.ts';
+import type { TaskEvent } from '../tasks/event.ts';
 import { findQuota } from '../tasks/quotas.ts';
 
 /** The right to create or revive one task. Release it when the proposal has an outcome, or if there is no proposal. */
@@ -72,3 +73,9 @@ const createQuotaRefusal = (namespace: string, quota: number, usage: number): Re
     'quota_exceeded',
     `the namespace ${namespace} has reached its task quota of ${quota} (unfinished tasks: ${usage}): cancel tasks, or have an operator raise the quota`,
   );
+
+/** Whether this event of a client's command makes a finished task unfinished again. */
+export const revivesTask = (event: TaskEvent): boolean =>
+  event.type === 'TaskUpdated'
+    ? event.nextAtMs !== null
+    : event.type === 'ExecutionRequested' || event.type === 'ExecutionRevived';

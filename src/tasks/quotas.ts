@@ -1,5 +1,3 @@
-import type { TaskEvent } from './event.ts';
-
 /** The quotas of a namespace. An absent field is unlimited, and at least one is present. */
 export interface Quota {
   /** The maximum number of unfinished tasks. */
@@ -29,9 +27,3 @@ export function mergeQuota(quota: Quota | undefined, changes: QuotaChanges): Quo
 
 /** The quota as the API returns it. */
 export const toQuotaJson = ({ tasks, inFlight }: Quota = {}) => ({ tasks: tasks ?? null, in_flight: inFlight ?? null });
-
-/** Whether this event of a client's command makes a finished task unfinished again. */
-export const revivesTask = (event: TaskEvent): boolean =>
-  event.type === 'TaskUpdated'
-    ? event.nextAtMs !== null
-    : event.type === 'ExecutionRequested' || event.type === 'ExecutionRevived';

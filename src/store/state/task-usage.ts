@@ -1,6 +1,5 @@
-import { findQuota, type Quotas } from '../../tasks/quotas.ts';
+import type { Quotas } from '../../tasks/quotas.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { Overlay } from './overlay.ts';
 import { compareTaskIds, type TaskUsage } from './projection.ts';
 import type { ProjectionClient } from './projection-client.ts';
 
@@ -35,7 +34,7 @@ export class UnfinishedTaskCounter {
   /** Stops counting for the namespaces that no longer have a task quota. */
   onQuotasChanged(quotas: Quotas | undefined): void {
     for (const namespace of this.counts.keys())
-      if (findQuota(quotas, namespace)?.tasks === undefined) this.counts.delete(namespace);
+      if (quotas?.[namespace]?.tasks === undefined) this.counts.delete(namespace);
   }
 
   #add(task: Task | undefined, change: 1 | -1): void {
@@ -45,8 +44,17 @@ export class UnfinishedTaskCounter {
   }
 }
 
+/** The part of the overlay that a scan reads. */
+interface UnflushedTasks {
+  unflushedChange(taskId: string): object | undefined;
+  forEachUnflushed(visit: (taskId: string, change: { readonly value: Task | undefined }) => void): void;
+}
+
 export function createTaskUsage(
-  { tasks, unfinishedTasks: { counts } }: Overlay,
+  {
+    tasks,
+    unfinishedTasks: { counts },
+  }: { readonly tasks: UnflushedTasks; readonly unfinishedTasks: UnfinishedTaskCounter },
   client: Pick<ProjectionClient, 'request'>,
 ): TaskUsage {
   const scans = new Map<string, Promise<void>>();
