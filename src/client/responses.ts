@@ -134,6 +134,7 @@ export interface Task {
   readonly health_since?: string | null;
   /** Why the task is overdue, failing or blocked. Null in the other states. */
   readonly health_cause?: {
+    /** The kind of cause, such as `target_down`, `limit` or `namespace_quota`. */
     readonly kind:
       | 'missed_deadline'
       | 'target_down'

@@ -185,7 +185,7 @@ export const taskSchema = Type.Object(
         type: ['object', 'null'],
         description: 'Why the task is overdue, failing or blocked. Null in the other states.',
         properties: {
-          kind: enumSchema(CAUSE_KINDS),
+          kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
           name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
         },
         required: ['kind', 'name'],
