@@ -82,6 +82,8 @@ async function saveAtomically(file: string, chunks: AsyncIterable<Uint8Array>): 
     await writeFile(handle, chunks)
       .then(() => handle.sync())
       .finally(() => handle.close());
+    // A download can take minutes, and `rename` would replace a file that was created meanwhile.
+    if (existsSync(file)) throw Object.assign(new Error('it already exists'), { syscall: 'rename' });
     await rename(partial, file);
   } finally {
     for (const signal of STOP_SIGNALS) process.off(signal, onSignal);

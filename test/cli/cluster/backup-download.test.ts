@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
@@ -110,3 +111,18 @@ for (const ending of ['end', 'destroy'] as const) {
     assert.match(err, /was not written/);
   });
 }
+
+test('a download does not overwrite a file that was created while it ran', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  const file = join(directory, 'a');
+  const body = 'SQLite format 3';
+  const { url } = await startHttpTarget(t, (_request, response) => {
+    writeFileSync(file, 'another backup');
+    const sha256 = createHash('sha256').update(body).digest('hex');
+    response.writeHead(200, { 'content-type': 'application/vnd.sqlite3', 'xcron-backup-sha256': sha256 });
+    response.end(body);
+  });
+  const { code, err } = await runCliInProcess(['cluster', 'backup', '--output', file, '--server', url]);
+  assert.deepEqual([code, readdirSync(directory), readFileSync(file, 'utf8')], [74, ['a'], 'another backup']);
+  assert.match(err, /was not written: it already exists/);
+});
