@@ -371,10 +371,10 @@ interface OpenStreams {
 }
 
 export function createStreamRegistry(): OpenStreams {
-  const open = new Set<Writable>();
+  const open = new Set<() => void>();
   let isShuttingDown = false;
   return {
-    open(reply, { status, contentType, headers, stream }) {
+    open(reply, { status, contentType, headers, isFile, stream }) {
       reply.hijack();
       const { raw, request } = reply;
       const compressed = createCompressedStream(raw, request.headers);
@@ -384,15 +384,18 @@ export function createStreamRegistry(): OpenStreams {
       raw.flushHeaders();
       const output = compressed ?? raw;
       stream(toResponseStream(raw, output));
+      // A client would take a regular end for the end of the file.
+      const interrupt = (): void => void (isFile === true && !output.writableEnded ? raw.destroy() : output.end());
+      if (request.method === 'HEAD') output.end();
       // The response may become ready after shutdown has ended all streams, or after the client has disconnected.
-      if (request.method === 'HEAD' || isShuttingDown) output.end();
+      else if (isShuttingDown) interrupt();
       if (output.writableEnded || raw.destroyed) return;
-      open.add(output);
-      raw.once('close', () => open.delete(output));
+      open.add(interrupt);
+      raw.once('close', () => open.delete(interrupt));
     },
     endAll() {
       isShuttingDown = true;
-      for (const output of open) output.end();
+      for (const interrupt of open) interrupt();
     },
   };
 }

@@ -110,6 +110,8 @@ export interface StreamingResponse {
   readonly status: number;
   readonly contentType: string;
   readonly headers: Readonly<Record<string, string>>;
+  /** The body is valid only if it is complete, so a shutdown aborts the response instead of ending it. */
+  readonly isFile?: true;
   readonly stream: (to: ResponseStream) => void;
 }
 

@@ -53,6 +53,7 @@ export const downloadBackupRoute: ApiRoute = {
       status: 200,
       contentType: CONTENT_TYPE,
       headers: { 'cache-control': 'no-store', 'xcron-backup-sha256': backup.sha256 },
+      isFile: true,
       stream: (to) =>
         void sendBackup(backup, to, clock)
           .finally(() => count(-1))
