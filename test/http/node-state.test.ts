@@ -36,6 +36,7 @@ test('/v1/cluster returns the documented fields and matches its schema', async (
     'applied_index',
     'scheduling',
     'limits',
+    'quotas',
     'retention',
     'members',
     'join_command',

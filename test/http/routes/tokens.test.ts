@@ -43,12 +43,12 @@ test('each role can use exactly the routes that it is permitted to use', async (
   }
 });
 
-test('token routes require the admin role, cluster changes the operator role, and running a task the editor role', () => {
+test('token routes and backup downloads require the admin role, cluster changes the operator role, and running a task the editor role', () => {
   const needed = (role: Role) =>
     createServerWithToken()
       .http.routes.filter((route) => route.isPublic !== true && getRequiredRole(route) === role)
       .map(({ id }) => id);
-  assert.deepEqual(needed('admin'), ['createToken', 'listTokens', 'revokeToken']);
+  assert.deepEqual(needed('admin'), ['downloadBackup', 'createToken', 'listTokens', 'revokeToken']);
   assert.ok(needed('operator').every((id) => id.endsWith('Cluster') || id === 'setTarget'));
   for (const id of ['runTaskCluster', 'retryTarget']) assert.ok(needed('editor').includes(id), id);
   assert.ok(needed('viewer').includes('listTargets'));
