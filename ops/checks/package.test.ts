@@ -19,7 +19,7 @@ const OPERATIONS = /^ops\/(?:runbook\.md|(?:systemd|prometheus|grafana)\/[\w.-]+
 /** The client files that users of other languages copy. */
 const CLIENTS = /^clients\/(?:python\/xcron\.py|go\/xcron\.go)$/;
 const COMPILED = /^dist\/(?:src|machines)\/.+\.js$/;
-const PAGES = /^dist\/ui\/(?:[\w-]+\.(?:html|js|svg)|alone\/(?:debugger|sandbox)\.html|assets\/[\w.-]+)$/;
+const PAGES = /^dist\/ui\/(?:[\w-]+\.(?:html|js|svg)|licenses\.txt|alone\/(?:debugger|sandbox)\.html|assets\/[\w.-]+)$/;
 const LAUNCHER =
   /^src\/cli\/(?:xcron\.mjs|launch\/(?:build|child|install|launch|runtime)\.mjs|launch\/follow-launcher\.cjs)$/;
 /** The type declarations of the public modules. */
