@@ -23,6 +23,7 @@ import { excludeNotifications } from '../tasks/notification.ts';
 import { isVisibleToClients } from '../tasks/preclaim.ts';
 import { findQuota } from '../tasks/quotas.ts';
 import type { TaskId } from '../tasks/task.ts';
+import { ResultCache } from './result-cache.ts';
 import { TaskInventoryCache } from './task-inventory.ts';
 
 /** The maximum number of open attempts scanned to find the longest-running ones. */
@@ -40,7 +41,7 @@ export function createOverviewService(
   clock: Clock,
   planner: ForecastPlanner,
 ): OverviewService {
-  const forecastCache = new ForecastCache(projection, clock, planner);
+  const forecastCache = createForecastCache(projection, clock, planner);
   const inventoryCache = new TaskInventoryCache(projection, clock);
   return {
     failing: (filter, cursor, limit, consistency) =>
@@ -85,7 +86,7 @@ export function createOverviewService(
     namespaces: (limit, consistency) => list((from) => from.listNamespaces(limit), consistency),
     async forecast(consistency) {
       const allowed = await list(async () => null, consistency);
-      return allowed.ok ? { ok: true, value: await forecastCache.read() } : allowed;
+      return allowed.ok ? { ok: true, value: (await forecastCache.read()).forecast } : allowed;
     },
   };
 }
@@ -137,35 +138,15 @@ const TIME_SLICE_MS = 5;
 type ForecastSource = Pick<Projection, 'dueSchedules' | 'dueMinutes'>;
 type ForecastPlanner = Pick<SchedulePlanner, 'resolveCalendars'>;
 
-class ForecastCache {
-  readonly #projection: ForecastSource;
-  readonly #planner: ForecastPlanner;
-  readonly #clock: Clock;
-  #latest: { untilMs: number; readonly forecast: Promise<RunForecast> } | null = null;
-
-  constructor(projection: ForecastSource, clock: Clock, planner: ForecastPlanner) {
-    this.#planner = planner;
-    this.#projection = projection;
-    this.#clock = clock;
-  }
-
-  read(): Promise<RunForecast> {
-    const startedAtMs = this.#clock.monotonicMs();
-    if (this.#latest !== null && startedAtMs < this.#latest.untilMs) return this.#latest.forecast;
-    const forecast = computeForecast(this.#projection, this.#clock.nowMs(), this.#planner);
-    const latest = { untilMs: Number.POSITIVE_INFINITY, forecast };
-    this.#latest = latest;
-    forecast.then(
-      () => {
-        const nowMs = this.#clock.monotonicMs();
-        latest.untilMs = nowMs + Math.max(FORECAST_TTL_MIN_MS, FORECAST_TTL_FACTOR * (nowMs - startedAtMs));
-      },
-      () => {
-        this.#latest = null;
-      },
-    );
-    return forecast;
-  }
+function createForecastCache(projection: ForecastSource, clock: Clock, planner: ForecastPlanner) {
+  const compute = async () => {
+    const startedAtMs = clock.monotonicMs();
+    const forecast = await computeForecast(projection, clock.nowMs(), planner);
+    return { forecast, durationMs: clock.monotonicMs() - startedAtMs };
+  };
+  return new ResultCache(clock, compute, ({ durationMs }) =>
+    Math.max(FORECAST_TTL_MIN_MS, FORECAST_TTL_FACTOR * durationMs),
+  );
 }
 
 export async function computeForecast(

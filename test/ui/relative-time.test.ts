@@ -1,11 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  formatDuration,
-  formatRelativeTime,
-  formatStartTime,
-  getNextRunFormatter,
-} from '../../src/ui/components/relative-time.ts';
+import { formatDuration, formatRelativeTime, formatStartTime } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 import { resolveRangeStart } from '../../src/ui/failed/time-ranges.ts';
 
@@ -24,18 +19,6 @@ for (const [offsetMs, expected] of [
   test(`a time ${offsetMs} ms from now is formatted as "${expected}"`, () =>
     assert.equal(formatRelativeTime(NOW_MS + offsetMs, NOW_MS), expected));
 }
-
-test('a due time that has passed while its run is blocked is shown as "waiting" instead of "now"', () => {
-  const formatAll = (isSchedulingPaused: boolean, isTargetDown: boolean) =>
-    [60_000, 999, 0, -61_000].map((offsetMs) =>
-      getNextRunFormatter(isSchedulingPaused, isTargetDown)(NOW_MS + offsetMs, NOW_MS),
-    );
-  const paused = 'waiting: all scheduling is paused';
-  assert.deepEqual(formatAll(true, true), ['in 1 min', paused, paused, paused]);
-  const targetDown = 'waiting: its target is down';
-  assert.deepEqual(formatAll(false, true), ['in 1 min', targetDown, targetDown, targetDown]);
-  assert.deepEqual(formatAll(false, false), ['in 1 min', 'now', 'now', '1 min ago']);
-});
 
 for (const [ms, expected] of [
   [0, '0 s'],

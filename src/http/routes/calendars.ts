@@ -7,7 +7,7 @@ import {
   encodeCalendar,
   stripCalendarEvents,
 } from '../../schedule/calendar-content.ts';
-import { qualifyCalendarName, stripCalendarNamespace } from '../../schedule/calendars.ts';
+import { qualifyCalendarName, resolveCalendarName } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
 import { createMissingNamespaceRefusal } from '../../service/scoped-node.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
@@ -300,10 +300,6 @@ const listCalendars: ApiRoute = {
     return { status: 200, body: JSON.stringify({ items, complete: inventory?.value.isComplete }) };
   },
 };
-
-/** A calendar in the task's namespace shadows a global calendar of the same name. */
-const resolveCalendarName = (calendars: Calendars, referenced: string): string =>
-  Object.hasOwn(calendars, referenced) ? referenced : stripCalendarNamespace(referenced);
 
 const readOneCalendar: ApiRoute = {
   id: 'getCalendar',

@@ -59,22 +59,6 @@ export const formatDateTimeWithZone = (atMs: number): string =>
 /** Formats hours and minutes, for views that show the time zone separately. */
 export const formatTimeOfDay = (atMs: number): string => formatDateTime(atMs).slice(11, 16);
 
-/**
- * Creates a formatter for the next due time of a blocked task. A time that has passed is shown as the reason for
- * waiting, not as "now".
- */
-const createBlockedTimeFormatter =
-  (reason: string): typeof formatRelativeTime =>
-  (atMs, nowMs) => {
-    const text = formatRelativeTime(atMs, nowMs);
-    return atMs > nowMs && text !== 'now' ? text : `waiting: ${reason}`;
-  };
-const relativeTimeWhilePaused = createBlockedTimeFormatter('all scheduling is paused');
-const relativeTimeWhileTargetDown = createBlockedTimeFormatter('its target is down');
-
-export const getNextRunFormatter = (isSchedulingPaused: boolean, isTargetDown: boolean): typeof formatRelativeTime =>
-  isSchedulingPaused ? relativeTimeWhilePaused : isTargetDown ? relativeTimeWhileTargetDown : formatRelativeTime;
-
 /** Formats the start of a condition as a time of day, with the day if it was not today. */
 export function formatStartTime(atMs: number, nowMs: number): string {
   const [day = '', time = ''] = formatDateTime(atMs).split(' ');

@@ -2,7 +2,7 @@ import { resolveCallbackUrl } from '../../tasks/receiver.ts';
 import { describeWaitCause } from '../../tasks/waits.ts';
 import type { Attempt, Execution, Task, TaskRecord } from '../api/responses.ts';
 import { formatTaskLabel } from '../components/names.ts';
-import { ANSWERED, deriveAttemptPath, deriveRunPath, RELEASED } from '../statechart/run-path.ts';
+import { deriveAttemptPath, deriveRunPath, RELEASED, RESPONSE_STARTED } from '../statechart/run-path.ts';
 import { describeHistoryRecord } from '../tasks/history-labels.ts';
 import { formatActorLink } from './actor-link.ts';
 import { type ActorEvent, type ActorView, type ContextEntry, inState } from './actor-view.ts';
@@ -134,7 +134,7 @@ export function buildExecutionView(run: Execution, task: Task): ActorView {
 
 const LIVE_ATTEMPT_PATHS: Readonly<Record<string, readonly Omit<ActorEvent, 'at'>[]>> = {
   requesting: [RELEASED],
-  reading: [RELEASED, ANSWERED],
+  reading: [RELEASED, RESPONSE_STARTED],
 };
 
 /** `sender` is the report of the member that has the open attempt, or null until it has arrived. */

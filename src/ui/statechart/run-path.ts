@@ -84,7 +84,7 @@ const FAILED_TO_CONNECT: readonly (string | null)[] = [
 ];
 
 export const RELEASED = { event: 'released', from: 'waiting', to: 'requesting' };
-export const ANSWERED = { event: 'answered', from: 'requesting', to: 'reading' };
+export const RESPONSE_STARTED = { event: 'answered', from: 'requesting', to: 'reading' };
 
 /**
  * Derives the path of an attempt through the attempt machine from its stored result. The path has only the transitions
@@ -95,7 +95,10 @@ export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath
   const fail = (event: string, from: string) => ({ event, from, to: 'failed' });
   if (result === 'withheld') return { current: 'withheld', path: [{ event: '', from: 'waiting', to: 'withheld' }] };
   if (status !== null || error === 'result_invalid')
-    return { current: 'responded', path: [RELEASED, ANSWERED, { event: 'ended', from: 'reading', to: 'responded' }] };
+    return {
+      current: 'responded',
+      path: [RELEASED, RESPONSE_STARTED, { event: 'ended', from: 'reading', to: 'responded' }],
+    };
   if (FAILED_TO_CONNECT.includes(error)) return { current: 'failed', path: [fail('failed', 'waiting')] };
   switch (error) {
     case 'connect_timeout':
@@ -103,7 +106,7 @@ export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath
     case 'headers_timeout':
       return { current: 'failed', path: [RELEASED, fail('timedOut', 'requesting')] };
     case 'total_timeout':
-      return { current: 'failed', path: [RELEASED, ANSWERED, fail('timedOut', 'reading')] };
+      return { current: 'failed', path: [RELEASED, RESPONSE_STARTED, fail('timedOut', 'reading')] };
     // These errors occur both before and after the response headers.
     case 'connection_closed':
     case 'response_invalid':
