@@ -15,6 +15,8 @@ export interface RunningServer {
   readonly pid: number;
   /** Time from the start of the process until it reported that it is ready. */
   readonly readyMs: number;
+  /** Returns everything that the process has printed. */
+  output(): string;
   stop(signal?: 'SIGTERM' | 'SIGKILL'): Promise<void>;
 }
 
@@ -30,7 +32,8 @@ async function waitForServer(child: ChildProcess, portOf: (output: string) => nu
   });
   let port = portOf(output);
   while (port === null) {
-    if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}:\n${output}`);
+    const status = child.exitCode ?? child.signalCode;
+    if (status !== null) throw new Error(`ended with ${status}:\n${output}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
     port = portOf(output);
   }
@@ -38,6 +41,7 @@ async function waitForServer(child: ChildProcess, portOf: (output: string) => nu
     port,
     pid: child.pid ?? 0,
     readyMs: performance.now() - startedAtMs,
+    output: () => output,
     async stop(signal = 'SIGTERM') {
       child.kill(signal);
       await ended;
@@ -52,11 +56,15 @@ export function startBaselineServer(http: 'node:http' | 'fastify'): Promise<Runn
   );
 }
 
-/** Starts a node through the launcher, as `npm start` does. */
-export function startNode(dataDirectory: string, more: readonly string[] = []): Promise<RunningServer> {
+/** Starts a node. The default `program` is the launcher of this checkout, which `npm start` also uses. */
+export function startNode(
+  dataDirectory: string,
+  more: readonly string[] = [],
+  program = file('../../src/cli/xcron.mjs'),
+): Promise<RunningServer> {
   const flags = ['serve', '--http-port', '0', '--data-dir', dataDirectory, ...more];
   // With these flags the launcher runs the node in-process instead of in a child, so signals reach the node directly.
-  const child = spawn(process.execPath, [...nodeFlags(['serve']), file('../../src/cli/xcron.mjs'), ...flags], {
+  const child = spawn(process.execPath, [...nodeFlags(['serve']), program, ...flags], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   return waitForServer(child, (output) => {

@@ -67,8 +67,9 @@ export async function startNodeIn(
   cleanup: AsyncDisposableStack,
   folder: string,
   flags: readonly string[] = [],
+  program?: string,
 ): Promise<RunningServer> {
-  const node = await startNode(folder, flags);
+  const node = await startNode(folder, flags, program);
   registerCleanup(cleanup, node.pid, () => node.stop('SIGKILL'));
   return node;
 }
@@ -78,14 +79,17 @@ export async function startBenchNode(cleanup: AsyncDisposableStack): Promise<rea
 }
 
 /** Starts three nodes and returns them with the leader first. */
-export async function startBenchCluster(cleanup: AsyncDisposableStack): Promise<readonly RunningServer[]> {
+export async function startBenchCluster(
+  cleanup: AsyncDisposableStack,
+  program?: string,
+): Promise<readonly RunningServer[]> {
   const folder = createTempDir(cleanup, 'cluster');
   const nats = await startNatsServer();
   registerCleanup(cleanup, nats.pid, () => nats.kill('SIGKILL'));
   const names = ['n1', 'n2', 'n3'];
   const flags = ['--cluster', 'bench', '--nats-url', nats.url, '--peers', names.join(',')];
   const nodes = await Promise.all(
-    names.map((name) => startNodeIn(cleanup, join(folder, name), ['--node-id', name, ...flags])),
+    names.map((name) => startNodeIn(cleanup, join(folder, name), ['--node-id', name, ...flags], program)),
   );
   let leader: RunningServer | undefined;
   while (leader === undefined) {
