@@ -472,37 +472,53 @@ export class ConcurrencyLimiter {
   }
 
   /**
-   * Applies the senders' slot rules to the open claims, in the order in which the senders got them. Returns a lookup of
-   * the target for whose slot a run waits on its node. `sharedBy` is the divisor of the concurrency on a node.
+   * Returns a lookup of the target for whose slot a run waits on its node. `sharedBy` is the divisor of the concurrency
+   * on a node. The lookup examines only the targets and nodes of the runs that it is called with, each at most once.
    */
   findQueuedAtSenders(sharedBy: (nodeId: string) => number): (taskId: TaskId, run: number) => string | null {
-    const due: NodeClaim[] = [];
-    for (const [, claims] of this.#claims)
-      for (const claim of claims.values()) if (claim.state === 'due') due.push(claim);
-    const inFlight = new Map<string, number>();
-    const queued = new Map<Claim | undefined, string>();
+    const senderOf = ({ holder, key }: NodeClaim): string => `${holder.nodeId} ${key.target}`;
+    let dueBySender: Map<string, NodeClaim[]> | undefined;
+    const queuedBySender = new Map<string, ReadonlySet<Claim>>();
+    return (taskId, run) => {
+      const claims = this.#claims.get(taskId);
+      const claim = claims?.get(run) ?? claims?.get(-run);
+      if (claim?.state !== 'due') return null;
+      dueBySender ??= Map.groupBy(this.#listDueClaims(), senderOf);
+      const sender = senderOf(claim);
+      const queued =
+        queuedBySender.get(sender) ?? this.#findQueued(dueBySender.get(sender) ?? [], sharedBy(claim.holder.nodeId));
+      queuedBySender.set(sender, queued);
+      return queued.has(claim) ? claim.key.target : null;
+    };
+  }
+
+  *#listDueClaims(): Generator<NodeClaim> {
+    for (const [, claims] of this.#claims) for (const claim of claims.values()) if (claim.state === 'due') yield claim;
+  }
+
+  /** Applies a sender's slot rules to its claims for one target, in the order in which it got them. */
+  #findQueued(due: NodeClaim[], sharedBy: number): ReadonlySet<Claim> {
+    let inFlight = 0;
+    const inLanes = new Map<string, number>();
+    const queued = new Set<Claim>();
     for (const claim of due.sort((a, b) => a.queuedAtMs - b.queuedAtMs || a.sequence - b.sequence)) {
       const { target, limit, lane } = claim.key;
       const { nodeId } = claim.holder;
       const worker = parseReceiverName(target);
       const concurrency = this.#capacity.targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY;
       const senderLane = worker === null ? (limit ?? (lane === 'failing' ? null : lane)) : null;
-      const [targetId, laneId] = [`${nodeId} ${target}`, `${nodeId} ${target} ${senderLane}`];
       const free = countFreeTargetSlots({
-        slots:
-          worker === null
-            ? computeSlotsPerNode(concurrency, sharedBy(nodeId))
-            : this.#options.workers.at(nodeId, worker),
-        inFlight: inFlight.get(targetId) ?? 0,
-        inLane: senderLane === null ? null : (inFlight.get(laneId) ?? 0),
+        slots: worker === null ? computeSlotsPerNode(concurrency, sharedBy) : this.#options.workers.at(nodeId, worker),
+        inFlight,
+        inLane: senderLane === null ? null : (inLanes.get(senderLane) ?? 0),
       });
-      if (free <= 0) queued.set(claim, target);
-      else for (const id of [targetId, laneId]) addToCount(inFlight, id, 1);
+      if (free <= 0) queued.add(claim);
+      else {
+        inFlight += 1;
+        if (senderLane !== null) addToCount(inLanes, senderLane, 1);
+      }
     }
-    return (taskId, run) => {
-      const claims = this.#claims.get(taskId);
-      return queued.get(claims?.get(run) ?? claims?.get(-run)) ?? null;
-    };
+    return queued;
   }
 
   get openClaims(): number {

@@ -220,3 +220,16 @@ test('cancelling a task frees all of its slots, except those of requests that th
   limiter.releaseOthers(id(1), self);
   assert.equal(limiter.openClaims, 2);
 });
+
+test('the lookup of runs that are queued at senders examines only the targets of the requested runs', () => {
+  const { limiter, acquire } = setUp({ targets: { 'http://a': { concurrency: 1 } } });
+  acquire(b, CLAIMS_MAX);
+  for (const task of [1, 2]) limiter.acquire(a, n1, id(task), 1);
+  let examined = 0;
+  const find = limiter.findQueuedAtSenders(() => {
+    examined += 1;
+    return 1;
+  });
+  assert.deepEqual([find(id(3), 1), examined], [null, 0]);
+  assert.deepEqual([find(id(1), 1), find(id(2), 1), examined], [null, 'http://a', 1]);
+});
