@@ -15,6 +15,7 @@ import { compress, createCompressedStream, shouldCompress } from './connections/
 import { handleExpectAndConnect } from './connections/expect-and-connect.ts';
 import { type FastPathRoute, isFastPathRoute } from './connections/fast-path.ts';
 import { createMalformedRequestHandler } from './connections/malformed.ts';
+import { getReadSignal } from './connections/read-signal.ts';
 import { WaitingRequests } from './connections/waiting-requests.ts';
 import {
   BULK_BODY_BYTES_MAX,
@@ -185,6 +186,8 @@ export function createApp(options: AppOptions): App {
           headers: request.headers,
           json: request.json,
           file: request.file,
+          signal: getReadSignal(route, queryParams, request.json, request.raw.socket),
+          isHead: request.method === 'HEAD',
           runWaiting: (wait) => waitingRequests.run(request.raw.socket, wait),
           onClosed: (run: () => void): void => void (reply.raw.destroyed ? run() : reply.raw.once('close', run)),
         };

@@ -42,6 +42,8 @@ export interface ApiRoute {
   readonly file?: Readonly<Record<string, string>>;
   /** The request body is optional, as for actions such as "pause". */
   readonly bodyOptional?: true;
+  /** Where the route takes `dry_run`. A dry run is a read, so it gets `ApiRequest.signal`. */
+  readonly dryRunIn?: 'query' | 'body';
   readonly headers?: readonly HeaderParameter[];
   readonly success: {
     readonly status: number;
@@ -76,6 +78,10 @@ export interface ApiRequest {
   readonly json: JsonBody | null;
   /** The raw body. Set only for routes that accept files. */
   readonly file?: Uint8Array | undefined;
+  /** Aborts when the connection closes. Only reads have it, and pass it to every query that takes a signal. */
+  readonly signal?: AbortSignal | undefined;
+  /** True for a HEAD request, whose response body is discarded. */
+  readonly isHead?: boolean;
   /** Runs a long wait within the limits of the server (`WaitingRequests.run`). Absent on the fast path. */
   readonly runWaiting?: (wait: (signal: AbortSignal) => Promise<void>) => Promise<boolean>;
   /** Calls `run` when the client has gone, or when the response has been sent. */

@@ -87,11 +87,13 @@ export interface SchedulerNode {
   ): Promise<ReadOutcome<readonly DryRunResult[]>>;
   /** Reads one task. All reads are linearizable unless `consistency` is `stale`. */
   readTask(name: TaskName, consistency?: Consistency): Promise<ReadOutcome<Task | undefined>>;
+  /** Like every read that takes a `signal`, this rejects with an `AbortError` at its next step after an abort. */
   listTasks(
     filter: TaskFilter,
     after: TaskId | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<readonly Task[]>>;
   /** Lists the executions of a task before `beforeRun`, newest first. Returns undefined if the task does not exist. */
   listExecutions(
@@ -99,12 +101,17 @@ export interface SchedulerNode {
     beforeRun: number | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<readonly Execution[] | undefined>>;
   /** Like `listExecutions`, but omits executions that were claimed ahead of their due time and are not due yet. */
   listVisibleExecutions: SchedulerNode['listExecutions'];
   readExecution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>>;
   /** Reads a task with the outcomes of its occurrences. Returns undefined if the task does not exist. */
-  readOccurrences(taskId: TaskId, consistency?: Consistency): Promise<ReadOutcome<TaskOccurrences | undefined>>;
+  readOccurrences(
+    taskId: TaskId,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<TaskOccurrences | undefined>>;
   /** Returns the client-facing view of each task, in the same order, with up to `runs` of its newest runs. */
   readTaskViews(
     tasks: readonly Task[],
@@ -119,6 +126,7 @@ export interface SchedulerNode {
     cursor: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, DeadLetter>>>;
   /** Lists the executions of all tasks, newest first. The scan is bounded, so any page may be shorter than `limit`. */
   listAllExecutions(
@@ -126,12 +134,14 @@ export interface SchedulerNode {
     cursor: ExecutionPosition | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, ExecutionPosition>>>;
   /** Lists missed due times, newest first, starting after `cursor`. */
   listMissed(
     cursor: MissedRunsCursor | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedRunsCursor>>>;
   /** Aggregate queries across all tasks. */
   readonly overview: OverviewService;
@@ -238,7 +248,7 @@ export interface HealthReport extends HealthSummary {
 }
 
 export interface TaskHealthService {
-  summarize(scope: AccessScope, consistency?: Consistency): Promise<ReadOutcome<HealthReport>>;
+  summarize(scope: AccessScope, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<HealthReport>>;
   /** Returns cached counts of all tasks for the metrics, or null if they cannot be read promptly. */
   count(): Promise<HealthCounts | null>;
   /**
@@ -251,6 +261,7 @@ export interface TaskHealthService {
     after: TaskId | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>>;
 }
 
@@ -290,6 +301,7 @@ export interface OverviewService {
     cursor: FailingTask | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<FailingTaskRow, FailingTask>>>;
   /** Scheduled tasks, in the order of their next due times. */
   soonest(
@@ -297,18 +309,24 @@ export interface OverviewService {
     after: DuePosition | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<Task, DuePosition>>>;
   /** Lists the causes of permanently failed runs, newest first. */
   failures(
     cursor: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<readonly RunFailure[]>>;
   /** Lists runs with an open attempt, longest-running first. */
-  running(limit: number, consistency?: Consistency): Promise<ReadOutcome<RunningExecutions>>;
-  forecast(consistency?: Consistency): Promise<ReadOutcome<RunForecast>>;
+  running(limit: number, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<RunningExecutions>>;
+  forecast(consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<RunForecast>>;
   /** Counts the unfinished tasks by namespace, target and limit. */
-  inventory(scope: InventoryScope, consistency?: Consistency): Promise<ReadOutcome<TaskInventory>>;
+  inventory(
+    scope: InventoryScope,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<TaskInventory>>;
   /** Reads the quotas of a namespace. `unfinishedTasks` is null if it has no task quota. */
   quota(
     namespace: string,
@@ -421,8 +439,8 @@ export interface QueueUsage {
 
 /** Statistics of targets and named limits. Whatever only the leader knows is null without a leader. */
 export interface ResourceStatsService {
-  targets(scope: UsageScope, window: StatisticsWindow): Promise<ReadOutcome<TargetStatsList>>;
-  limits(scope: UsageScope): Promise<ReadOutcome<LimitStatsList>>;
+  targets(scope: UsageScope, window: StatisticsWindow, signal?: AbortSignal): Promise<ReadOutcome<TargetStatsList>>;
+  limits(scope: UsageScope, signal?: AbortSignal): Promise<ReadOutcome<LimitStatsList>>;
 }
 
 export interface ResourceBacklog {

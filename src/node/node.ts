@@ -91,8 +91,8 @@ export class Node implements SchedulerNode {
     this.#node.requests.queries.listAllExecutions(...args);
   listMissed: SchedulerNode['listMissed'] = (...args) => this.#node.requests.queries.listMissed(...args);
   readExecution: SchedulerNode['readExecution'] = (...args) => this.#node.requests.queries.readExecution(...args);
-  readOccurrences: SchedulerNode['readOccurrences'] = (taskId, consistency) =>
-    this.#node.requests.queries.readOccurrences(taskId, this.planner, consistency);
+  readOccurrences: SchedulerNode['readOccurrences'] = (taskId, ...args) =>
+    this.#node.requests.queries.readOccurrences(taskId, this.planner, ...args);
   readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node.requests.readTaskViews(...args);
   operate: SchedulerNode['operate'] = (operation, { by }, requestId) =>
     this.#node.requests.adminService.operate(operation, by, requestId ?? this.#node.nextRpcId());

@@ -33,6 +33,7 @@ const CLAIM_PAGE_SIZE = 500;
 type ListReads = <T>(
   read: (projection: Projection) => Promise<T>,
   consistency?: Consistency,
+  signal?: AbortSignal,
 ) => Promise<ReadOutcome<T>>;
 
 export function createOverviewService(
@@ -44,49 +45,61 @@ export function createOverviewService(
   const forecastCache = createForecastCache(projection, clock, planner);
   const inventoryCache = new TaskInventoryCache(projection, clock);
   return {
-    failing: (filter, cursor, limit, consistency) =>
-      list(async (from) => {
-        const found = await from.newestFailing(cursor, limit);
-        const read = await Promise.all(found.map(async (one) => ({ ...one, task: await from.readTask(one.taskId) })));
-        // Omit tasks that were removed in the meantime.
-        const matches = createTaskPredicate(excludeNotifications(filter));
-        const rows = read.filter((one): one is FailingTaskRow => one.task !== undefined && matches(one.task));
-        return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
-      }, consistency),
-    soonest: (filter, after, limit, consistency) =>
-      list(async (from) => {
-        // Preclaimed runs are due first. In the due index, their tasks have a later position, or none.
-        const { preclaimed } = after === null ? await scanOpenRuns(from, clock.nowMs()) : { preclaimed: [] };
-        const first = [...new Set(preclaimed.sort(byDueTime).map(({ taskId }) => taskId))].slice(0, limit);
-        const rest = limit - first.length;
-        const due = rest === 0 ? [] : await from.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
-        // The due index also holds the attempts of started runs. Those are listed with their runs instead.
-        const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
-        const read = await Promise.all([...ids].map((taskId) => from.readTask(taskId)));
-        const rows = read
-          .filter((task) => task !== undefined)
-          .filter(createTaskPredicate(excludeNotifications(filter)));
-        return { rows, through: due.length < rest ? null : (due.at(-1) ?? START_POSITION) };
-      }, consistency),
-    failures: (cursor, limit, consistency) => list((from) => from.newestFailures(cursor, limit), consistency),
-    running: (limit, consistency) =>
-      list(async (from) => {
-        const { running, isTruncated } = await scanOpenRuns(from, clock.nowMs());
-        const oldest = running.sort((one, other) => startTimeOf(one) - startTimeOf(other)).slice(0, limit);
-        const runs = await Promise.all(
-          oldest.map(async (execution) => ({ execution, task: await from.readTask(execution.taskId) })),
-        );
-        return {
-          runs: runs.filter((run): run is ExecutionWithTask => run.task !== undefined),
-          isTruncated: isTruncated || running.length > limit,
-        };
-      }, consistency),
-    inventory: (scope, consistency) => list(() => inventoryCache.read(scope), consistency),
+    failing: (filter, cursor, limit, consistency, signal) =>
+      list(
+        async (from) => {
+          const found = await from.newestFailing(cursor, limit);
+          const read = await Promise.all(found.map(async (one) => ({ ...one, task: await from.readTask(one.taskId) })));
+          // Omit tasks that were removed in the meantime.
+          const matches = createTaskPredicate(excludeNotifications(filter));
+          const rows = read.filter((one): one is FailingTaskRow => one.task !== undefined && matches(one.task));
+          return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
+        },
+        consistency,
+        signal,
+      ),
+    soonest: (filter, after, limit, consistency, signal) =>
+      list(
+        async (from) => {
+          // Preclaimed runs are due first. In the due index, their tasks have a later position, or none.
+          const { preclaimed } = after === null ? await scanOpenRuns(from, clock.nowMs(), signal) : { preclaimed: [] };
+          const first = [...new Set(preclaimed.sort(byDueTime).map(({ taskId }) => taskId))].slice(0, limit);
+          const rest = limit - first.length;
+          const due = rest === 0 ? [] : await from.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
+          // The due index also holds the attempts of started runs. Those are listed with their runs instead.
+          const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
+          const read = await Promise.all([...ids].map((taskId) => from.readTask(taskId)));
+          const rows = read
+            .filter((task) => task !== undefined)
+            .filter(createTaskPredicate(excludeNotifications(filter)));
+          return { rows, through: due.length < rest ? null : (due.at(-1) ?? START_POSITION) };
+        },
+        consistency,
+        signal,
+      ),
+    failures: (cursor, limit, ...args) => list((from) => from.newestFailures(cursor, limit), ...args),
+    running: (limit, consistency, signal) =>
+      list(
+        async (from) => {
+          const { running, isTruncated } = await scanOpenRuns(from, clock.nowMs(), signal);
+          const oldest = running.sort((one, other) => startTimeOf(one) - startTimeOf(other)).slice(0, limit);
+          const runs = await Promise.all(
+            oldest.map(async (execution) => ({ execution, task: await from.readTask(execution.taskId) })),
+          );
+          return {
+            runs: runs.filter((run): run is ExecutionWithTask => run.task !== undefined),
+            isTruncated: isTruncated || running.length > limit,
+          };
+        },
+        consistency,
+        signal,
+      ),
+    inventory: (scope, consistency, signal) => list(() => inventoryCache.read(scope, signal), consistency, signal),
     quota: (namespace, consistency) => list((from) => readQuota(from, namespace), consistency),
     namespaces: (limit, consistency) => list((from) => from.listNamespaces(limit), consistency),
-    async forecast(consistency) {
+    async forecast(consistency, signal) {
       const allowed = await list(async () => null, consistency);
-      return allowed.ok ? { ok: true, value: (await forecastCache.read()).forecast } : allowed;
+      return allowed.ok ? { ok: true, value: (await forecastCache.read(signal)).forecast } : allowed;
     },
   };
 }
@@ -103,10 +116,11 @@ async function readQuota({ entities, taskUsage }: Projection, namespace: string)
 const START_POSITION = { dueAtMs: 0, taskId: '1' as TaskId, run: 0 };
 
 /** Scans the runs with an open attempt, and separates running ones from preclaimed ones that are not due yet. */
-async function scanOpenRuns(projection: Projection, nowMs: number) {
+async function scanOpenRuns(projection: Projection, nowMs: number, signal?: AbortSignal) {
   const running: Execution[] = [];
   const preclaimed: Execution[] = [];
   for (let after: RunRef | null = null, scanned = 0; ; scanned += CLAIM_PAGE_SIZE) {
+    signal?.throwIfAborted();
     const claims: readonly RunRef[] = await projection.openClaims(after, CLAIM_PAGE_SIZE);
     const read = await Promise.all(claims.map(({ taskId, run }) => projection.readExecution(taskId, run)));
     for (const execution of read) {
@@ -139,9 +153,9 @@ type ForecastSource = Pick<Projection, 'dueSchedules' | 'dueMinutes'>;
 type ForecastPlanner = Pick<SchedulePlanner, 'resolveCalendars'>;
 
 function createForecastCache(projection: ForecastSource, clock: Clock, planner: ForecastPlanner) {
-  const compute = async () => {
+  const compute = async (signal: AbortSignal) => {
     const startedAtMs = clock.monotonicMs();
-    const forecast = await computeForecast(projection, clock.nowMs(), planner);
+    const forecast = await computeForecast(projection, clock.nowMs(), planner, signal);
     return { forecast, durationMs: clock.monotonicMs() - startedAtMs };
   };
   return new ResultCache(clock, compute, ({ durationMs }) =>
@@ -153,6 +167,7 @@ export async function computeForecast(
   projection: ForecastSource,
   nowMs: number,
   planner: ForecastPlanner,
+  signal?: AbortSignal,
 ): Promise<RunForecast> {
   const fromMs = Math.floor(nowMs / MINUTE_MS) * MINUTE_MS;
   const untilMs = fromMs + FORECAST_MINUTES * MINUTE_MS;
@@ -168,6 +183,7 @@ export async function computeForecast(
   /** The number of expanded tasks that are due at the last instant read. */
   let tasksAtLastInstant = 0;
   while (expanded < EXPANDED_TASKS_MAX && steps < FORECAST_STEPS_MAX) {
+    signal?.throwIfAborted();
     const page: ProjectionPage<DueScheduleGroup, DuePosition> = await projection.dueSchedules(
       after,
       untilMs - 1,
@@ -190,6 +206,7 @@ export async function computeForecast(
   const lastMs = after?.dueAtMs ?? fromMs;
   count(lastMs, -tasksAtLastInstant);
   for (let afterMs: number | null = lastMs - 1; afterMs !== null; ) {
+    signal?.throwIfAborted();
     const page: ProjectionPage<DueCountByMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
     for (const { atMs, tasks } of page.rows) count(atMs, tasks);
     afterMs = page.through;

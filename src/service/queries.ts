@@ -67,8 +67,13 @@ export class QueryService {
     after: TaskId | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<readonly Task[]>> {
-    return this.list((projection) => projection.listTasks(excludeNotifications(filter), after, limit), consistency);
+    return this.list(
+      (projection) => projection.listTasks(excludeNotifications(filter), after, limit, signal),
+      consistency,
+      signal,
+    );
   }
 
   listExecutions(
@@ -76,11 +81,16 @@ export class QueryService {
     beforeRun: number | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<readonly Execution[] | undefined>> {
-    return this.list(async (projection) => {
-      if ((await projection.readTask(taskId)) === undefined) return undefined;
-      return projection.listExecutions(taskId, beforeRun, limit);
-    }, consistency);
+    return this.list(
+      async (projection) => {
+        if ((await projection.readTask(taskId)) === undefined) return undefined;
+        return projection.listExecutions(taskId, beforeRun, limit);
+      },
+      consistency,
+      signal,
+    );
   }
 
   listVisibleExecutions(
@@ -88,9 +98,14 @@ export class QueryService {
     beforeRun: number | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<readonly Execution[] | undefined>> {
     const nowMs = this.#options.clock.nowMs();
-    return this.list((projection) => listVisibleExecutions(projection, taskId, beforeRun, limit, nowMs), consistency);
+    return this.list(
+      (projection) => listVisibleExecutions(projection, taskId, beforeRun, limit, nowMs),
+      consistency,
+      signal,
+    );
   }
 
   readExecution(taskId: TaskId, run: number, consistency?: Consistency): Promise<ReadOutcome<Execution | undefined>> {
@@ -106,8 +121,13 @@ export class QueryService {
     taskId: TaskId,
     planner: SchedulePlanner,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<TaskOccurrences | undefined>> {
-    return this.list((projection) => readOccurrences(projection, taskId, this.#options.clock, planner), consistency);
+    return this.list(
+      (projection) => readOccurrences(projection, taskId, this.#options.clock, planner),
+      consistency,
+      signal,
+    );
   }
 
   readTaskViews(
@@ -122,21 +142,26 @@ export class QueryService {
     cursor: DeadLetter | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, DeadLetter>>> {
-    return this.list(async (projection) => {
-      const found = await projection.newestDeadLetters(cursor, limit);
-      const read = await Promise.all(
-        found.map(async ({ taskId, run }) => ({
-          task: await projection.readTask(taskId),
-          execution: await projection.readExecution(taskId, run),
-        })),
-      );
-      // Omit tasks that were removed in the meantime.
-      const rows = read.filter(
-        (one): one is ExecutionWithTask => one.task !== undefined && one.execution !== undefined,
-      );
-      return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
-    }, consistency);
+    return this.list(
+      async (projection) => {
+        const found = await projection.newestDeadLetters(cursor, limit);
+        const read = await Promise.all(
+          found.map(async ({ taskId, run }) => ({
+            task: await projection.readTask(taskId),
+            execution: await projection.readExecution(taskId, run),
+          })),
+        );
+        // Omit tasks that were removed in the meantime.
+        const rows = read.filter(
+          (one): one is ExecutionWithTask => one.task !== undefined && one.execution !== undefined,
+        );
+        return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
+      },
+      consistency,
+      signal,
+    );
   }
 
   listAllExecutions(
@@ -144,6 +169,7 @@ export class QueryService {
     cursor: ExecutionPosition | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, ExecutionPosition>>> {
     return this.#read(async (projection) => {
       const nowMs = this.#options.clock.nowMs();
@@ -152,7 +178,7 @@ export class QueryService {
       for (let step = 0; step < EXECUTION_SCAN_STEPS_MAX; step += 1) {
         // One extra row shows whether another page follows.
         const query = { filter, below, limit: limit + 1, nowMs };
-        const page = await this.#readQueue.read(() => projection.scanExecutions(query));
+        const page = await this.#readQueue.read(() => projection.scanExecutions(query), signal);
         rows.push(...page.rows);
         const last = rows.length > limit ? rows[limit - 1] : undefined;
         if (last !== undefined) return { rows: rows.slice(0, limit), through: toExecutionPosition(last.execution) };
@@ -167,20 +193,29 @@ export class QueryService {
     cursor: MissedRunsCursor | null,
     limit: number,
     consistency?: Consistency,
+    signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<MissedTimesWithTask, MissedRunsCursor>>> {
-    return this.list(async (projection) => {
-      const found = await projection.newestMissed(cursor, limit);
-      const read = await Promise.all(
-        found.map(async (missed) => ({ task: await projection.readTask(missed.taskId), missed })),
-      );
-      const rows = read.filter((one): one is MissedTimesWithTask => one.task !== undefined);
-      return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
-    }, consistency);
+    return this.list(
+      async (projection) => {
+        const found = await projection.newestMissed(cursor, limit);
+        const read = await Promise.all(
+          found.map(async (missed) => ({ task: await projection.readTask(missed.taskId), missed })),
+        );
+        const rows = read.filter((one): one is MissedTimesWithTask => one.task !== undefined);
+        return { rows, through: found.length < limit ? null : (found.at(-1) ?? null) };
+      },
+      consistency,
+      signal,
+    );
   }
 
   /** Runs a read of several entities through the read queue. */
-  list<T>(read: (projection: Projection) => Promise<T>, consistency?: Consistency): Promise<ReadOutcome<T>> {
-    return this.#read((projection) => this.#readQueue.read(() => read(projection)), consistency);
+  list<T>(
+    read: (projection: Projection) => Promise<T>,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<T>> {
+    return this.#read((projection) => this.#readQueue.read(() => read(projection), signal), consistency);
   }
 
   async #read<T>(
@@ -225,10 +260,12 @@ export class ReadQueue {
     this.#clock = clock;
   }
 
-  async read<T>(readChunk: () => Promise<T>): Promise<T> {
+  /** Rejects without running the chunk if `signal` has aborted by the time a slot is free. */
+  async read<T>(readChunk: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     if (this.#active >= CONCURRENT_READS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#active += 1;
     try {
+      signal?.throwIfAborted();
       return await readChunk();
     } finally {
       // Release in the next turn, because the caller processes the rows in this one.

@@ -61,24 +61,24 @@ export function createResourceStatsService({
   queryLeader,
   readLatency,
 }: ResourceStatsOptions): ResourceStatsService {
-  async function readSnapshot(scope: UsageScope): Promise<ReadOutcome<ResourceSnapshot>> {
+  async function readSnapshot(scope: UsageScope, signal?: AbortSignal): Promise<ReadOutcome<ResourceSnapshot>> {
     const leader = await queryLeader(scope);
     const { namespace } = scope;
     const filter = namespace === undefined ? {} : { namespace };
-    const current = leader === null ? null : await overview.inventory(filter, 'linearizable');
-    const inventory = current?.ok === true ? current : await overview.inventory(filter, 'stale');
+    const current = leader === null ? null : await overview.inventory(filter, 'linearizable', signal);
+    const inventory = current?.ok === true ? current : await overview.inventory(filter, 'stale', signal);
     if (!inventory.ok) return inventory;
-    const running = await overview.running(Number.MAX_SAFE_INTEGER, 'stale');
+    const running = await overview.running(Number.MAX_SAFE_INTEGER, 'stale', signal);
     if (!running.ok) return running;
     return { ok: true, value: { meta: meta(), inventory: inventory.value, running: running.value, leader } };
   }
   return {
-    async targets(scope, window) {
-      const read = await readSnapshot(scope);
+    async targets(scope, window, signal) {
+      const read = await readSnapshot(scope, signal);
       return read.ok ? { ok: true, value: buildTargetStats(read.value, readLatency(window), scope) } : read;
     },
-    async limits(scope) {
-      const read = await readSnapshot(scope);
+    async limits(scope, signal) {
+      const read = await readSnapshot(scope, signal);
       return read.ok ? { ok: true, value: buildLimitStats(read.value, scope) } : read;
     },
   };

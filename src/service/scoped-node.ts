@@ -113,32 +113,36 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       });
       return ok(await Promise.all(redacted));
     },
-    listTasks: (filter, after, limit, consistency) => node.listTasks(scopeFilter(filter), after, limit, consistency),
-    listExecutions: (taskId, beforeRun, limit, consistency) =>
-      readIfInScope(taskId, () => node.listExecutions(taskId, beforeRun, limit, consistency), consistency),
-    listVisibleExecutions: (taskId, beforeRun, limit, consistency) =>
-      readIfInScope(taskId, () => node.listVisibleExecutions(taskId, beforeRun, limit, consistency), consistency),
+    listTasks: (filter, ...args) => node.listTasks(scopeFilter(filter), ...args),
+    listExecutions: (taskId, beforeRun, limit, consistency, signal) =>
+      readIfInScope(taskId, () => node.listExecutions(taskId, beforeRun, limit, consistency, signal), consistency),
+    listVisibleExecutions: (taskId, beforeRun, limit, consistency, signal) =>
+      readIfInScope(
+        taskId,
+        () => node.listVisibleExecutions(taskId, beforeRun, limit, consistency, signal),
+        consistency,
+      ),
     readExecution: (taskId, run, consistency) =>
       readIfInScope(taskId, () => node.readExecution(taskId, run, consistency), consistency),
-    async readOccurrences(taskId, consistency) {
-      const read = await node.readOccurrences(taskId, consistency);
+    async readOccurrences(...args) {
+      const read = await node.readOccurrences(...args);
       return read.ok && read.value !== undefined && !isInScope(read.value.task, scope) ? ok(undefined) : read;
     },
     readTaskViews: (...args) => node.readTaskViews(...args),
-    listDeadLetters: (cursor, limit, consistency) =>
+    listDeadLetters: (cursor, limit, ...args) =>
       fillPage(
         cursor,
         limit,
-        (from) => node.listDeadLetters(from, Math.max(limit, SCAN_BATCH_SIZE), consistency),
+        (from) => node.listDeadLetters(from, Math.max(limit, SCAN_BATCH_SIZE), ...args),
         ({ execution: { taskId, run, endedAtMs } }) => ({ taskId, run, endedAtMs: endedAtMs ?? 0 }),
         ({ task }) => isInScope(task, scope),
       ),
     listAllExecutions: (filter, ...args) => node.listAllExecutions({ ...filter, scope }, ...args),
-    listMissed: (cursor, limit, consistency) =>
+    listMissed: (cursor, limit, ...args) =>
       fillPage(
         cursor,
         limit,
-        (from) => node.listMissed(from, Math.max(limit, SCAN_BATCH_SIZE), consistency),
+        (from) => node.listMissed(from, Math.max(limit, SCAN_BATCH_SIZE), ...args),
         ({ missed }) => missed,
         ({ task }) => isInScope(task, scope),
       ),
@@ -157,28 +161,28 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       // Failures carry only task ids. The route reads each task through this wrapper and omits those that it cannot
       // find.
       failures: (...args) => node.overview.failures(...args),
-      async running(limit, consistency) {
-        const read = await node.overview.running(Number.MAX_SAFE_INTEGER, consistency);
+      async running(limit, ...args) {
+        const read = await node.overview.running(Number.MAX_SAFE_INTEGER, ...args);
         if (!read.ok) return read;
         const visible = read.value.runs.filter(({ task }) => isInScope(task, scope));
         return ok({ runs: visible.slice(0, limit), isTruncated: read.value.isTruncated || visible.length > limit });
       },
-      forecast: (consistency) => node.overview.forecast(consistency),
-      inventory: (filter, consistency) => node.overview.inventory(scopeFilter(filter), consistency),
+      forecast: (...args) => node.overview.forecast(...args),
+      inventory: (filter, ...args) => node.overview.inventory(scopeFilter(filter), ...args),
       // The index covers all tasks. A scoped caller finds its namespaces in the inventory.
       namespaces: async () => ok([]),
       quota: (wanted, consistency) => node.overview.quota(namespace ?? wanted, consistency),
     },
     taskHealth: {
-      summarize: (wanted, consistency) =>
-        node.taskHealth.summarize({ ...wanted, ...pickAccessScope(scope) }, consistency),
+      summarize: (wanted, ...args) => node.taskHealth.summarize({ ...wanted, ...pickAccessScope(scope) }, ...args),
       count: () => node.taskHealth.count(),
       list: (state, filter, ...args) => node.taskHealth.list(state, scopeFilter(filter), ...args),
     },
     // These statistics know no tags, so their routes reject a caller that is scoped to tags.
     resources: {
-      targets: (usageScope, window) => node.resources.targets({ ...usageScope, ...namespaceField(namespace) }, window),
-      limits: (usageScope) => node.resources.limits({ ...usageScope, ...namespaceField(namespace) }),
+      targets: (usageScope, ...args) =>
+        node.resources.targets({ ...usageScope, ...namespaceField(namespace) }, ...args),
+      limits: (usageScope, signal) => node.resources.limits({ ...usageScope, ...namespaceField(namespace) }, signal),
     },
     // A notification carries no data, and the read that follows it checks the scope.
     watchTask: (taskId, listener) => node.watchTask(taskId, listener),

@@ -63,7 +63,7 @@ export class TaskHealthReader implements TaskHealthService {
     this.#options = options;
     this.#unhealthy = new ResultCache(
       options.clock,
-      () => this.#findUnhealthy(),
+      (signal) => this.#findUnhealthy(signal),
       ({ scanned }) => (scanned - UNCACHED_TASKS_MAX) * CACHE_MS_PER_SCANNED_TASK,
     );
     this.#counts = new ResultCache(
@@ -79,9 +79,12 @@ export class TaskHealthReader implements TaskHealthService {
     return views.map((view, at) => ({ ...view, health: healths[at] as TaskHealth }));
   }
 
-  summarize(scope: AccessScope, consistency?: Consistency): Promise<ReadOutcome<HealthReport>> {
+  summarize(scope: AccessScope, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<HealthReport>> {
     return this.#options.read(async () => {
-      const [{ tasks, isTruncated }, totals] = await Promise.all([this.#unhealthy.read(), this.#readTotals(scope)]);
+      const [{ tasks, isTruncated }, totals] = await Promise.all([
+        this.#unhealthy.read(signal),
+        this.#readTotals(scope, signal),
+      ]);
       const { counts, incidents } = summarizeHealth(tasks, scope, totals);
       return {
         counts,
@@ -95,14 +98,16 @@ export class TaskHealthReader implements TaskHealthService {
     return resolveWithin(this.#options.clock, METRIC_WAIT_MS, this.#counts.read()).catch(() => null);
   }
 
-  list: TaskHealthService['list'] = (state, filter, after, limit, consistency) =>
+  list: TaskHealthService['list'] = (state, filter, after, limit, consistency, signal) =>
     this.#options.read(async () => {
       const rows: Task[] = [];
       const readPage = await this.#selectSource(
         state,
         filter.tag === NOTIFICATION_TAG ? filter : { ...filter, without: NOTIFICATION_TAG },
+        signal,
       );
       for (let [cursor, scanned] = [after, 0]; ; scanned += BATCH_SIZE) {
+        signal?.throwIfAborted();
         const page = await readPage(cursor);
         const healths = await this.#assess(page.tasks);
         rows.push(...page.tasks.filter((_, at) => healths[at]?.state === state));
@@ -115,13 +120,13 @@ export class TaskHealthReader implements TaskHealthService {
     }, consistency);
 
   /** Returns a function that reads the next tasks that match the filter and may have this state. */
-  async #selectSource(state: HealthState, filter: TaskFilter) {
+  async #selectSource(state: HealthState, filter: TaskFilter, signal?: AbortSignal) {
     const { projection } = this.#options;
-    const unhealthy = state === 'healthy' || state === 'paused' ? null : await this.#unhealthy.read();
+    const unhealthy = state === 'healthy' || state === 'paused' ? null : await this.#unhealthy.read(signal);
     const toPage = (tasks: readonly Task[]) => ({ tasks, through: tasks[BATCH_SIZE - 1]?.taskId ?? null });
     if (unhealthy === null || unhealthy.isTruncated) {
       const narrowed: TaskFilter = state === 'paused' ? { state, ...filter } : filter;
-      return async (after: TaskId | null) => toPage(await projection.listTasks(narrowed, after, BATCH_SIZE));
+      return async (after: TaskId | null) => toPage(await projection.listTasks(narrowed, after, BATCH_SIZE, signal));
     }
     const [matches, compare] = [createTaskPredicate(filter), getTaskComparator(filter)];
     const ids = unhealthy.tasks
@@ -134,7 +139,7 @@ export class TaskHealthReader implements TaskHealthService {
     };
   }
 
-  #readTotals(scope: AccessScope): Promise<TaskTotals> {
+  #readTotals(scope: AccessScope, signal?: AbortSignal): Promise<TaskTotals> {
     const { clock, projection } = this.#options;
     const key = JSON.stringify([scope.namespace, scope.within]);
     if (this.#totals.size >= CACHED_SCOPES_MAX) this.#totals.clear();
@@ -146,16 +151,17 @@ export class TaskHealthReader implements TaskHealthService {
         () => (countAll(projection) - UNCACHED_TOTAL_MAX) * CACHE_MS_PER_COUNTED_TASK,
       );
     this.#totals.set(key, cache);
-    return cache.read();
+    return cache.read(signal);
   }
 
-  async #findUnhealthy(): Promise<UnhealthyTasks> {
+  async #findUnhealthy(signal: AbortSignal): Promise<UnhealthyTasks> {
     const { projection, clock, readOutages } = this.#options;
     const sources = await Promise.all([
       projection.missedDeadlines(HEALTH_CANDIDATES_MAX),
       projection.newestFailing(null, HEALTH_CANDIDATES_MAX).then(toTaskIds),
       projection.scanDue(null, clock.nowMs() - BLOCKED_AFTER_MS, HEALTH_CANDIDATES_MAX).then(toTaskIds),
     ]);
+    signal.throwIfAborted();
     // A claimed run may wait for a slot on its node, which returns the claim from time to time.
     const claims = await Promise.all([
       projection.openClaims(null, HEALTH_CANDIDATES_MAX).then(toTaskIds),
@@ -165,6 +171,7 @@ export class TaskHealthReader implements TaskHealthService {
     const tasks: AssessedTask[] = [];
     let outages: ReturnType<typeof readOutages> | undefined;
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
+      signal.throwIfAborted();
       const batch = await this.#readTasks(ids.slice(at, at + BATCH_SIZE));
       const healths = await this.#assess(batch, () => (outages ??= readOutages()));
       for (const [index, health] of healths.entries())

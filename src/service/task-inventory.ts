@@ -52,28 +52,28 @@ export class TaskInventoryCache {
     this.#clock = clock;
   }
 
-  async read(scope: InventoryScope): Promise<TaskInventory> {
+  async read(scope: InventoryScope, signal?: AbortSignal): Promise<TaskInventory> {
     const key = JSON.stringify([scope.namespace, scope.within, scope.tag]);
     const cache =
       this.#byScope.get(key) ??
       new ResultCache(
         this.#clock,
-        () => this.#scan(scope),
+        (shared) => this.#scan(scope, shared),
         ({ ttlMs }) => ttlMs,
       );
     if (this.#byScope.size >= CACHED_SCOPES_MAX) this.#byScope.clear();
     this.#byScope.set(key, cache);
-    return (await cache.read()).inventory;
+    return (await cache.read(signal)).inventory;
   }
 
-  async #scan(scope: InventoryScope): Promise<TimedScan> {
+  async #scan(scope: InventoryScope, signal: AbortSignal): Promise<TimedScan> {
     const startedAtMs = this.#clock.monotonicMs();
-    const { scanned, ...inventory } = await scanTasks(this.#projection, scope);
+    const { scanned, ...inventory } = await scanTasks(this.#projection, scope, signal);
     return { inventory, ttlMs: scanned > PAGE_SIZE ? TTL_FACTOR * (this.#clock.monotonicMs() - startedAtMs) : 0 };
   }
 }
 
-async function scanTasks(projection: TaskSource, scope: InventoryScope) {
+async function scanTasks(projection: TaskSource, scope: InventoryScope, signal: AbortSignal) {
   const namespaces = new Map<string, number>();
   const limits = new Map<string, number>();
   const calendars = new Map<string, number>();
@@ -84,7 +84,7 @@ async function scanTasks(projection: TaskSource, scope: InventoryScope) {
     let after: TaskId | null = null;
     for (let count = PAGE_SIZE; ; count += PAGE_SIZE) {
       const filter = { ...scope, state, without: NOTIFICATION_TAG };
-      const page: readonly Task[] = await projection.listTasks(filter, after, PAGE_SIZE);
+      const page: readonly Task[] = await projection.listTasks(filter, after, PAGE_SIZE, signal);
       for (const { definition } of page) {
         increment(namespaces, definition.namespace);
         increment(limits, definition.limit);

@@ -77,3 +77,20 @@ test('the search matches actions by word prefix, and only for roles that may run
   assert.deepEqual(titles('new', 'editor'), ['New task']);
   assert.ok(titles('', 'viewer').includes('Cluster'));
 });
+
+test('aborting a search aborts all of its requests, and reports no results', async () => {
+  const signals: AbortSignal[] = [];
+  const fetch: typeof globalThis.fetch = (_url, init) =>
+    new Promise((_resolve, reject) => {
+      const signal = init?.signal ?? assert.fail('the request has no signal');
+      signals.push(signal);
+      signal.addEventListener('abort', reject);
+    });
+  const client = createApiClient({ base: 'http://node/', token: () => null, onUnauthorized: () => {}, fetch });
+  const controller = new AbortController();
+  const onResults = (): void => assert.fail('an aborted search reported results');
+  const searched = searchTasksAndRuns({ client, text: 'billing', signal: controller.signal, onResults });
+  controller.abort();
+  assert.deepEqual(new Set(signals.map(({ aborted }) => aborted)), new Set([true]));
+  assert.equal(await searched, null);
+});

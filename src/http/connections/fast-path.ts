@@ -16,6 +16,7 @@ import {
   JSON_CONTENT_TYPE,
   type StreamingResponse,
 } from '../route.ts';
+import { getReadSignal } from './read-signal.ts';
 
 /**
  * The HTTP fast path, for connections that carry only simple requests: a POST to a static path, with known headers,
@@ -143,7 +144,8 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     if (!json.ok || !fastRoute.isValid(json.value.value)) return false;
     connection.isUnused = false;
     connection.idleSinceMs = null;
-    const request = { params: NO_PARAMS, query: NO_PARAMS, headers: head.headers, json: json.value };
+    const signal = getReadSignal(fastRoute.route, NO_PARAMS, json.value, socket);
+    const request = { params: NO_PARAMS, query: NO_PARAMS, headers: head.headers, json: json.value, signal };
     handleRequest(fastRoute.route, request, handlerDepsFor(caller), respond);
     return true;
   }

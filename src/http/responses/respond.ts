@@ -27,7 +27,7 @@ export interface HandlerDeps {
 const selectErrorFormat = ({ path }: ApiRoute): ErrorFormat =>
   path.startsWith(ORIGINAL_API_PREFIX) ? 'envelope' : 'problem';
 
-/** Runs the route's handler and passes the response to `onResponse`, exactly once. */
+/** Runs the route's handler and passes the response to `onResponse` once, unless the read is aborted. */
 export function handleRequest(
   route: ApiRoute,
   request: ApiRequest,
@@ -55,7 +55,11 @@ function runHandler(
         cursorKey === null || isStreamingResponse(outcome) ? outcome : encryptResponseCursor(outcome, cursorKey),
       );
   };
-  const fail = (error: unknown): void => finish(reportInternalError(error, route.method, route.path, logger));
+  const fail = (error: unknown): void => {
+    // The connection of an aborted read is closed, so there is nothing to send or to report.
+    if (request.signal?.aborted === true && error instanceof Error && error.name === 'AbortError') return;
+    finish(reportInternalError(error, route.method, route.path, logger));
+  };
   let outcome: ReturnType<ApiRoute['handle']>;
   try {
     outcome = route.handle(cursorKey === null ? request : decryptRequestCursor(request, cursorKey), context);

@@ -161,6 +161,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
   summary: bulkAction.summary,
   isBulk: true,
   body: bulkActionBody,
+  dryRunIn: 'body',
   ...(acceptsIdempotencyKey(bulkAction) ? { headers: [RUN_KEY_HEADER] } : {}),
   success: { status: 200, description: 'The number of tasks, and where to continue.', schema: bulkActionResponse },
   errors: [
@@ -168,7 +169,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     ...(acceptsIdempotencyKey(bulkAction) ? (['idempotency_key_refused'] as const) : []),
     'outcome_unknown',
   ],
-  async handle({ json, headers }, context) {
+  async handle({ json, headers, signal }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const commandFor = createCommandBuilder(bulkAction, headers['idempotency-key']);
     if ('failed' in commandFor) return commandFor;
@@ -193,7 +194,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const listed = await readBatch(context.node, { ...stateFilter, ...criteria }, ids, after, batchSize);
+      const listed = await readBatch(context.node, { ...stateFilter, ...criteria }, ids, after, batchSize, signal);
       // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
       // progress, and the next request resumes from the cursor.
       if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
@@ -252,10 +253,11 @@ async function readBatch(
   ids: readonly string[] | undefined,
   after: TaskId | null,
   count: number,
+  signal: AbortSignal | undefined,
 ): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>> {
-  if (health !== undefined) return node.taskHealth.list(health, criteria, after, count);
+  if (health !== undefined) return node.taskHealth.list(health, criteria, after, count, 'linearizable', signal);
   const read = await (ids === undefined
-    ? node.listTasks({ ...criteria, forChange: true }, after, count)
+    ? node.listTasks({ ...criteria, forChange: true }, after, count, 'linearizable', signal)
     : readTasksById(node, ids, after, count));
   return read.ok ? { ok: true, value: { rows: read.value, through: read.value[count - 1]?.taskId ?? null } } : read;
 }

@@ -49,12 +49,12 @@ function listMoves(
 }
 
 /** Returns the `moved_runs` field for a calendar in its stored form, or nothing if no run moves. */
-export async function findMovedRuns(name: string, stored: string, { node, clock }: ApiContext) {
+export async function findMovedRuns(name: string, stored: string, { node, clock }: ApiContext, signal?: AbortSignal) {
   const current = node.calendars().days;
   const proposed = { ...current, [name]: stored };
   const before = createCalendarPlanner(schedulePlanner, () => current);
   const after = createCalendarPlanner(schedulePlanner, () => proposed);
-  const read = await node.listTasks({ calendar: name, state: 'scheduled' }, null, TASKS_MAX, 'stale');
+  const read = await node.listTasks({ calendar: name, state: 'scheduled' }, null, TASKS_MAX, 'stale', signal);
   const tasks = read.ok ? read.value : [];
   const bySchedule = new Map<string, readonly Move[]>();
   let isIncomplete = !read.ok || tasks.length === TASKS_MAX;
@@ -65,6 +65,7 @@ export async function findMovedRuns(name: string, stored: string, { node, clock 
     if (!bySchedule.has(key) && bySchedule.size < SCHEDULES_MAX) {
       bySchedule.set(key, listMoves(task.definition.schedule, clock.nowMs(), before, after));
       await yieldToEventLoop();
+      signal?.throwIfAborted();
     }
     const moves = bySchedule.get(key) ?? [];
     isIncomplete ||= !bySchedule.has(key);

@@ -120,6 +120,7 @@ const setCalendar: ApiRoute = {
     description:
       'Valid dates, such as `2027-01-01`, and ranges with the earlier day first, such as `2027-12-24/2027-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted.',
   }),
+  dryRunIn: 'query',
   file: {
     'text/calendar':
       'An .ics file with all-day events. Recurring events are expanded for ten years, and marked observances are omitted.',
@@ -186,6 +187,7 @@ async function writeCalendar(
   context: ApiContext,
 ): Promise<WrittenCalendar | ApiError> {
   const { node, requestContext } = context;
+  const { signal } = request;
   const calendars = await readCalendars(node);
   if (isError(calendars)) return calendars;
   const current = Object.hasOwn(calendars, name) ? calendars[name] : undefined;
@@ -196,7 +198,10 @@ async function writeCalendar(
   const effects =
     stripCalendarEvents(current ?? '') === withoutEvents
       ? {}
-      : { ...(await findMovedRuns(name, days, context)), ...(await findRunsDroppedByCalendar(name, days, context)) };
+      : {
+          ...(await findMovedRuns(name, days, context, signal)),
+          ...(await findRunsDroppedByCalendar(name, days, context, signal)),
+        };
   if (request.query.dry_run === 'true') return { stored: days, changed: current !== days, effects };
   const outcome = await node.operate(
     { type: 'set-calendar', name, days, ...expectStored(request.headers, current) },
@@ -278,10 +283,10 @@ const listCalendars: ApiRoute = {
     ),
   },
   errors: ['validation_failed'],
-  async handle({ params, query }, { node, caller }) {
+  async handle({ params, query, signal }, { node, caller }) {
     const calendars = await readCalendars(node);
     if (isError(calendars)) return calendars;
-    const inventory = query.usage === undefined ? null : await node.overview.inventory({}, 'stale');
+    const inventory = query.usage === undefined ? null : await node.overview.inventory({}, 'stale', signal);
     if (inventory?.ok === false) return unavailableError(inventory.reason, inventory.retryAfterMs);
     const namespace = params.namespace ?? (inventory === null ? null : caller.namespace);
     const listsAll = inventory !== null && namespace === null && caller.tags === null;

@@ -68,7 +68,7 @@ export const listAllExecutionsRoute: ApiRoute = {
     schema: pageSchema(listedExecutionSchema),
   },
   errors: ['cursor_refused'],
-  async handle({ query }, { node, clock }) {
+  async handle({ query, signal }, { node, clock }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionListCursor);
     if (!page.ok) return page.error;
     const filter = parseFilter(query, clock.nowMs());
@@ -78,6 +78,7 @@ export const listAllExecutionsRoute: ApiRoute = {
       page.value.after,
       page.value.limit,
       parseConsistency(query),
+      signal,
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;

@@ -35,13 +35,13 @@ const listExecutions: ApiRoute = {
   success: { status: 200, description: 'One page.', schema: pageSchema(executionSchema) },
   errors: ['task_not_found', 'cursor_refused'],
   async handle(request, { node }) {
-    const { query } = request;
+    const { query, signal } = request;
     const taskId = await findTaskId(request, node, parseConsistency(query));
     if (typeof taskId !== 'string') return taskId;
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query));
+    const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query), signal);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFoundError(request);
     const queued = await node.queueStatus.statusOf(read.value);
@@ -81,7 +81,7 @@ const readExecutionById: ApiRoute = {
   success: { status: 200, description: 'The run.', schema: executionSchema },
   errors: ['execution_not_found'],
   async handle(request, context) {
-    const found = await findRunById(context, request.params.execution_id ?? '', parseConsistency(request.query));
+    const found = await findRunById(context, request);
     return buildExecutionResponse(found, request, context);
   },
 };
@@ -103,12 +103,19 @@ async function findRun(
 }
 
 /** An execution id starts with its task's id. Runs are stored by number, so this searches the task's newest runs. */
-async function findRunById({ node }: ApiContext, id: string, consistency: Consistency): Promise<Execution | ApiError> {
+async function findRunById({ node }: ApiContext, { params, query, signal }: ApiRequest): Promise<Execution | ApiError> {
+  const id = params.execution_id ?? '';
   const taskId = parseTaskId(id.split('-', 1)[0] ?? '');
   if (taskId === null) return UNKNOWN_ID;
   let beforeRun: number | null = null;
   for (let scanned = 0; scanned < EXECUTION_ID_SCAN_MAX; scanned += EXECUTION_PAGE_LIMITS.max) {
-    const read = await node.listVisibleExecutions(taskId, beforeRun, EXECUTION_PAGE_LIMITS.max, consistency);
+    const read = await node.listVisibleExecutions(
+      taskId,
+      beforeRun,
+      EXECUTION_PAGE_LIMITS.max,
+      parseConsistency(query),
+      signal,
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const runs: readonly Execution[] = read.value ?? [];
     const found = runs.find(({ executionId }) => executionId === id);

@@ -56,7 +56,7 @@ export const failureCausesRoute: ApiRoute = {
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: failureCausesSchema },
   errors: ['cursor_refused'],
-  async handle({ query }, { node }) {
+  async handle({ query, signal }, { node }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
     const range = parseFailureRange(query);
@@ -72,6 +72,7 @@ export const failureCausesRoute: ApiRoute = {
       range: range.value,
       after,
       consistency: parseConsistency(query),
+      signal,
       visit(failure, task) {
         const target = getCallbackOrigin(task);
         const name = `${target} ${formatFailureReason(failure)}`;

@@ -103,6 +103,7 @@ interface FailureScanOptions {
   /** The position at which the previous page ended. */
   readonly after: DeadLetter | null;
   readonly consistency: Consistency;
+  readonly signal: AbortSignal | undefined;
   /**
    * Called for each matching run, newest first. Returns false if the page is full; the next page then starts with this
    * run.
@@ -116,12 +117,12 @@ interface FailureScanOptions {
  */
 export async function scanFailures(
   node: SchedulerNode,
-  { filter, range, after, consistency, visit }: FailureScanOptions,
+  { filter, range, after, consistency, signal, visit }: FailureScanOptions,
 ): Promise<Result<DeadLetter | null, ApiError>> {
   const tasks = new Map<TaskId, Task | null>();
   let below = after ?? range.below;
   for (let scanned = 0; scanned < FAILURES_GROUPED_MAX; scanned += FAILURES_BATCH_SIZE) {
-    const read = await node.overview.failures(below, FAILURES_BATCH_SIZE, consistency);
+    const read = await node.overview.failures(below, FAILURES_BATCH_SIZE, consistency, signal);
     if (!read.ok) return refused(unavailableError(read.reason, read.retryAfterMs));
     await loadTasks(node, read.value, tasks);
     for (const failure of read.value) {

@@ -49,11 +49,11 @@ const listDeadLetters: ApiRoute = {
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS),
   success: { status: 200, description: 'One page.', schema: pageSchema(deadLetterSchema) },
   errors: ['cursor_refused'],
-  async handle({ query }, { node }) {
+  async handle({ query, signal }, { node }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listDeadLetters(after, limit + 1, parseConsistency(query));
+    const read = await node.listDeadLetters(after, limit + 1, parseConsistency(query), signal);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     return buildPageResponse(
@@ -86,7 +86,7 @@ const listFailureGroups: ApiRoute = {
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: pageSchema(failureGroupSchema) },
   errors: ['cursor_refused'],
-  async handle({ query }, { node }) {
+  async handle({ query, signal }, { node }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
     const range = parseFailureRange(query);
@@ -98,6 +98,7 @@ const listFailureGroups: ApiRoute = {
       range: range.value,
       after,
       consistency: parseConsistency(query),
+      signal,
       visit(failure, task) {
         const key = `${failure.taskId} ${formatFailureReason(failure)}`;
         const existing = groups.get(key);
@@ -223,9 +224,10 @@ const retryDeadLetters: ApiRoute = {
   path: '/v1/dead-letters/retry',
   summary: 'Retry the dead letters that match a filter, newest first; each request handles a limited number',
   body: retryAllBody,
+  dryRunIn: 'body',
   success: { status: 200, description: 'The number of runs, and where to continue.', schema: retryAllResponse },
   errors: ['cursor_refused', 'outcome_unknown'],
-  async handle({ json }, context) {
+  async handle({ json, signal }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const body = json.value as Static<typeof retryAllBody>;
     const { filter, limit = BULK_TASKS_MAX, cursor = null, dry_run: isDryRun = false } = body;
@@ -241,7 +243,7 @@ const retryDeadLetters: ApiRoute = {
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const listed = await context.node.listDeadLetters(below, batchSize);
+      const listed = await context.node.listDeadLetters(below, batchSize, 'linearizable', signal);
       const respond = (at: DeadLetter | null): ApiResponse => {
         const next = at === null ? null : encodeDeadLetterCursor(at);
         return { status: 200, body: JSON.stringify({ matched, done, next_cursor: next }) };

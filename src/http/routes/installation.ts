@@ -97,12 +97,12 @@ const listInstallationTasks: ApiRoute = {
     ),
   },
   errors: ['cursor_refused'],
-  async handle({ query: { cursor } }, { node, clock }) {
+  async handle({ query: { cursor }, signal }, { node, clock }) {
     const after = cursor === undefined ? null : parseTaskId(cursor);
     if (cursor !== undefined && after === null)
       return fieldError('cursor_refused', '/cursor', 'must be the next_cursor of the previous page');
     // One scan covers all states, so that it cannot miss a task that is paused or resumed between two pages.
-    const read = await node.listTasks({}, after, TASKS_SCANNED_PER_PAGE);
+    const read = await node.listTasks({}, after, TASKS_SCANNED_PER_PAGE, 'linearizable', signal);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value
       .filter(({ finishedAtMs, definition }) => finishedAtMs === null && !definition.tags.includes(NOTIFICATION_TAG))

@@ -45,7 +45,7 @@ export const listMissedRoute: ApiRoute = {
     schema: pageSchema(missedRunsSchema),
   },
   errors: ['cursor_refused'],
-  async handle({ query }, { node, clock }) {
+  async handle({ query, signal }, { node, clock }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
@@ -53,7 +53,7 @@ export const listMissedRoute: ApiRoute = {
     const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
     if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
     const scanned = (key ?? tag ?? reason) === undefined ? limit : EXECUTION_PAGE_ITEMS_MAX;
-    const read = await node.listMissed(after, scanned + 1, parseConsistency(query));
+    const read = await node.listMissed(after, scanned + 1, parseConsistency(query), signal);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     const recent = rows.filter(({ missed }) => since === undefined || missed.atMs >= toUtcMs(since));

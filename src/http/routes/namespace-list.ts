@@ -35,9 +35,9 @@ export const listNamespacesRoute: ApiRoute = {
     ),
   },
   errors: [],
-  async handle({ query }, { node, caller }) {
+  async handle({ query, signal }, { node, caller }) {
     const consistency = parseConsistency(query);
-    const inventory = await node.overview.inventory({}, consistency);
+    const inventory = await node.overview.inventory({}, consistency, signal);
     if (!inventory.ok) return unavailableError(inventory.reason, inventory.retryAfterMs);
     const indexed = await node.overview.namespaces(NAMESPACE_LIST_MAX + 1, 'stale');
     if (!indexed.ok) return unavailableError(indexed.reason, indexed.retryAfterMs);

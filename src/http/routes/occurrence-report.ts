@@ -132,7 +132,7 @@ export const occurrenceReportRoute: ApiRoute = {
     schema: pageSchema(taskReportSchema),
   },
   errors: ['cursor_refused', 'timezone_refused'],
-  async handle({ query }, { node, clock, defaults, responseBudget }) {
+  async handle({ query, signal }, { node, clock, defaults, responseBudget }) {
     const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeReportCursor);
     if (!page.ok) return page.error;
     const { limit } = page.value;
@@ -148,7 +148,7 @@ export const occurrenceReportRoute: ApiRoute = {
       return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
     };
     if (onlyId !== undefined) {
-      const read = await node.readOccurrences(onlyId, parseConsistency(query));
+      const read = await node.readOccurrences(onlyId, parseConsistency(query), signal);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       return { status: 200, body: serializePage(read.value === undefined ? [] : [serialize(read.value).text], null) };
     }
@@ -164,13 +164,13 @@ export const occurrenceReportRoute: ApiRoute = {
       for (;;) {
         // Read one extra task to detect whether another page follows.
         const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-        const tasks = await node.listTasks(filter, after, batchSize, parseConsistency(query));
+        const tasks = await node.listTasks(filter, after, batchSize, parseConsistency(query), signal);
         if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
         for (const { taskId } of tasks.value) {
           if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
             return { status: 200, body: serializePage(items, encodeReportCursor({ nowMs, taskId: after })) };
           // The task was just read on this node, so a stale read of its ledger is current enough.
-          const read = await node.readOccurrences(taskId, 'stale');
+          const read = await node.readOccurrences(taskId, 'stale', signal);
           if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
           after = taskId;
           if (read.value === undefined) continue;

@@ -58,9 +58,9 @@ const listRunning: ApiRoute = {
     ),
   },
   errors: [],
-  async handle({ query }, { node }) {
+  async handle({ query, signal }, { node }) {
     const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
-    const read = await node.overview.running(Number.MAX_SAFE_INTEGER, parseConsistency(query));
+    const read = await node.overview.running(Number.MAX_SAFE_INTEGER, parseConsistency(query), signal);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { namespace, notifications } = query;
     const runs = read.value.runs.filter(
@@ -115,8 +115,8 @@ const readForecast: ApiRoute = {
     ),
   },
   errors: [],
-  async handle({ query }, { node }) {
-    const read = await node.overview.forecast(parseConsistency(query));
+  async handle({ query, signal }, { node }) {
+    const read = await node.overview.forecast(parseConsistency(query), signal);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { fromMs, minutes, isComplete } = read.value;
     return {

@@ -204,12 +204,13 @@ const readTargetStats: ApiRoute = {
     ),
   },
   errors: [],
-  async handle({ query: { namespace, target, window } }, context) {
+  async handle({ query: { namespace, target, window }, signal }, context) {
     const scope = resolveScope(context, namespace);
     if (!scope.ok) return scope.error;
     const read = await context.node.resources.targets(
       { ...scope.value, ...(target === undefined ? {} : { target }) },
       window === 'day' ? 'day' : 'hour',
+      signal,
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { targets, slowPaths, sinceMs, isComplete } = read.value;
@@ -284,13 +285,16 @@ const listLimits: ApiRoute = {
     schema: Type.Object({ items: Type.Array(limitStatsSchema), complete: completeField }, noAdditionalProperties),
   },
   errors: [],
-  async handle({ query: { namespace, name } }, context) {
+  async handle({ query: { namespace, name }, signal }, context) {
     const scope = resolveScope(context, namespace);
     if (!scope.ok) return scope.error;
-    const read = await context.node.resources.limits({
-      ...scope.value,
-      ...(name === undefined ? {} : { limit: name }),
-    });
+    const read = await context.node.resources.limits(
+      {
+        ...scope.value,
+        ...(name === undefined ? {} : { limit: name }),
+      },
+      signal,
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { limits, isComplete } = read.value;
     return { status: 200, body: JSON.stringify({ items: limits.map(toLimitStatsJson), complete: isComplete }) };

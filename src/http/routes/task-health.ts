@@ -73,14 +73,18 @@ export const taskHealthRoute: ApiRoute = {
     schema: healthReportSchema,
   },
   errors: [],
-  async handle({ query }, { node, caller }) {
+  async handle({ query, signal }, { node, caller }) {
     const { namespace } = query;
     if (namespace !== undefined && caller.namespace !== null && namespace !== caller.namespace)
       return apiError(
         'forbidden',
         `this request covers the namespace ${namespace}, but your token is scoped to tasks in the namespace ${caller.namespace}`,
       );
-    const read = await node.taskHealth.summarize(namespace === undefined ? {} : { namespace }, parseConsistency(query));
+    const read = await node.taskHealth.summarize(
+      namespace === undefined ? {} : { namespace },
+      parseConsistency(query),
+      signal,
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { counts, incidents, isTruncated } = read.value;
     const total = Object.values(counts).reduce((sum, tasks) => sum + tasks);

@@ -397,7 +397,7 @@ const listTasks: ApiRoute = {
   }),
   success: { status: 200, description: 'One page.', schema: taskPageSchema },
   errors: ['cursor_refused'],
-  async handle({ query }, context) {
+  async handle({ query, signal }, context) {
     const health = query.health as HealthState | undefined;
     const filter = {
       ...(query.notifications === 'false' ? { without: NOTIFICATION_TAG } : {}),
@@ -414,6 +414,7 @@ const listTasks: ApiRoute = {
     const display = {
       runs: Number(query.runs ?? 0),
       consistency: parseConsistency(query),
+      signal,
       health,
       showsHealth: (query.runs ?? health) !== undefined,
     };
@@ -442,7 +443,7 @@ async function listPage(
   { node, responseBudget }: ApiContext,
   filter: TaskFilter,
   { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
-  { runs, showsHealth, consistency }: Pick<ListOptions, 'runs' | 'showsHealth' | 'consistency'>,
+  { runs, showsHealth, consistency, signal }: Pick<ListOptions, 'runs' | 'showsHealth' | 'consistency' | 'signal'>,
 ): Promise<ApiResponse | ApiError> {
   const items: string[] = [];
   let chars = 0;
@@ -451,7 +452,7 @@ async function listPage(
     for (;;) {
       // Read one extra task to detect whether another page follows.
       const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-      const read = await node.listTasks(filter, after, batchSize, consistency);
+      const read = await node.listTasks(filter, after, batchSize, consistency, signal);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // The tasks were just read on this node, so a stale read of their runs is current enough.
       const views = await node.readTaskViews(read.value, Math.max(1, runs), 'stale');
@@ -481,6 +482,7 @@ async function listPage(
 interface ListOptions {
   readonly limit: number;
   readonly consistency: Consistency;
+  readonly signal: AbortSignal | undefined;
   readonly filter: TaskFilter;
   /** A plain list omits the health, because the `xcron export` of 0.1.0 writes unknown fields into its file. */
   readonly showsHealth: boolean;
@@ -507,7 +509,7 @@ async function listFailing(
 ): Promise<ApiResponse | ApiError> {
   const { overview } = context.node;
   const read: BatchReader<FailingTask> = async (below, limit) => {
-    const found = await overview.failing(options.filter, below, limit, options.consistency);
+    const found = await overview.failing(options.filter, below, limit, options.consistency, options.signal);
     if (!found.ok) return found;
     const rows = found.value.rows.map(({ task, taskId, sinceMs }) => ({
       task,
@@ -519,7 +521,7 @@ async function listFailing(
   const [page, totals] = await Promise.all([
     listInBatches(context, options, after, read, encodeFailingTaskCursor),
     after === null && options.health === undefined
-      ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency)
+      ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency, options.signal)
       : null,
   ]);
   if ('failed' in page || totals?.ok !== true) return page;
@@ -533,9 +535,9 @@ function listByHealth(
   options: ListOptions & { readonly health: HealthState },
   after: TaskId | null,
 ) {
-  const { health, filter, consistency } = options;
+  const { health, filter, consistency, signal } = options;
   const read: BatchReader<TaskId> = async (from, limit) => {
-    const found = await context.node.taskHealth.list(health, filter, from, limit, consistency);
+    const found = await context.node.taskHealth.list(health, filter, from, limit, consistency, signal);
     if (!found.ok) return found;
     const rows = found.value.rows.map((task) => ({ task, position: task.taskId }));
     return { ok: true, value: { rows, through: found.value.through, isAtScanLimit: rows.length < limit } };
@@ -546,7 +548,7 @@ function listByHealth(
 function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosition | null) {
   const { overview } = context.node;
   const read: BatchReader<DuePosition> = async (from, limit) => {
-    const found = await overview.soonest(options.filter, from, limit, options.consistency);
+    const found = await overview.soonest(options.filter, from, limit, options.consistency, options.signal);
     if (!found.ok) return found;
     const rows = found.value.rows.map((task) => ({
       task,

@@ -70,6 +70,7 @@ export async function findRunsDroppedByCalendar(
   name: string,
   days: string,
   { node, clock }: ApiContext,
+  signal?: AbortSignal,
 ): Promise<WriteEffects> {
   const calendars = { ...node.calendars().days, [name]: days };
   const newPlanner = createCalendarPlanner(schedulePlanner, () => calendars);
@@ -77,7 +78,7 @@ export async function findRunsDroppedByCalendar(
   let after: TaskId | null = null;
   for (let scanned = 0; scanned <= DROPPED_RUNS_SCAN_MAX; scanned += SCAN_BATCH_SIZE) {
     const filter = { calendar: name, state: 'scheduled' } as const;
-    const read: ReadOutcome<readonly Task[]> = await node.listTasks(filter, after, SCAN_BATCH_SIZE, 'stale');
+    const read: ReadOutcome<readonly Task[]> = await node.listTasks(filter, after, SCAN_BATCH_SIZE, 'stale', signal);
     if (!read.ok) break;
     for (const task of read.value)
       for (const run of listDroppedRuns(task, task.definition.schedule, clock.nowMs(), node.planner, newPlanner))

@@ -213,7 +213,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     readTask: (taskId) => afterDelay(() => tasks.all.get(taskId)),
     readExecution: (taskId, run) => afterDelay(() => executions.all.get(formatRunKey(taskId, run))),
     readKey: (key) => afterDelay(() => keys.all.get(key)),
-    listTasks: (...args) => afterDelay(() => reads.listTasks(...args)),
+    listTasks: (filter, after, limit) => afterDelay(() => reads.listTasks(filter, after, limit)),
     listExecutions: (...args) => afterDelay(() => reads.listExecutions(...args)),
     scanDue: (...range) => afterDelay(() => reads.scanDue(...range)),
     dueAfter: (...args) =>
