@@ -8,6 +8,7 @@ import { apiError } from '../responses/api-error.ts';
 import type { ApiRoute, ResponseStream } from '../route.ts';
 
 const CONTENT_TYPE = 'application/vnd.sqlite3';
+const RESPONSE_HEAD = { status: 200, contentType: CONTENT_TYPE, headers: { 'cache-control': 'no-store' } };
 
 /** The number of downloads in progress on each node. */
 const downloads = new WeakMap<SchedulerNode, number>();
@@ -27,11 +28,13 @@ export const downloadBackupRoute: ApiRoute = {
     headers: { 'Xcron-Backup-Sha256': 'The SHA-256 of the file, in hex. An interrupted download does not match it.' },
   },
   errors: ['backup_refused'],
-  async handle({ headers }, { node, clock, requestContext }) {
+  async handle({ headers, isHead }, { node, clock, requestContext }) {
     if (isCrossSiteRequest(headers))
       return apiError('origin_refused', 'this request was made by a page on another site');
     if ((downloads.get(node) ?? 0) >= BACKUP_DOWNLOADS_MAX)
       return apiError('backup_refused', `${BACKUP_DOWNLOADS_MAX} downloads are in progress, which is the maximum`);
+    // The checksum is omitted, because only a full backup could supply it (RFC 9110, section 9.3.2).
+    if (isHead === true) return { ...RESPONSE_HEAD, stream: (to) => to.end() };
     const count = (change: number): void => void downloads.set(node, (downloads.get(node) ?? 0) + change);
     count(1);
     const operation = { type: 'back-up', nodeId: node.status().nodeId } as const;
@@ -50,9 +53,8 @@ export const downloadBackupRoute: ApiRoute = {
     }
     const backup = result.value;
     return {
-      status: 200,
-      contentType: CONTENT_TYPE,
-      headers: { 'cache-control': 'no-store', 'xcron-backup-sha256': backup.sha256 },
+      ...RESPONSE_HEAD,
+      headers: { ...RESPONSE_HEAD.headers, 'xcron-backup-sha256': backup.sha256 },
       isFile: true,
       stream: (to) =>
         void sendBackup(backup, to, clock)

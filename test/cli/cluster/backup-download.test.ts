@@ -58,6 +58,17 @@ test('backups leave a running node', async (t) => {
       }
     });
 
+    await t.test('a HEAD request takes no backup', async () => {
+      const readAudit = async () => (await fetch(`${node.url}/v1/cluster/audit`, { headers })).text();
+      const before = await readAudit();
+      const head = await fetch(`${node.url}/v1/backup`, { method: 'HEAD', headers });
+      assert.deepEqual(
+        [head.status, head.headers.get('content-type'), head.headers.get('xcron-backup-sha256')],
+        [200, 'application/vnd.sqlite3', null],
+      );
+      assert.equal(await readAudit(), before);
+    });
+
     await t.test('abandoned downloads release their slots', async () => {
       for (let count = 0; count <= BACKUP_DOWNLOADS_MAX; count += 1) {
         const start = async (): Promise<boolean> => {
