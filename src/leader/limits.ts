@@ -59,3 +59,6 @@ export const REINTERPRETED_SCHEDULES_REPORTED_MAX = 20;
 /** These two limit the size of an `OutagesObserved` event. */
 export const OBSERVED_OUTAGES_MAX = 100;
 export const OBSERVED_TARGET_CHARS_MAX = 300;
+
+/** The number of stored runs that one entry converts to the compact form. A batch ends with a whole task. */
+export const RUN_COMPACTION_BATCH_ROWS = 10_000;

@@ -666,6 +666,7 @@ export interface NodeMetrics {
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly durableIndex: LogIndex;
+  readonly isRunConversionPending: boolean;
   readonly counts: ProjectionCounts;
   /** The ids and names of tasks that were corrupt in every copy and are missing from the state. */
   readonly lostTasks: readonly string[];

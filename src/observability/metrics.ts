@@ -8,6 +8,7 @@ import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts'
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
+import { isRunCompactionComplete } from '../tasks/run-compaction.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { EMPTY_FEED_COUNTERS, type EventFeed } from './events/event-feed.ts';
@@ -60,6 +61,7 @@ export function collectMetrics({
     appliedIndex: replica.appliedIndex,
     durableIndex: projection.durableIndex,
     counts: projection.counts,
+    isRunConversionPending: projection.counts.executions > 0 && !isRunCompactionComplete(projection.entities.meta()),
     lostTasks: stateRepair.lostTasks,
     fsyncSeconds: replica.fsyncSeconds.read(),
     latenessSeconds: dispatcher.latenessSeconds.read(),
@@ -92,6 +94,7 @@ export const createEmptyMetrics = (transport: TransportCounts): NodeMetrics => (
   appliedIndex: 0,
   durableIndex: 0,
   counts: { tasks: { scheduled: 0, paused: 0, completed: 0, cancelled: 0 }, executions: 0 },
+  isRunConversionPending: false,
   lostTasks: [],
   fsyncSeconds: createHistogram([]).read(),
   latenessSeconds: createHistogram([]).read(),

@@ -12,6 +12,7 @@ export { type FeasibleTruncationPlan, truncateStore } from '../store/repair/stor
 export type { TruncationPlan } from '../store/repair/truncation-plan.ts';
 export { detectSqliteVersion } from '../store/sqlite-support.ts';
 export { createTempDir } from '../store/temp-dir.ts';
+export { defragmentState } from './defragment.ts';
 export { backupStore } from './offline-backup.ts';
 export { rebuildState } from './rebuild-state.ts';
 export { type VerifyReport, verifyState } from './verify-state.ts';

@@ -164,14 +164,14 @@ export class QueryService {
     );
   }
 
-  listAllExecutions(
+  async listAllExecutions(
     filter: ExecutionFilter,
     cursor: ExecutionPosition | null,
     limit: number,
     consistency?: Consistency,
     signal?: AbortSignal,
   ): Promise<ReadOutcome<ProjectionPage<ExecutionWithTask, ExecutionPosition>>> {
-    return this.#read(async (projection) => {
+    const read = await this.#read(async (projection) => {
       const nowMs = this.#options.clock.nowMs();
       const rows: ExecutionWithTask[] = [];
       let below = cursor;
@@ -179,6 +179,7 @@ export class QueryService {
         // One extra row shows whether another page follows.
         const query = { filter, below, limit: limit + 1, nowMs };
         const page = await this.#readQueue.read(() => projection.scanExecutions(query), signal);
+        if (page === null) return null;
         rows.push(...page.rows);
         const last = rows.length > limit ? rows[limit - 1] : undefined;
         if (last !== undefined) return { rows: rows.slice(0, limit), through: toExecutionPosition(last.execution) };
@@ -187,6 +188,10 @@ export class QueryService {
       }
       return { rows, through: below };
     }, consistency);
+    if (!read.ok) return read;
+    return read.value === null
+      ? { ok: false, reason: 'starting', retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS }
+      : { ok: true, value: read.value };
   }
 
   listMissed(

@@ -447,6 +447,11 @@ export interface QuotaSet {
   readonly namespace: string;
   readonly quota: Quota | null;
 }
+/** Converts the stored runs of the tasks up to this id to their compact form. Since entry version 10. */
+export interface RunsCompacted {
+  readonly type: 'RunsCompacted';
+  readonly throughTaskId: TaskId;
+}
 /** Changes the cluster's retention settings. Since entry version 10. */
 export interface RetentionSet {
   readonly type: 'RetentionSet';
@@ -576,6 +581,7 @@ export type TaskEvent =
   | LimitSet
   | LimitRemoved
   | RetentionSet
+  | RunsCompacted
   | QuotaSet
   | TargetSet
   | CalendarSet

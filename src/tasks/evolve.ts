@@ -74,6 +74,7 @@ import {
   recordBacklogNotified,
 } from './recorded-outages.ts';
 import { mergeRetention } from './retention-policy.ts';
+import { advanceRunCompaction } from './run-compaction.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
 import { assignTaskKey, encodeTaskKeyRowKey, savePurgedRunCount } from './task-key.ts';
 import { setToken } from './tokens.ts';
@@ -92,7 +93,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
         state.putKey({ ...event.idempotency, taskId: event.taskId, expiresAtMs: atMs + IDEMPOTENCY_KEY_RETENTION_MS });
       }
       const key = getNamespacedKey(event.definition);
-      if (key !== null) assignTaskKey(state, key, event.taskId);
+      if (key !== null) assignTaskKey(state, key, event.taskId, version);
       return;
     }
     case 'TaskUpdated': {
@@ -102,7 +103,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       if (key !== before) {
         // An updated task always holds its key. For a completed task, a precondition guarantees that.
         if (before !== null) state.removeKey(encodeTaskKeyRowKey(before));
-        if (key !== null) assignTaskKey(state, key, taskId);
+        if (key !== null) assignTaskKey(state, key, taskId, version);
       }
       const isReopened = task.finishedAtMs !== null && nextAtMs !== null;
       const change = { type: event.type, by, atMs, definition, nextAtMs, changed, keepsSent };
@@ -360,6 +361,9 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.removeTask(event.taskId);
       return;
     }
+    case 'RunsCompacted':
+      state.putMeta(advanceRunCompaction(state.meta(), event.throughTaskId));
+      return;
     case 'RunsRemembered':
       savePurgedRunCount(state, event);
       return;

@@ -24,7 +24,7 @@ const SPECS = {
     isExported: true,
     tables: ['tasks', 'definitions', 'names', 'tags', 'missed', 'missed_deadlines'],
   },
-  runs: { label: 'runs', isExported: false, tables: ['executions', 'failing'] },
+  runs: { label: 'runs', isExported: false, tables: ['executions', 'execution_times', 'failing'] },
   calendars: { label: 'calendars', isExported: true, fields: ['calendars', 'calendarsChanged'] },
   limits: { label: 'limits', isExported: true, fields: ['limits'] },
   targets: { label: 'target settings', isExported: true, fields: ['targets', 'healthChecks'] },
@@ -37,7 +37,12 @@ const SPECS = {
   outages: { label: 'recorded outages', isExported: false, fields: ['outages', 'observedOutages'] },
   drainedNodes: { label: 'drained nodes', isExported: false, fields: ['drained'] },
   clock: { label: 'clock corrections', isExported: false, fields: ['leaps', 'setBack', 'tzdata'] },
-  counters: { label: 'counters', isExported: false, tables: ['meta'], fields: ['lastTaskId', 'logTimeMs', 'nodes'] },
+  counters: {
+    label: 'counters',
+    isExported: false,
+    tables: ['meta'],
+    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsCompactedThrough'],
+  },
   expectations: { label: 'expectations', isExported: false, keyPrefix: 'expected\n' },
   ledgers: { label: 'ledgers', isExported: false, keyPrefix: 'ledger\n' },
   /** The row of a task key outlives a purged task, as a tombstone (task-key.ts). */

@@ -1,4 +1,5 @@
 import type { EntityStore } from './entities.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import type { RunsRemembered } from './event.ts';
 import { PURGED_RUN_COUNTS_MAX } from './limits.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
@@ -22,10 +23,15 @@ export const decodeTaskKeyRowKey = (row: string): NamespacedKey => row.slice(PRE
  * The expiry time of rows that never expire. SQLite would reject larger numbers, because it converts them from floating
  * point.
  */
-const NEVER_MS = Date.UTC(10_000, 0);
+export const NEVER_MS = Date.UTC(10_000, 0);
 
-export function assignTaskKey(state: EntityStore, key: NamespacedKey, taskId: TaskId): void {
-  state.putKey({ key: encodeTaskKeyRowKey(key), fingerprint: '', taskId, expiresAtMs: NEVER_MS });
+/**
+ * Since entry version 10, the expiry also grows with log time. New rows are then appended to the index by expiry,
+ * instead of being inserted at the random position of their key.
+ */
+export function assignTaskKey(state: EntityStore, key: NamespacedKey, taskId: TaskId, version: number): void {
+  const expiresAtMs = NEVER_MS + (version < FEATURE_LEVELS.compactRows ? 0 : state.meta().logTimeMs);
+  state.putKey({ key: encodeTaskKeyRowKey(key), fingerprint: '', taskId, expiresAtMs });
 }
 
 /**

@@ -293,7 +293,13 @@ export function createFakeNode(clock = createManualClock()): FakeNode {
       );
     },
     listAllExecutions: async (filter, below, limit, consistency) =>
-      read(createMemoryQueries(state).scanExecutions({ filter, below, limit, nowMs: clock.nowMs() }), consistency),
+      read(
+        createMemoryQueries(state).scanExecutions({ filter, below, limit, nowMs: clock.nowMs() }) ?? {
+          rows: [],
+          through: null,
+        },
+        consistency,
+      ),
     async listMissed(below, limit, consistency) {
       const missed = [...state.tasks.values()].flatMap(listMissedDueTimes).sort((a, b) => compareMissedRuns(b, a));
       const found = missed.filter((one) => below === null || compareMissedRuns(one, below) < 0);
@@ -438,6 +444,7 @@ const METRICS: NodeMetrics = {
   commitIndex: 7,
   appliedIndex: 7,
   durableIndex: 6,
+  isRunConversionPending: false,
   lostTasks: [],
   counts: { tasks: { scheduled: 3, paused: 1, completed: 0, cancelled: 2 }, executions: 5 },
   fsyncSeconds: {

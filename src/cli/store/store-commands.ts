@@ -31,6 +31,13 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
       run(async (context) => (await import('./store-maintenance.ts')).runRebuild(options, context)),
     );
   store
+    .command('defrag')
+    .description('shrink the state file by the space that deleted and converted runs have freed')
+    .addOption(dataDir)
+    .action((options: { readonly dataDir: string }) =>
+      run(async (context) => (await import('./store-maintenance.ts')).runDefrag(options, context)),
+    );
+  store
     .command('backup')
     .description('write the state, the members and the cluster id to one file with checksums')
     .argument('<FILE>', 'a new file')

@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import {
   checkStore,
+  defragmentState,
   describeLogCorruption,
   type FeasibleTruncationPlan,
   rebuildState,
@@ -108,6 +109,18 @@ export async function runRebuild(
     const { from, appliedIndex } = await rebuildState(dataDir);
     const source = from === 'log' ? 'from the first entry of the log' : `from the snapshot at entry ${appliedIndex}`;
     terminal.out(`The next start rebuilds the state ${source}.`);
+    return EXIT_CODES.done;
+  });
+}
+
+export async function runDefrag(
+  { dataDir }: { readonly dataDir: string },
+  { terminal }: CommandContext,
+): Promise<ExitCode> {
+  return handleStorageErrors(terminal, dataDir, async () => {
+    const { bytesBefore, bytesAfter } = await defragmentState(dataDir);
+    const [before, after] = [bytesBefore, bytesAfter].map((bytes) => `${(bytes / 1e6).toFixed(1)} MB`);
+    terminal.out(`state.db had ${before}, and now has ${after}. The next start replaces snapshot.db.`);
     return EXIT_CODES.done;
   });
 }

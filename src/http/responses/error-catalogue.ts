@@ -218,7 +218,8 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is starting',
-    meaning: 'The node is still reading its log, or catching up with the other nodes. Nothing was done.',
+    meaning:
+      'The node is still reading its log, catching up with the other nodes, or indexing its runs after an upgrade. Nothing was done.',
     remedy: 'Try again after Retry-After.',
   },
   no_leader: {

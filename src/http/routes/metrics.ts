@@ -97,6 +97,12 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   ['xcron_durable_index', 'gauge', 'Newest entry whose effects are on disk.', (m) => singleSample(m.durableIndex)],
   ['xcron_tasks', 'gauge', 'Tasks by state.', (m) => labelled('state', m.counts.tasks)],
   [
+    'xcron_runs_conversion_pending',
+    'gauge',
+    '1 until all stored runs have been converted to the compact form.',
+    (m) => singleSample(Number(m.isRunConversionPending)),
+  ],
+  [
     'xcron_lost_task',
     'gauge',
     'A task that is lost because every copy of it was corrupt; /readyz says what to do.',

@@ -249,6 +249,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'ExecutionFellDue':
     case 'CalendarFollowed':
     case 'RetentionSet':
+    case 'RunsCompacted':
     case 'QuotaSet':
     case 'SuccessExpected':
       return null;
@@ -305,6 +306,7 @@ const INTERNAL_EVENT_TYPES = [
   'ExecutionFellDue',
   'CalendarFollowed',
   'RetentionSet',
+  'RunsCompacted',
   'QuotaSet',
   'SuccessExpected',
 ] as const;

@@ -7,7 +7,7 @@ import { NewerDataError } from '../../store/store-format.ts';
 import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
 import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
 import { applyTaskCommand } from '../../tasks/evolve.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
@@ -243,7 +243,8 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
         const { key: _, ...definition } = older.definition;
         entities.putTask({ ...older, definition });
       }
-      assignTaskKey(entities, key, newer.taskId);
+      // The rescued state may have to stay readable for an older xcron.
+      assignTaskKey(entities, key, newer.taskId, FIRST_RELEASED_ENTRY_VERSION);
       await advance();
     }
   }

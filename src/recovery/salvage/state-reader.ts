@@ -6,6 +6,7 @@ import { isNonNegativeInteger, parseChecksummedJson } from '../../store/checksum
 import { type LastIncluded, parseLastIncluded } from '../../store/log/log-store.ts';
 import { scanWal } from '../../store/log/wal-scan.ts';
 import { type SettingsChecksums, salvageSettings } from '../../store/repair/settings-checksums.ts';
+import { isCompactRun, readCompactOutcome } from '../../store/state/compact-run.ts';
 import { formatHash, hashRow, type RowKind, sumHashes } from '../../store/state/entity-hash.ts';
 import { FLUSH_TIME_BUDGET_MS } from '../../store/state/projection-limits.ts';
 import {
@@ -19,7 +20,7 @@ import {
 import { newerFormatError, STORE_FORMAT_VERSION } from '../../store/store-format.ts';
 import { EMPTY_META, type IdempotencyRecord, type StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
+import { parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
 import { findFreePages, readPageRows } from './sqlite-rows.ts';
 import { type Corruption, listStateLosses, type StateLoss } from './state-losses.ts';
@@ -161,6 +162,7 @@ const DOCUMENT_PREFIXES: readonly (readonly [beginning: string, kind: Kind])[] =
   ['{"state":', 'task'],
   ['{"definition":', 'definition'],
   ['{"executionId":', 'execution'],
+  ['[', 'execution'],
   ['{"fingerprint":', 'key'],
 ];
 
@@ -273,6 +275,7 @@ function createRowUpserter(database: Database.Database): (row: FoundRow) => bigi
 
 /** A number that grows with each change of the row. */
 function revisionOf(kind: Kind, document: string): number {
+  if (isCompactRun(document)) return readCompactOutcome(document).endedAtMs ?? 0;
   const row = JSON.parse(document) as Partial<Task & Execution & IdempotencyRecord>;
   switch (kind) {
     case 'task':
@@ -318,7 +321,9 @@ function parseMeta(text: string): StateMeta | null {
     // Corrupt values may have the wrong type, which would make encoding fail later.
     encodeMeta(found);
     for (const calendar of Object.values(found.calendars ?? {})) decodeCalendar(calendar);
-    return isNonNegativeInteger(found.logTimeMs) && /^\d+$/.test(found.lastTaskId) ? found : null;
+    const { logTimeMs, lastTaskId, runsCompactedThrough } = found;
+    const isWatermarkValid = runsCompactedThrough === undefined || parseTaskId(runsCompactedThrough) !== null;
+    return isNonNegativeInteger(logTimeMs) && /^\d+$/.test(lastTaskId) && isWatermarkValid ? found : null;
   } catch {
     return null;
   }

@@ -30,7 +30,7 @@ export function createExecutionScan(
 
   function merge(
     { filter, below, limit, nowMs }: ExecutionQuery,
-    { rows, through }: WorkerResponse<'newest-executions'>,
+    { rows, through }: NonNullable<WorkerResponse<'newest-executions'>>,
   ): ProjectionPage<Execution, ExecutionPosition> {
     const compare = getExecutionComparator(filter);
     const found = rows
@@ -52,7 +52,9 @@ export function createExecutionScan(
 
   return async (query) => {
     const request = { ...query, changedTasks: dependsOnTask(query.filter) ? listChangedTasks() : [] };
-    const { rows, through } = await client.request('newest-executions', request, (page) => merge(query, page));
+    const merged = await client.request('newest-executions', request, (page) => page && merge(query, page));
+    if (merged === null) return null;
+    const { rows, through } = merged;
     const withTasks = await Promise.all(
       rows.map(async (execution) => {
         const task = await readTask(execution.taskId);

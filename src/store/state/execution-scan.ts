@@ -1,7 +1,7 @@
 import type Database from 'better-sqlite3';
 import { dependsOnTask, isInDueRange, matchesExecution, matchesExecutionTask } from '../../tasks/execution-filter.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { SCHEDULED_AT_SQL } from './execution-index.ts';
+import { isExecutionIndexComplete, SCHEDULED_AT_SQL } from './execution-index.ts';
 import type { ExecutionPosition, ExecutionQuery } from './projection.ts';
 import {
   EXECUTION_SCAN_CHARS_MAX,
@@ -34,6 +34,7 @@ export function prepareExecutionScan(
 
   return ({ changedTasks, ...query }) => {
     const { filter, limit, nowMs } = query;
+    if (filter.taskId === undefined && !isExecutionIndexComplete(database)) return null;
     const stateColumns: readonly string[] | undefined = filter.states?.map((state) => toStateColumn({ state }));
     // The file has outdated definitions of the changed tasks, so the main thread filters their runs.
     const taskMatches = new Map(changedTasks.map((taskId) => [taskId, true]));
@@ -89,14 +90,22 @@ export function prepareExecutionScan(
  * statements, because SQLite bounds a row-value comparison only by its first column.
  */
 function prepareIndexReader(database: Database.Database): (query: ExecutionQuery) => Generator<IndexRow> {
-  const at = SCHEDULED_AT_SQL;
-  const prepare = <P extends unknown[]>(clauses: string) =>
-    database.prepare<P, IndexRow>(`SELECT ${at}, CAST(task_id AS TEXT), run, state FROM executions ${clauses}`).raw();
-  const byTime = `INDEXED BY executions_by_time WHERE ${at}`;
-  const ofTask = prepare<[bigint, number]>('WHERE task_id = ? AND run < ? ORDER BY run DESC');
-  const sameTask = prepare<[number, bigint, number]>(`${byTime} = ? AND task_id = ? AND run < ? ORDER BY run DESC`);
-  const sameTime = prepare<[number, bigint]>(`${byTime} = ? AND task_id < ? ORDER BY task_id DESC, run DESC`);
-  const earlier = prepare<[number, number]>(`${byTime} < ? AND ${at} >= ? ORDER BY ${at} DESC, task_id DESC, run DESC`);
+  const ofTask = database
+    .prepare<[bigint, number], IndexRow>(
+      `SELECT ${SCHEDULED_AT_SQL}, CAST(task_id AS TEXT), run, state FROM executions
+       WHERE task_id = ? AND run < ? ORDER BY run DESC`,
+    )
+    .raw();
+  const byTime = <P extends unknown[]>(bound: string, order: string) =>
+    database
+      .prepare<P, IndexRow>(
+        `SELECT scheduled_at, CAST(task_id AS TEXT), run, state
+         FROM execution_times CROSS JOIN executions USING (task_id, run) WHERE scheduled_at ${bound} ORDER BY ${order}`,
+      )
+      .raw();
+  const sameTask = byTime<[number, bigint, number]>('= ? AND task_id = ? AND run < ?', 'run DESC');
+  const sameTime = byTime<[number, bigint]>('= ? AND task_id < ?', 'task_id DESC, run DESC');
+  const earlier = byTime<[number, number]>('< ? AND scheduled_at >= ?', 'scheduled_at DESC, task_id DESC, run DESC');
 
   function* readRestOfInstant({ scheduledAtMs, taskId, run }: ExecutionPosition): Generator<IndexRow> {
     yield* sameTask.iterate(scheduledAtMs, BigInt(taskId), run);

@@ -22,6 +22,8 @@ interface ExecutionChangeInfo {
 export interface FrozenOverlay {
   readonly index: LogIndex;
   readonly meta: StateMeta;
+  /** The new watermark of compact runs, or null if it has not moved since the last flush. */
+  readonly convertsRunsThrough: TaskId | null;
   readonly tasks: ReadonlyMap<string, EntityChange<Task, TaskChangeInfo>>;
   readonly executions: ReadonlyMap<string, EntityChange<Execution, ExecutionChangeInfo>>;
   readonly keys: ReadonlyMap<string, EntityChange<IdempotencyRecord, null>>;
@@ -39,6 +41,8 @@ export interface Overlay {
   readonly appliedIndex: LogIndex;
   readonly size: number;
   readonly weight: number;
+  /** The number of batches of stored runs that the next flush must convert. */
+  readonly conversionBatches: number;
   readonly cachedEntities: number;
   /** The number of tasks in each state at the applied index. */
   readonly taskCounts: ProjectionCounts['tasks'];
@@ -107,6 +111,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
   let taskCounts = { ...options.taskCounts };
   const unfinishedTasks = new UnfinishedTaskCounter();
   let betweenEntries = true;
+  let conversionBatches = 0;
   /** The tasks created by the current entry, by the earlier entries of this batch, and by the previous batch. */
   let creating: EntryCreations | null = null;
   let created: EntryCreations[] = [];
@@ -171,6 +176,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     putMeta(changed) {
       betweenEntries = false;
       if (changed.quotas !== meta.quotas) unfinishedTasks.onQuotasChanged(changed.quotas);
+      if (changed.runsCompactedThrough !== meta.runsCompactedThrough) conversionBatches += 1;
       meta = changed;
     },
   };
@@ -216,6 +222,9 @@ export function createOverlay(options: OverlayOptions): Overlay {
     get weight() {
       return tasks.overlayWeight + executions.overlayWeight + keys.overlayWeight;
     },
+    get conversionBatches() {
+      return conversionBatches;
+    },
     get cachedEntities() {
       return tasks.cacheSize + executions.cacheSize + keys.cacheSize;
     },
@@ -246,9 +255,12 @@ export function createOverlay(options: OverlayOptions): Overlay {
     },
     freeze() {
       invariant(betweenEntries, 'I4', `a flush would write half of the entry after ${appliedIndex}`);
+      const convertsRunsThrough = conversionBatches === 0 ? null : (meta.runsCompactedThrough ?? null);
+      conversionBatches = 0;
       return {
         index: appliedIndex,
         meta,
+        convertsRunsThrough,
         tasks: tasks.freeze(),
         executions: executions.freeze(),
         keys: keys.freeze(),
@@ -267,6 +279,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       createdBefore = [];
       appliedIndex = index;
       meta = stored;
+      conversionBatches = 0;
       unfinishedTasks.counts.clear();
       taskCounts = { ...counts };
       betweenEntries = true;

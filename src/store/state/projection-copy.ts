@@ -1,16 +1,31 @@
-import { closeSync, fdatasyncSync, fsyncSync, openSync, readSync, renameSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fdatasyncSync,
+  fsyncSync,
+  openSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type Database from 'better-sqlite3';
 import { syncDirectory } from '../durable-file.ts';
 import { corruptProjectionError } from './projection-file.ts';
-import { SNAPSHOT_CHUNK_DELAY_MS_MIN, SNAPSHOT_COPY_CHUNK_BYTES } from './projection-limits.ts';
+import {
+  SNAPSHOT_BYTES_PER_WAL_BYTE,
+  SNAPSHOT_CHUNK_DELAY_MS_MIN,
+  SNAPSHOT_COPY_CHUNK_BYTES,
+} from './projection-limits.ts';
 import { verifyInBackground } from './projection-verify.ts';
 
 /**
  * Online copy of the state file while flushes continue. A checkpoint first moves the whole WAL into the main file.
  * Further checkpoints are disabled until the copy is finished, so later flushes stay in the WAL and the main file does
- * not change.
+ * not change. A copy that falls behind the WAL stops pausing and holds back commits, which bounds the WAL by half of
+ * the state and one flush.
  *
  * A copy replaces the previous one and allows the log to be compacted up to it, so it is fully verified before it gets
  * its final name.
@@ -21,6 +36,8 @@ interface StateCopier {
    * and renamed. Rejects with `StorageRefused` if the state is corrupt.
    */
   copyTo(file: string, shouldVerify: boolean): Promise<void>;
+  /** Returns null if a commit may proceed, and otherwise a promise that resolves when the copy has caught up. */
+  waitIfBehind(): Promise<void> | null;
   /** Aborts a copy in progress. Its promise is rejected and its temporary file is removed. */
   abort(): void;
   /** Call this after the database is closed. */
@@ -42,6 +59,19 @@ export function createStateCopier(database: Database.Database, path: string): St
   // POSIX locks on it (fcntl(2)), including SQLite's.
   const source = openSync(path, 'r');
   const abortController = new AbortController();
+  /** The number of bytes copied so far, or null between copies. */
+  let copiedBytes: number | null = null;
+  let caughtUp: PromiseWithResolvers<void> | undefined;
+
+  function isBehind(): boolean {
+    if (copiedBytes === null) return false;
+    return copiedBytes < (statSync(`${path}-wal`, { throwIfNoEntry: false })?.size ?? 0) * SNAPSHOT_BYTES_PER_WAL_BYTE;
+  }
+
+  function releaseCommit(): void {
+    caughtUp?.resolve();
+    caughtUp = undefined;
+  }
 
   async function copyChunks(target: number): Promise<void> {
     const buffer = Buffer.alloc(SNAPSHOT_COPY_CHUNK_BYTES);
@@ -55,7 +85,12 @@ export function createStateCopier(database: Database.Database, path: string): St
       if (position === 0) writeSync(target, WITHOUT_WAL, 0, WITHOUT_WAL.length, FORMAT_VERSIONS_OFFSET);
       fdatasyncSync(target);
       position += bytes;
-      await pause(Math.max(SNAPSHOT_CHUNK_DELAY_MS_MIN, performance.now() - startedMs));
+      copiedBytes = position;
+      if (isBehind()) await nextTurn();
+      else {
+        releaseCommit();
+        await pause(Math.max(SNAPSHOT_CHUNK_DELAY_MS_MIN, performance.now() - startedMs));
+      }
       abortController.signal.throwIfAborted();
     }
   }
@@ -73,6 +108,8 @@ export function createStateCopier(database: Database.Database, path: string): St
         closeSync(target);
       }
     } finally {
+      copiedBytes = null;
+      releaseCommit();
       if (database.open) database.pragma(`wal_autocheckpoint = ${AUTOCHECKPOINT_PAGES}`);
     }
   }
@@ -95,6 +132,10 @@ export function createStateCopier(database: Database.Database, path: string): St
         rmSync(temporary, { force: true });
         throw abortController.signal.aborted ? new Error(CLOSED_MESSAGE, { cause: error }) : error;
       }
+    },
+    waitIfBehind() {
+      if (isBehind()) caughtUp ??= Promise.withResolvers<void>();
+      return caughtUp?.promise ?? null;
     },
     abort() {
       abortController.abort();

@@ -6,10 +6,11 @@ import { type LastIncluded, parseLastIncluded, StorageRefused } from '../log/log
 import { newerFormatError } from '../store-format.ts';
 import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, hashRow } from './entity-hash.ts';
-import { EXECUTION_INDEX_SCHEMA } from './execution-index.ts';
+import { EXECUTION_INDEX_MARKER } from './execution-index.ts';
 import { EMPTY_COUNTS, INITIAL_STATE_META, type ProjectionCounts } from './projection.ts';
-import { SQLITE_CACHE_KIB } from './projection-limits.ts';
-import { encodeMeta } from './rows.ts';
+import { SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
+import { updatePrunableIndex } from './prunable-runs.ts';
+import { decodeMeta, encodeMeta } from './rows.ts';
 
 /** The format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. */
 export const PROJECTION_FORMAT_VERSION = 1;
@@ -49,18 +50,11 @@ const SCHEMA = `
   CREATE INDEX tasks_by_state ON tasks (state);
   CREATE INDEX tasks_due ON tasks (due_at) WHERE due_at IS NOT NULL;
   CREATE INDEX tasks_finished ON tasks (finished_at) WHERE finished_at IS NOT NULL;
-  CREATE INDEX tasks_with_history ON tasks (id) WHERE history >= 40;
   CREATE INDEX executions_due ON executions (due_at, task_id, run) WHERE due_at IS NOT NULL;
   CREATE INDEX executions_open ON executions (task_id, run, node_id, incarnation) WHERE state = 'attempting';
   CREATE INDEX executions_failed ON executions (ended_at, task_id, run) WHERE state = 'failed';
   CREATE INDEX keys_by_expiry ON keys (expires_at, key);
 `;
-
-/**
- * The index `tasks_with_history` contains the tasks with at least this many ended executions. By default, retention
- * keeps more than that, so its query can use the index.
- */
-export const HISTORY_INDEX_EXECUTIONS_MIN = 40;
 
 export interface StateFileMetadata {
   readonly index: number;
@@ -95,14 +89,15 @@ export function openStateFile(path: string): Database.Database {
       // This pragma must follow journal_mode. Enabling the WAL sets NORMAL, which does not fsync commits.
       database.pragma('synchronous = FULL');
       database.pragma('fullfsync = ON');
+      database.pragma(`journal_size_limit = ${WAL_RETAINED_BYTES_MAX}`);
       database.pragma(`cache_size = -${SQLITE_CACHE_KIB}`);
       database.pragma('mmap_size = 0');
       database.pragma('temp_store = MEMORY');
       if (database.pragma('user_version', { simple: true }) === 0) createSchema(database);
       syncDirectory(dirname(path));
-      const { index } = readStateFileMetadata(database, path);
+      const { index, meta } = readStateFileMetadata(database, path);
       rebuildStaleDerivedTables(database, index);
-      database.exec(EXECUTION_INDEX_SCHEMA);
+      updatePrunableIndex(database, decodeMeta(meta));
       return database;
     } catch (error) {
       database.close();
@@ -141,6 +136,16 @@ export function openStateFileReadOnly(path: string): Database.Database {
       throw error;
     }
   });
+}
+
+/** Writes the state of a stopped node to a new file, without free pages (https://www.sqlite.org/lang_vacuum.html). */
+export function vacuumStateFile(path: string, to: string): void {
+  const database = openStateFile(path);
+  try {
+    withStorageErrors(path, () => database.prepare('VACUUM INTO ?').run(to));
+  } finally {
+    database.close();
+  }
 }
 
 function createSchema(database: Database.Database): void {
@@ -218,6 +223,7 @@ export function writeStateFileMetadata(database: Database.Database, state: State
   write.run(FORMAT_KEY, String(PROJECTION_FORMAT_VERSION));
   write.run('applied_index', String(state.index));
   for (const { marker } of DERIVED_TABLES) write.run(marker, String(state.index));
+  database.prepare('UPDATE meta SET value = ? WHERE name = ?').run(String(state.index), EXECUTION_INDEX_MARKER);
   write.run('state', state.meta);
   write.run('state_hash', formatHash(state.hash));
   write.run('counts', JSON.stringify(state.counts));

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock, Timer } from '../../clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
+import { hasCompactRuns } from '../../tasks/run-compaction.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import {
   isCorruptionError,
@@ -120,6 +121,9 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
         acknowledged = acknowledged.slice(1);
       }
       await Promise.all(acknowledged);
+      const throughTaskId = frozen.convertsRunsThrough;
+      if (throughTaskId !== null)
+        while (!(await link.request('convert-runs', { throughTaskId }, (isDone) => isDone))) await nextTurn();
       const meta = encodeMeta(frozen.meta);
       await link.request('commit', { index: frozen.index, meta, lastIncluded: end, refused }, (response) => {
         durableIndex = frozen.index;
@@ -176,7 +180,9 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
   }
 
   const hasReachedLimit = (factor: number): boolean =>
-    overlay.size >= flushAtEntities * factor || overlay.weight >= OVERLAY_FLUSH_THRESHOLD_BYTES * factor;
+    overlay.size >= flushAtEntities * factor ||
+    overlay.weight >= OVERLAY_FLUSH_THRESHOLD_BYTES * factor ||
+    overlay.conversionBatches >= factor;
 
   /** Starts a flush without waiting for it. Errors are reported through `onFailure`. */
   const flushInBackground = (): void => {
@@ -286,7 +292,7 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   for (const [key, { value, note }] of frozen.executions) {
     if (value === undefined) slice.removedExecutions.push(parseRunKey(key));
     else {
-      const row = toExecutionRow(value, note.isNew);
+      const row = toExecutionRow(value, note.isNew, hasCompactRuns(frozen.meta, value.taskId));
       slice.executions.push(row);
       characters += row.document.length;
     }
@@ -322,7 +328,13 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   }
   for (const [key, { value }] of frozen.keys) {
     if (value === undefined) slice.removedKeys.push(key);
-    else slice.keys.push({ key, expiresAtMs: value.expiresAtMs, document: encodeIdempotencyRecord(value) });
+    else
+      slice.keys.push({
+        key,
+        taskId: value.taskId,
+        expiresAtMs: value.expiresAtMs,
+        document: encodeIdempotencyRecord(value),
+      });
     rows += 1;
     yield* yieldIfFull();
   }

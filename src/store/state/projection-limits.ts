@@ -83,3 +83,14 @@ export const WORKER_YOUNG_GENERATION_MIB = 4;
  */
 export const SNAPSHOT_COPY_CHUNK_BYTES = 2 ** 20;
 export const SNAPSHOT_CHUNK_DELAY_MS_MIN = 2;
+/** The number of bytes that a copy advances, at least, for each byte that flushes add to the WAL meanwhile. */
+export const SNAPSHOT_BYTES_PER_WAL_BYTE = 2;
+/** A WAL that has grown beyond this size is truncated after the next checkpoint. */
+export const WAL_RETAINED_BYTES_MAX = 64 * 2 ** 20;
+
+/** The number of stored runs that the worker converts to the compact form between two reads, in about 10 ms. */
+export const RUN_CONVERSION_STEP_ROWS = 500;
+/** The backfill of `execution_times`. A step takes up to 30 ms. A small file is complete before it is open. */
+export const INDEX_BACKFILL_STEP_ROWS = 2_500;
+export const INDEX_BACKFILL_STEPS_AT_OPEN = 12;
+export const INDEX_BACKFILL_CACHE_KIB = 16 * 1_024;

@@ -1,7 +1,9 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import { StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { formatHash } from './entity-hash.ts';
+import { ExecutionIndex } from './execution-index.ts';
 import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
 import {
   corruptProjectionError,
@@ -24,7 +26,7 @@ import { createProjectionWrites } from './projection-writes.ts';
 
 /**
  * The RPC server in the projection worker, which is the only thread that opens state.db. It responds to requests in
- * order. Only a copy request gets a deferred response, because copying is slow.
+ * order. Only a copy, and a commit that waits for a copy, get a deferred response.
  */
 
 type Handlers<Name extends WorkerOperationName = WorkerOperationName> = {
@@ -55,7 +57,8 @@ function serializeError(thrown: unknown, path: string): SerializedError {
 function openState(path: string): StateFile {
   const database = openStateFile(path);
   const opened = readStateFileMetadata(database, path);
-  const writes = createProjectionWrites(database, opened);
+  const executionIndex = new ExecutionIndex(database);
+  const writes = createProjectionWrites(database, opened, executionIndex);
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();
   /** Resolves at the next commit. A copy that is requested during a flush waits for it. */
@@ -65,10 +68,10 @@ function openState(path: string): StateFile {
    */
   let writeError: Error | undefined;
 
-  function write(apply: () => void): void {
+  function write<T>(apply: () => T): T {
     if (writeError !== undefined) throw writeError;
     try {
-      apply();
+      return apply();
     } catch (error) {
       writeError = error instanceof Error ? error : new Error(String(error));
       committed?.resolve();
@@ -82,18 +85,33 @@ function openState(path: string): StateFile {
     }
   }
 
+  function commit(end: WorkerRequest<'commit'>): WorkerResponse<'commit'> {
+    write(() => writes.commit(end));
+    committed?.resolve();
+    committed = undefined;
+    return { hash: formatHash(writes.state.hash), counts: writes.state.counts };
+  }
+
+  /** Backfills in up to half of the worker's time. After an error, the next flush or copy reports it. */
+  async function backfillExecutionIndex(): Promise<void> {
+    for (let stepMs = 0; !executionIndex.isComplete; ) {
+      await pause(stepMs);
+      if (!database.open) return;
+      const startedMs = performance.now();
+      write(() => executionIndex.continueBackfill());
+      stepMs = performance.now() - startedMs;
+    }
+  }
+  backfillExecutionIndex().catch(() => undefined);
+
   const handlers: StateFile['handlers'] = {
     ...createProjectionQueries(database, path),
     slice(slice) {
       write(() => writes.apply(slice));
       return null;
     },
-    commit(end) {
-      write(() => writes.commit(end));
-      committed?.resolve();
-      committed = undefined;
-      return { hash: formatHash(writes.state.hash), counts: writes.state.counts };
-    },
+    'convert-runs': ({ throughTaskId }) => write(() => writes.convertRuns(throughTaskId)),
+    commit: (end) => copier.waitIfBehind()?.then(() => commit(end)) ?? commit(end),
     copy({ file, shouldVerify }) {
       const copied = lastCopy.then(async () => {
         while (database.inTransaction && writeError === undefined) {
@@ -116,6 +134,7 @@ function openState(path: string): StateFile {
       await lastCopy;
       database.close();
       copier.close();
+      executionIndex.removeSortFile();
       return null;
     },
   };

@@ -7,8 +7,11 @@ import type { LogIndex } from '../../raft/types.ts';
 import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
+import { isCompactRun, readCompactOutcome } from './compact-run.ts';
 import { MISSED_RUNS_TABLE } from './derived-tables.ts';
 import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
+import { isExecutionIndexIntact } from './execution-index.ts';
+import { hasKey, prepareKeyLookupCheck } from './key-tags.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
@@ -23,7 +26,7 @@ import {
   toStateColumn,
   toTaskLabels,
 } from './row-columns.ts';
-import { decodeExecution, decodeIdempotencyRecord, decodeTask, formatRunKey } from './rows.ts';
+import { decodeExecution, decodeIdempotencyRecord, decodeTask, parseRunKey } from './rows.ts';
 
 interface StateVerification {
   readonly appliedIndex: LogIndex;
@@ -128,7 +131,8 @@ function* verifyIncrementally(file: string): Generator<number, StateVerification
 function structureProblems(database: Database.Database): readonly string[] {
   try {
     const lines = database.prepare<[], string>(`PRAGMA integrity_check(${EXAMPLES_MAX})`).pluck().all();
-    return lines.filter((line) => line !== 'ok');
+    const problems = lines.filter((line) => line !== 'ok');
+    return isExecutionIndexIntact(database) ? problems : [...problems, 'execution_times does not match the executions'];
   } catch (error) {
     return [error instanceof Error ? error.message : String(error)];
   }
@@ -199,6 +203,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
   function* definitions(): Generator<CheckedRow> {
     const nameOf = one<[bigint], string>('SELECT folded FROM names WHERE task_id = ?');
     const isTagged = one<[string, bigint], number>('SELECT 1 FROM tags WHERE tag = ? AND task_id = ?');
+    const isFoundByKey = prepareKeyLookupCheck(database);
     const missedOf = createMissedRowsCheck(database, appliedIndex);
     const scan = rows<[], readonly [bigint, string, bigint, bigint, bigint | null]>(
       `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id
@@ -217,35 +222,52 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
           equalsColumn(labelled, hasLabels(labels) ? 1 : 0) &&
           nameOf.get(id) === (name === null ? undefined : caseFoldName(name)) &&
           buildIndexTags(labels).every((tag) => isTagged.get(tag, id) === 1) &&
+          (!hasKey(labels) || isFoundByKey(id, labels)) &&
           missedOf(id, task)
         );
       });
   }
 
   function* executions(): Generator<CheckedRow> {
-    type Row = readonly [
-      ...[bigint, bigint, string, bigint],
-      ...[string, bigint | null, bigint | null, string | null, bigint | null],
-    ];
-    const stateOf = one<[bigint], TaskState>('SELECT state FROM tasks WHERE id = ?');
-    const scan = rows<[], Row>(
-      'SELECT task_id, run, document, hash, state, due_at, ended_at, node_id, incarnation FROM executions',
+    // Most rows are ended runs. Their other columns are null, and reading those would take a fifth of the time.
+    const scan = rows<[], readonly [key: string, text: string, hash: bigint, state: string, endedAt: bigint | null]>(
+      `SELECT task_id || '/' || run, document, hash, state,
+         iif(coalesce(due_at, node_id, incarnation) IS NULL, ended_at, NULL) FROM executions`,
     );
-    for (const [id, run, text, hash, state, dueAt, endedAt, nodeId, incarnation] of scan.iterate()) {
-      const taskId = String(id) as TaskId;
-      yield checkRow('execution', formatRunKey(taskId, Number(run)), text, hash, () => {
-        const execution: Execution = decodeExecution(taskId, Number(run), text);
-        const sender = findOpenAttempt(execution);
-        const isDue = stateOf.get(id) === 'scheduled';
-        return (
-          state === toStateColumn(execution) &&
-          equalsColumn(dueAt, isDue ? getExecutionDueAtMs(execution) : null) &&
-          equalsColumn(endedAt, execution.endedAtMs) &&
-          nodeId === (sender?.nodeId ?? null) &&
-          equalsColumn(incarnation, sender?.incarnation ?? null)
-        );
-      });
+    type OpenColumns = readonly [
+      dueAt: bigint | null,
+      endedAt: bigint | null,
+      nodeId: string | null,
+      incarnation: bigint | null,
+      taskState: TaskState | null,
+    ];
+    const openColumnsOf = rows<[bigint, number], OpenColumns>(
+      `SELECT due_at, ended_at, node_id, incarnation, (SELECT state FROM tasks WHERE id = task_id)
+       FROM executions WHERE task_id = ? AND run = ?`,
+    );
+
+    function matchesOpenRun(key: string, text: string, state: string): boolean {
+      const { taskId, run } = parseRunKey(key);
+      const execution = decodeExecution(taskId, run, text);
+      const sender = findOpenAttempt(execution);
+      const columns = openColumnsOf.get(BigInt(taskId), run);
+      if (columns === undefined) return false;
+      const [dueAt, endedAt, nodeId, incarnation, taskState] = columns;
+      return (
+        state === toStateColumn(execution) &&
+        equalsColumn(dueAt, taskState === 'scheduled' ? getExecutionDueAtMs(execution) : null) &&
+        equalsColumn(endedAt, execution.endedAtMs) &&
+        nodeId === (sender?.nodeId ?? null) &&
+        equalsColumn(incarnation, sender?.incarnation ?? null)
+      );
     }
+
+    for (const [key, text, hash, state, endedAt] of scan.iterate())
+      yield checkRow('execution', key, text, hash, () => {
+        if (endedAt === null) return matchesOpenRun(key, text, state);
+        const ended = isCompactRun(text) ? readCompactOutcome(text) : (JSON.parse(text) as Execution);
+        return state === ended.state && equalsColumn(endedAt, ended.endedAtMs);
+      });
   }
 
   function* keys(): Generator<CheckedRow> {

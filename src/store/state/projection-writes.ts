@@ -1,10 +1,14 @@
 import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
+import { EMPTY_META } from '../../tasks/entities.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
+import { isLaterTaskId, type Task, type TaskId } from '../../tasks/task.ts';
+import { NEVER_MS } from '../../tasks/task-key.ts';
 import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
-import type { ProjectionCounts } from './projection.ts';
+import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
+import { KeyTagWriter } from './key-tags.ts';
+import type { ProjectionCounts, RunRef } from './projection.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import type {
   CreatedTasks,
@@ -15,22 +19,19 @@ import type {
   TaskRow,
   WorkerRequest,
 } from './projection-protocol.ts';
-import {
-  buildIndexTags,
-  caseFoldName,
-  countsAsHistory,
-  getSearchableName,
-  hasLabels,
-  toTaskLabels,
-  toTaskRow,
-} from './row-columns.ts';
-import { decodeMeta, encodeTaskDefinition, formatRunKey } from './rows.ts';
+import { createRowVerifier } from './projection-queries.ts';
+import { updatePrunableIndex } from './prunable-runs.ts';
+import { buildIndexTags, caseFoldName, getSearchableName, hasLabels, toTaskLabels, toTaskRow } from './row-columns.ts';
+import { countsAsHistory, decodeIdempotencyRecord, decodeMeta, encodeTaskDefinition, formatRunKey } from './rows.ts';
+import { prepareRunConversion } from './run-conversion.ts';
 
 /** Writes to the state file. A flush is one transaction that consists of several slices. */
 interface ProjectionWrites {
   readonly state: StateFileMetadata;
   /** Writes one slice. The first slice of a flush begins the transaction. */
   apply(slice: FlushSlice): void;
+  /** Converts the next stored runs up to a task, after all slices. Returns true if none is left. */
+  convertRuns(throughTaskId: TaskId): boolean;
   /** Writes the applied index and the remaining metadata, and commits durably. */
   commit(end: WorkerRequest<'commit'>): void;
   rollback(): void;
@@ -38,18 +39,27 @@ interface ProjectionWrites {
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-export function createProjectionWrites(database: Database.Database, opened: StateFileMetadata): ProjectionWrites {
+export function createProjectionWrites(
+  database: Database.Database,
+  opened: StateFileMetadata,
+  executionIndex: ExecutionIndex,
+): ProjectionWrites {
   const statements = prepareWrites(database);
   const missedRows = createMissedRunsWriter(database);
   const failingRows = createFailingTasksWriter(database);
   const putMissedDeadline = createMissedDeadlinesWriter(database);
+  const keyTags = new KeyTagWriter(database, labelsInFile);
+  const verifyRow = createRowVerifier(database.name);
+  const convertRuns = prepareRunConversion(database);
   const newTasks = createRowBatch(database, 'tasks (id, state, due_at, finished_at, history, hash, status)', 7);
   const newDefinitions = createRowBatch(database, 'definitions (id, labelled, hash, definition)', 4);
   let state = opened;
   let tasks: Mutable<ProjectionCounts['tasks']> = { ...opened.counts.tasks };
   let executions = opened.counts.executions;
   let hash = opened.hash;
-  let lastTaskId = decodeMeta(opened.meta).lastTaskId;
+  let storedMeta = decodeMeta(opened.meta);
+  /** The last run that this transaction has examined for conversion. */
+  let convertedThrough: RunRef | null = null;
   /** Pending deltas of the `history` column, for tasks whose rows have not been written in this transaction. */
   const historyChanges = new Map<TaskId, number>();
 
@@ -64,8 +74,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
    * Task ids are monotonic, so a task with a higher id than the last one in the file is new and needs no lookup. This
    * saves 1 µs of 8.
    */
-  const isNew = (taskId: TaskId): boolean =>
-    taskId.length === lastTaskId.length ? taskId > lastTaskId : taskId.length > lastTaskId.length;
+  const isNew = (taskId: TaskId): boolean => isLaterTaskId(taskId, storedMeta.lastTaskId);
 
   function begin(): void {
     if (!database.inTransaction) database.exec('BEGIN IMMEDIATE');
@@ -92,6 +101,10 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     );
     replaceHash(old?.[0], newHash);
     if (old === undefined) executions += 1;
+    if (old === undefined || Number(old[3]) !== row.scheduledAtMs) {
+      if (old !== undefined) executionIndex.remove(old[3], id, run);
+      executionIndex.add(row.scheduledAtMs, id, run);
+    }
     failingRows.put(id, run, to, row.failingSinceMs);
     changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyContribution(old));
   }
@@ -101,6 +114,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     const old = statements.oldExecution.get(id, run);
     if (old === undefined) return;
     statements.removeExecution.run(id, run);
+    executionIndex.remove(old[3], id, run);
     replaceHash(old[0], 0n);
     executions -= 1;
     if (old[1] === 'failed' || old[1] === 'unknown') failingRows.removeRun(id, run);
@@ -149,8 +163,9 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     const definitionRow = encodeTaskDefinition(task);
     const [newHash, definitionHash] = [hashRow('task', taskId, status), hashRow('definition', taskId, definitionRow)];
     newTasks.add(id, state, dueAtMs, finishedAtMs, 0, newHash, status);
-    newDefinitions.add(id, hasLabels(toTaskLabels(definition)) ? 1 : 0, definitionHash, definitionRow);
-    putLabels(id, toTaskLabels(definition));
+    const labels = toTaskLabels(definition);
+    newDefinitions.add(id, hasLabels(labels) ? 1 : 0, definitionHash, definitionRow);
+    putLabels(taskId, id, labels);
     replaceHash(undefined, newHash + definitionHash);
     tasks[state] += 1;
   }
@@ -158,30 +173,34 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
   function putDefinition(taskId: TaskId, id: bigint, definitionRow: NonNullable<TaskRow['definitionRow']>): void {
     const { definition, labels, missed } = definitionRow;
     const old = isNew(taskId) ? undefined : statements.oldDefinition.get(id);
-    const before = old?.[1] === 1n ? labelsInFile(id) : null;
+    const before = old?.[1] === 1n ? labelsInFile(id) : undefined;
     // Most changes leave the labels unchanged, including a state change, which only appends to the task's history.
-    const labelsUnchanged = before !== null && JSON.stringify(before) === JSON.stringify(labels);
-    if (before !== null && !labelsUnchanged) removeLabels(id, before);
+    const labelsUnchanged = before !== undefined && JSON.stringify(before) === JSON.stringify(labels);
+    if (before !== undefined && !labelsUnchanged) removeLabels(id, before);
     const newHash = hashRow('definition', taskId, definition);
     statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
     replaceHash(old?.[0], newHash);
-    if (!labelsUnchanged) putLabels(id, labels);
+    if (!labelsUnchanged) putLabels(taskId, id, labels);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
     putMissedDeadline(id, definitionRow.deadlineMissedAtMs);
   }
 
-  function putLabels(id: bigint, labels: TaskLabels): void {
+  function putLabels(taskId: TaskId, id: bigint, labels: TaskLabels): void {
     const name = getSearchableName(labels);
     if (name !== null) statements.putName.run(id, caseFoldName(name));
     for (const tag of buildIndexTags(labels)) statements.putTag.run(tag, id);
+    keyTags.onLabelsAdded(taskId, labels);
   }
 
-  const labelsInFile = (id: bigint): TaskLabels =>
-    toTaskLabels((JSON.parse(statements.definition.get(id) ?? '') as Pick<Task, 'definition'>).definition);
+  function labelsInFile(id: bigint): TaskLabels | undefined {
+    const text = statements.definition.get(id);
+    return text === undefined ? undefined : toTaskLabels((JSON.parse(text) as Pick<Task, 'definition'>).definition);
+  }
 
   function removeLabels(id: bigint, labels: TaskLabels): void {
     statements.removeName.run(id);
     for (const tag of buildIndexTags(labels)) statements.removeTag.run(tag, id);
+    keyTags.onLabelsRemoved(id, labels);
   }
 
   function removeTask(taskId: TaskId): void {
@@ -190,7 +209,8 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     const old = statements.oldTask.get(id);
     if (old === undefined) return;
     const definitionRow = statements.oldDefinition.get(id);
-    if (definitionRow?.[1] === 1n) removeLabels(id, labelsInFile(id));
+    const labels = definitionRow?.[1] === 1n ? labelsInFile(id) : undefined;
+    if (labels !== undefined) removeLabels(id, labels);
     statements.removeTask.run(id);
     statements.removeDefinition.run(id);
     missedRows.remove(id);
@@ -201,17 +221,27 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
     tasks[old[1]] -= 1;
   }
 
-  function putKey({ key, expiresAtMs, document }: IdempotencyKeyRow): void {
+  function putKey(row: IdempotencyKeyRow): void {
+    const { key, expiresAtMs, document } = row;
+    const old = statements.oldKey.get(key);
     const newHash = hashRow('key', key, document);
-    replaceHash(statements.oldKey.get(key), newHash);
     statements.putKey.run(key, expiresAtMs, newHash, document);
+    replaceHash(old?.[0], newHash);
+    keyTags.onKeyWritten(row);
+    if (old !== undefined) tagFormerOwner(key, old);
   }
 
   function removeKey(key: string): void {
     const old = statements.oldKey.get(key);
     if (old === undefined) return;
     statements.removeKey.run(key);
-    replaceHash(old, 0n);
+    replaceHash(old[0], 0n);
+    tagFormerOwner(key, old);
+  }
+
+  function tagFormerOwner(key: string, [oldHash, document]: OldKey): void {
+    if (document !== null)
+      keyTags.ensureTag(decodeIdempotencyRecord(key, verifyRow('key', key, document, oldHash)).taskId);
   }
 
   return {
@@ -230,8 +260,19 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);
     },
+    convertRuns(throughTaskId) {
+      begin();
+      const start = { taskId: storedMeta.runsCompactedThrough ?? EMPTY_META.lastTaskId, run: Number.MAX_SAFE_INTEGER };
+      const { hashDelta, through } = convertRuns(convertedThrough ?? start, throughTaskId);
+      hash = sumHashes(hash, hashDelta);
+      convertedThrough = through;
+      return through === null;
+    },
     commit({ index, meta, lastIncluded, refused }) {
       begin();
+      keyTags.writePending();
+      const nextMeta = decodeMeta(meta);
+      if (nextMeta.retention?.runs !== storedMeta.retention?.runs) updatePrunableIndex(database, nextMeta);
       for (const [taskId, delta] of historyChanges) statements.changeHistory.run(delta, BigInt(taskId));
       historyChanges.clear();
       if (meta !== state.meta) replaceHash(hashRow('meta', '', state.meta), hashRow('meta', '', meta));
@@ -246,7 +287,7 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
       writeStateFileMetadata(database, next);
       database.exec('COMMIT');
       state = next;
-      lastTaskId = decodeMeta(meta).lastTaskId;
+      storedMeta = nextMeta;
     },
     rollback() {
       if (database.inTransaction) database.exec('ROLLBACK');
@@ -260,7 +301,14 @@ export function createProjectionWrites(database: Database.Database, opened: Stat
   };
 }
 
-type OldExecution = readonly [hash: bigint, state: ExecutionRow['state'], endedAtMs: bigint | null];
+type OldExecution = readonly [
+  hash: bigint,
+  state: ExecutionRow['state'],
+  endedAtMs: bigint | null,
+  scheduledAtMs: bigint,
+];
+/** `document` is null unless the row may stand in for a tag (key-tags.ts). */
+type OldKey = readonly [hash: bigint, document: string | null];
 
 const historyContribution = (old: OldExecution | undefined): number =>
   old === undefined
@@ -299,7 +347,7 @@ function prepareWrites(database: Database.Database) {
     putTag: write<[string, bigint]>('INSERT OR IGNORE INTO tags (tag, task_id) VALUES (?, ?)'),
     removeTag: write<[string, bigint]>('DELETE FROM tags WHERE tag = ? AND task_id = ?'),
     oldExecution: old<[bigint, number], OldExecution>(
-      'SELECT hash, state, ended_at FROM executions WHERE task_id = ? AND run = ?',
+      `SELECT hash, state, ended_at, ${SCHEDULED_AT_SQL} FROM executions WHERE task_id = ? AND run = ?`,
     ),
     putExecution: write<
       [bigint, number, string, number | null, number | null, string | null, number | null, bigint, string]
@@ -308,7 +356,7 @@ function prepareWrites(database: Database.Database) {
        VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
     ),
     removeExecution: write<[bigint, number]>('DELETE FROM executions WHERE task_id = ? AND run = ?'),
-    oldKey: database.prepare<[string], bigint>('SELECT hash FROM keys WHERE key = ?').pluck().safeIntegers(),
+    oldKey: old<[string], OldKey>(`SELECT hash, iif(expires_at > ${NEVER_MS}, document, NULL) FROM keys WHERE key = ?`),
     putKey: write<[string, number, bigint, string]>(
       'INSERT OR REPLACE INTO keys (key, expires_at, hash, document) VALUES (?, ?, ?, ?)',
     ),

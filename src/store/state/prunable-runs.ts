@@ -1,9 +1,9 @@
 import type Database from 'better-sqlite3';
 import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
-import { computePruneMargin, type RunRetention } from '../../tasks/retention-policy.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import { computePruneMargin, type RunRetention, resolveRetention } from '../../tasks/retention-policy.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { compareTaskIds, type PrunableTask, type PruneCriteria } from './projection.ts';
-import { HISTORY_INDEX_EXECUTIONS_MIN } from './projection-file.ts';
 import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX, SEARCH_ROWS_MAX } from './projection-limits.ts';
 import type { WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 import { OWN_RETENTION_TAG } from './row-columns.ts';
@@ -48,20 +48,35 @@ export function selectPrunableRuns(
   return { taskId, throughRun: Math.max(prunedThroughRun, throughRun), runs };
 }
 
+/** The number of ended runs at which a task has enough surplus for one deletion. */
+const computePruneThreshold = (retainedRuns: number): number => retainedRuns + computePruneMargin(retainedRuns);
+
+/**
+ * Makes the partial index `tasks_prunable` match the cluster's retention settings. It contains only the tasks over the
+ * default count, so it is nearly empty. A rebuild reads the table `tasks` once.
+ */
+export function updatePrunableIndex(database: Database.Database, { retention }: StateMeta): void {
+  const threshold = computePruneThreshold(resolveRetention(retention).runs);
+  const schema = `CREATE INDEX tasks_prunable ON tasks (id) WHERE history >= ${threshold}`;
+  if (database.prepare('SELECT 1 FROM sqlite_schema WHERE sql = ?').get(schema) !== undefined) return;
+  // Older xcron versions created `tasks_with_history`, and also work without it.
+  database.exec(`DROP INDEX IF EXISTS tasks_with_history; DROP INDEX IF EXISTS tasks_prunable; ${schema}`);
+}
+
 /**
  * Prepares the query for one page of prunable runs. Its candidates are the tasks with their own limits, and the tasks
- * that the index `tasks_with_history` finds over the default count. Only a default age, or a default count below the
- * range of that index, makes every task a candidate.
+ * over the default count. Only a default age makes every task a candidate.
  */
 export function preparePrunableQuery(
   database: Database.Database,
 ): (request: WorkerRequest<'prunable'>) => WorkerResponse<'prunable'> {
   const ids = <P extends unknown[]>(sql: string) => database.prepare<P, TaskId>(sql).pluck();
   const allTasks = ids<[bigint, number]>('SELECT CAST(id AS TEXT) FROM tasks WHERE id > ? ORDER BY id LIMIT ?');
-  const overCount = ids<[number, bigint, number]>(
-    `SELECT CAST(id AS TEXT) FROM tasks
-     WHERE history >= ${HISTORY_INDEX_EXECUTIONS_MIN} AND history >= ? AND id > ? ORDER BY id LIMIT ?`,
-  );
+  // The threshold is a literal, so that SQLite matches it with the condition of `tasks_prunable`.
+  const overCount = (threshold: number) =>
+    ids<[bigint, number]>(
+      `SELECT CAST(id AS TEXT) FROM tasks WHERE history >= ${threshold} AND id > ? ORDER BY id LIMIT ?`,
+    );
   const tagged = ids<[string, bigint, number]>(
     'SELECT CAST(task_id AS TEXT) FROM tags WHERE tag = ? AND task_id > ? ORDER BY task_id LIMIT ?',
   );
@@ -89,12 +104,9 @@ export function preparePrunableQuery(
 
   return ({ criteria, after, limit }) => {
     const afterId = BigInt(after ?? 0);
-    const runsMin = criteria.runs + computePruneMargin(criteria.runs);
     const withOwnLimits = new Set(tagged.all(OWN_RETENTION_TAG, afterId, PRUNE_SCAN_TASKS_MAX));
-    const byDefaults =
-      criteria.ageMs === null && runsMin >= HISTORY_INDEX_EXECUTIONS_MIN
-        ? overCount.all(runsMin, afterId, PRUNE_SCAN_TASKS_MAX)
-        : allTasks.all(afterId, PRUNE_SCAN_TASKS_MAX);
+    const source = criteria.ageMs === null ? overCount(computePruneThreshold(criteria.runs)) : allTasks;
+    const byDefaults = source.all(afterId, PRUNE_SCAN_TASKS_MAX);
     const candidates = [...new Set([...byDefaults, ...withOwnLimits])].sort(compareTaskIds);
     const rows: PrunableTask[] = [];
     let scannedRuns = 0;

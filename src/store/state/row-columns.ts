@@ -31,20 +31,21 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
   };
 }
 
-export function toExecutionRow(execution: Execution, isNew: boolean): ExecutionRow {
-  const { taskId, run, endedAtMs } = execution;
+export function toExecutionRow(execution: Execution, isNew: boolean, isCompact: boolean): ExecutionRow {
+  const { taskId, run, scheduledAtMs, endedAtMs } = execution;
   const sender = findOpenAttempt(execution);
   return {
     taskId,
     run,
     isNew,
+    scheduledAtMs,
     state: toStateColumn(execution),
     nextAttemptAtMs: getExecutionDueAtMs(execution),
     endedAtMs,
     failingSinceMs: failingSinceMs(execution),
     nodeId: sender?.nodeId ?? null,
     incarnation: sender?.incarnation ?? null,
-    document: encodeExecution(execution),
+    document: encodeExecution(execution, isCompact),
   };
 }
 
@@ -79,13 +80,6 @@ export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDu
   return missed;
 }
 
-/**
- * Whether an execution counts towards the task's history limit. Dead letters do not, because they have their own,
- * longer retention period.
- */
-export const countsAsHistory = (execution: Pick<Execution, 'state' | 'endedAtMs'>): boolean =>
-  execution.endedAtMs !== null && execution.state !== 'failed';
-
 export function toTaskLabels({ name, tags, namespace, key, schedule, history }: TaskDefinition): TaskLabels {
   const calendars = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
   return {
@@ -117,8 +111,9 @@ export const encodeCalendarAsTag = (name: string): string => `calendar\n${name}`
 /** Marks the tasks that have their own retention limits. */
 export const OWN_RETENTION_TAG = 'history\n';
 
-export function buildIndexTags({ tags, namespace, key, calendars = [], history }: TaskLabels): readonly string[] {
-  if ((key ?? namespace ?? history) === undefined && calendars.length === 0) return tags;
+/** The task's rows in `tags`, except for that of its key (key-tags.ts). */
+export function buildIndexTags({ tags, namespace, calendars = [], history }: TaskLabels): readonly string[] {
+  if ((namespace ?? history) === undefined && calendars.length === 0) return tags;
   // A task falls back to the global calendar of that name if its namespace has none.
   const candidates = calendars.flatMap((name) => [...new Set([name, name.slice(name.indexOf('/') + 1)])]);
   return [
@@ -126,7 +121,6 @@ export function buildIndexTags({ tags, namespace, key, calendars = [], history }
     ...candidates.map(encodeCalendarAsTag),
     ...(history === undefined ? [] : [OWN_RETENTION_TAG]),
     ...(namespace === undefined ? [] : [encodeNamespaceAsTag(namespace)]),
-    ...(key === undefined ? [] : [encodeTaskKeyAsTag({ ...(namespace === undefined ? {} : { namespace }), key })]),
   ];
 }
 

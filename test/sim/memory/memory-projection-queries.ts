@@ -16,12 +16,12 @@ import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limit
 import { createTaskPredicate, getTaskComparator, toRunFailure } from '../../../src/store/state/projection-reads.ts';
 import { resolveRunLimits, selectPrunableRuns } from '../../../src/store/state/prunable-runs.ts';
 import {
-  countsAsHistory,
   findOpenAttempt,
   getExecutionDueAtMs,
   lastMissedDeadlineMs,
   listMissedDueTimes,
 } from '../../../src/store/state/row-columns.ts';
+import { countsAsHistory } from '../../../src/store/state/rows.ts';
 import { isInScope } from '../../../src/tasks/access-scope.ts';
 import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';

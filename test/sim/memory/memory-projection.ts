@@ -10,6 +10,7 @@ import {
 import { createRejectedDecisions } from '../../../src/store/log/rejected-decisions.ts';
 import { formatHash, hashRow, sumHashes } from '../../../src/store/state/entity-hash.ts';
 import {
+  compareTaskIds,
   EMPTY_COUNTS,
   INITIAL_STATE_META,
   type Projection,
@@ -27,7 +28,8 @@ import {
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
 import type { EntityRef } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import type { Task, TaskState } from '../../../src/tasks/task.ts';
+import { hasCompactRuns } from '../../../src/tasks/run-compaction.ts';
+import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
 import { createMemoryQueries } from './memory-projection-queries.ts';
 
 /**
@@ -89,7 +91,9 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   let failure: Error | undefined;
   const listeners: ((error: Error) => void)[] = [];
   const tasks = createEntityTable(disk.tasks, evictsOnFlush, taskHash);
-  const executions = createEntityTable(disk.executions, evictsOnFlush, executionHash);
+  const executions = createEntityTable(disk.executions, evictsOnFlush, (key, run) =>
+    executionHash(key, run, disk.meta),
+  );
   const keys = createEntityTable(disk.keys, evictsOnFlush, keyHash);
 
   const entities: EntityStore = {
@@ -162,6 +166,9 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     for (const write of writes) disk.hash = sumHashes(disk.hash, write());
     const replaced = hashRow('meta', '', encodeMeta(frozen.meta)) - hashRow('meta', '', encodeMeta(disk.meta));
     disk.hash = sumHashes(disk.hash, replaced);
+    if (frozen.meta.runsCompactedThrough !== disk.meta.runsCompactedThrough)
+      for (const [key, run] of disk.executions)
+        disk.hash = sumHashes(disk.hash, executionHash(key, run, frozen.meta) - executionHash(key, run, disk.meta));
     disk.index = frozen.index;
     disk.meta = frozen.meta;
     disk.lastIncluded = frozen.lastIncluded;
@@ -228,6 +235,14 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       }),
     openClaims: (...args) => afterDelay(() => reads.openClaims(...args)),
     listPrunable: (...args) => afterDelay(() => reads.listPrunable(...args)),
+    findRunBatchEnd: (after, runs) =>
+      afterDelay(() => {
+        const owners = [...disk.executions.values()].map(({ taskId }) => taskId);
+        return (
+          owners.filter((taskId) => after === null || isLaterTaskId(taskId, after)).sort(compareTaskIds)[runs - 1] ??
+          null
+        );
+      }),
     newestDeadLetters: (...args) => afterDelay(() => reads.newestDeadLetters(...args)),
     newestFailures: (...args) => afterDelay(() => reads.newestFailures(...args)),
     failingOf: (...args) => afterDelay(() => reads.failingOf(...args)),
@@ -363,8 +378,8 @@ function createEntityTable<V>(
 
 const taskHash = (taskId: string, task: Task): bigint =>
   sumHashes(hashRow('task', taskId, encodeTaskStatus(task)), hashRow('definition', taskId, encodeTaskDefinition(task)));
-const executionHash = (key: string, execution: Execution): bigint =>
-  hashRow('execution', key, encodeExecution(execution));
+const executionHash = (key: string, execution: Execution, meta: StateMeta): bigint =>
+  hashRow('execution', key, encodeExecution(execution, hasCompactRuns(meta, execution.taskId)));
 const keyHash = (key: string, record: IdempotencyRecord): bigint =>
   hashRow('key', key, encodeIdempotencyRecord(record));
 
@@ -372,7 +387,7 @@ const keyHash = (key: string, record: IdempotencyRecord): bigint =>
 export function computeHashAndCounts(disk: MemoryStateDisk): Pick<MemoryStateDisk, 'hash' | 'counts'> {
   let hash = hashRow('meta', '', encodeMeta(disk.meta));
   for (const [taskId, task] of disk.tasks) hash = sumHashes(hash, taskHash(taskId, task));
-  for (const [key, execution] of disk.executions) hash = sumHashes(hash, executionHash(key, execution));
+  for (const [key, execution] of disk.executions) hash = sumHashes(hash, executionHash(key, execution, disk.meta));
   for (const [key, record] of disk.keys) hash = sumHashes(hash, keyHash(key, record));
   return { hash, counts: countsOf(disk) };
 }

@@ -1,0 +1,55 @@
+import type { Clock } from '../clock.ts';
+import { featureLevelOf } from '../raft/membership.ts';
+import { HOUSEKEEPING_INTERVAL_MS } from '../replication/limits.ts';
+import { proposeAsync } from '../replication/proposal-queue.ts';
+import type { Replica } from '../replication/replica.ts';
+import type { Projection } from '../store/state/projection.ts';
+import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import { isRunCompactionComplete, LAST_POSSIBLE_TASK_ID } from '../tasks/run-compaction.ts';
+import { RUN_COMPACTION_BATCH_ROWS } from './limits.ts';
+import type { LeaderService, NextDelayMs } from './service-runner.ts';
+
+interface RunCompactorOptions {
+  readonly projection: Projection;
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly stopSignal: AbortSignal;
+}
+
+/**
+ * Leader service that converts stored runs to their compact form, one batch per entry. The progress is replicated
+ * state, so the conversion continues after a restart or a failover.
+ */
+export class RunCompactor implements LeaderService {
+  readonly name = 'run-compaction';
+  readonly intervalMs = HOUSEKEEPING_INTERVAL_MS;
+  readonly #options: RunCompactorOptions;
+
+  constructor(options: RunCompactorOptions) {
+    this.#options = options;
+  }
+
+  run(signal: AbortSignal): NextDelayMs | Promise<NextDelayMs> {
+    const { projection, replica, stopSignal } = this.#options;
+    if (isRunCompactionComplete(projection.entities.meta())) return Number.POSITIVE_INFINITY;
+    const isSupported = featureLevelOf(replica.core.configuration) >= FEATURE_LEVELS.compactRows;
+    if (!isSupported || projection.counts.executions === 0 || stopSignal.aborted) return;
+    return this.#convertBatch(signal).catch((error: unknown) => {
+      if (!stopSignal.aborted) throw error;
+    });
+  }
+
+  async #convertBatch(signal: AbortSignal): Promise<NextDelayMs> {
+    const { projection, replica, clock } = this.#options;
+    const startedMs = clock.monotonicMs();
+    const { runsCompactedThrough = null } = projection.entities.meta();
+    const last = await projection.findRunBatchEnd(runsCompactedThrough, RUN_COMPACTION_BATCH_ROWS);
+    if (signal.aborted) return;
+    const event = { type: 'RunsCompacted', throughTaskId: last ?? LAST_POSSIBLE_TASK_ID } as const;
+    const { kind } = await proposeAsync(replica, { requires: [], events: [event], by: 'retention' });
+    if (kind === 'refused' || kind === 'unknown') return;
+    await projection.flush();
+    // The pause leaves time for other work, and lets a slower member keep up.
+    return (clock.monotonicMs() - startedMs) / 2;
+  }
+}
