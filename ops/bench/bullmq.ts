@@ -43,7 +43,9 @@ interface BullMqModule {
   ) => { waitUntilReady(): Promise<unknown>; close(): Promise<void> };
 }
 
-export const loadBullMq = (folder: string): BullMqModule => createRequire(join(folder, 'package.json'))('bullmq');
+export function loadBullMq(folder: string): BullMqModule {
+  return createRequire(join(folder, 'package.json'))('bullmq');
+}
 
 async function runQueueProcess(folder: string, port: number): Promise<void> {
   const { Queue, Worker } = loadBullMq(folder);

@@ -17,6 +17,7 @@ export interface LatenessStats {
   /** The 99th percentile of lateness. */
   readonly p99LateMs: number;
   readonly lastLateMs: number;
+  readonly maxLateMs: number;
 }
 
 const RECEIVER_FLAG = '--receive';
@@ -41,7 +42,7 @@ function createLatenessRecorder(): (dueAtMs: number) => void {
     const lastLateMs = lateMs.at(-1) ?? 0;
     lateMs.sort((a, b) => a - b);
     const [medianLateMs = 0, p99LateMs = 0] = [0.5, 0.99].map((share) => lateMs[Math.floor(expected * share)]);
-    process.send?.({ medianLateMs, p99LateMs, lastLateMs } satisfies LatenessStats);
+    process.send?.({ medianLateMs, p99LateMs, lastLateMs, maxLateMs: lateMs.at(-1) ?? 0 } satisfies LatenessStats);
   };
 }
 

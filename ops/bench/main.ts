@@ -1,3 +1,4 @@
+import { benchAging } from './aging.ts';
 import { benchBacklog } from './backlog.ts';
 import { benchCore } from './core.ts';
 import { benchCounts } from './counts.ts';
@@ -15,12 +16,12 @@ import { benchWorkers } from './workers.ts';
 /**
  * `npm run bench` runs all benchmarks, and `npm run bench -- create` runs one. Each figure is printed with a reference:
  * an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the rows about bulk
- * creation. All arguments after `backlog` or `workers` go to that benchmark. `--one-node` and `--three-nodes` select
- * the topology of `retries`.
+ * creation. All arguments after `aging`, `backlog` or `workers` go to that benchmark. `--one-node` and `--three-nodes`
+ * select the topology of `retries`.
  */
 const ONLY_BULK_FLAG = '--bulk';
 const args = process.argv.slice(2);
-const optionsIndex = args.findIndex((arg) => arg === 'backlog' || arg === 'workers') + 1;
+const optionsIndex = args.findIndex((arg) => ['aging', 'backlog', 'workers'].includes(arg)) + 1;
 const options = optionsIndex > 0 ? args.splice(optionsIndex) : [];
 const optionsOf = (name: string): readonly string[] => (args.at(-1) === name ? options : []);
 const benches: Readonly<Record<string, () => void | Promise<void>>> = {
@@ -30,6 +31,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   create: benchCreate,
   lateness: () => benchLateness(),
   million: () => benchMillion(),
+  aging: () => benchAging(optionsOf('aging')),
   backlog: () => benchBacklog(optionsOf('backlog')),
   retries: () => benchRetries(args),
   peers: () => benchPeers(process.argv.includes(ONLY_BULK_FLAG)),

@@ -54,7 +54,7 @@ async function runAlternating<T>(rounds: number, sides: Round<Measure<T>>): Prom
   return done.slice(1);
 }
 
-const formatValue = (value: number): string =>
+export const formatValue = (value: number): string =>
   value >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(value < 1 ? 2 : 3);
 
 /** Prints a row for each side that xcron is compared with. */
@@ -78,7 +78,7 @@ const selectMetric = <Name extends string>(
 ): readonly Round<number>[] =>
   rounds.map((round) => Object.fromEntries(Object.entries(round).map(([side, figures]) => [side, figures[name]])));
 
-async function measureCreations(
+export async function measureCreations(
   nodes: readonly RunningServer[],
   connections: number,
   seconds: number,
@@ -118,7 +118,7 @@ async function compareWithEtcd({ rounds, seconds }: Sizes, program: string, h2lo
 }
 
 /** Measures callbacks per second when all are due at the same instant. */
-async function measureBurst(
+export async function measureBurst(
   count: number,
   target: BenchTarget,
   create: (dueAtMs: number) => Promise<unknown>,

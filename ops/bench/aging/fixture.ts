@@ -115,7 +115,7 @@ async function runSampleTask(releaseRoot: string, dataDirectory: string): Promis
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`the sample task was not created: ${text}`);
-  if (Date.parse(JSON.parse(text).next_run_at) > due.getTime()) throw new Error('the sample task was created too late');
+  if (Date.parse(JSON.parse(text).next_at) > due.getTime()) throw new Error('the sample task was created too late');
   await called;
   // A graceful shutdown records the result of the callback and flushes the state.
   await node.stop();
