@@ -183,7 +183,7 @@ export function recordOutcomes(state: EntityStore, task: Task, outcomes: readonl
   let ledger = openLedger(task);
   for (const outcome of outcomes) {
     const spans = addSpan(ledger.spans, pack(outcome));
-    const closed = spans.length > ledger.spans.length ? selectClosedSpans(spans, outcome.fromMs) : [];
+    const closed = spans.length > ledger.spans.length ? selectClosedSpans(task, spans, outcome.fromMs) : [];
     if (closed.length === 0) {
       ledger = { ...ledger, spans };
       continue;
@@ -203,6 +203,7 @@ export function recordOutcomes(state: EntityStore, task: Task, outcomes: readonl
 }
 
 const DROPPED_OUTCOMES: readonly StoredOutcome[] = ['excluded', 'changed', 'calendar_changed'];
+const isDroppedSpan = ([kind]: PackedSpan): boolean => DROPPED_OUTCOMES.some((one) => STORED_OUTCOMES[kind] === one);
 
 /**
  * Removes the outcome of a dropped run that a change has restored. Pages are immutable, so an outcome in a page stays
@@ -213,8 +214,7 @@ export function removeDroppedOutcome(ledger: Ledger, nominalMs: number): Ledger 
     const [kind, fromMs, , count] = span;
     const stepMs = stepOf(span);
     const before = nominalMs === fromMs ? 0 : (nominalMs - fromMs) / stepMs;
-    const isDropped = DROPPED_OUTCOMES.some((outcome) => STORED_OUTCOMES[kind] === outcome);
-    if (!isDropped || !Number.isInteger(before) || before < 0 || before >= count) return [span];
+    if (!isDroppedSpan(span) || !Number.isInteger(before) || before < 0 || before >= count) return [span];
     const part = (startMs: number, size: number): PackedSpan[] =>
       size === 0 ? [] : [[kind, startMs, (size - 1) * stepMs, size]];
     return [...part(fromMs, before), ...part(nominalMs + stepMs, count - before - 1)];
@@ -227,13 +227,17 @@ const endOf = ([, fromMs, lengthMs]: PackedSpan): number => fromMs + lengthMs;
 const stepOf = ([, , lengthMs, count]: PackedSpan): number => (count === 1 ? 0 : lengthMs / (count - 1));
 const isOnDay = (span: PackedSpan, day: number): boolean => dayOf(span[1]) === day && dayOf(endOf(span)) === day;
 
-/** Returns the spans that fill a page: those of earlier days whose next time has passed. */
-function selectClosedSpans(spans: readonly PackedSpan[], writtenMs: number): readonly PackedSpan[] {
+/** Whether the span has a dropped run that a later change can restore. */
+const isRestorable = ({ records }: Task, span: PackedSpan): boolean =>
+  isDroppedSpan(span) && records.some(({ nominalMs = -1 }) => span[1] <= nominalMs && nominalMs <= endOf(span));
+
+/** Returns the spans that fill a page: those of earlier days whose next time has passed, unless they are restorable. */
+function selectClosedSpans(task: Task, spans: readonly PackedSpan[], writtenMs: number): readonly PackedSpan[] {
   const day = dayOf(writtenMs);
   const isClosed = (span: PackedSpan): boolean =>
     spans.length > ROW_SPANS_MAX
       ? !isOnDay(span, day)
-      : dayOf(endOf(span)) < day && endOf(span) + stepOf(span) < writtenMs;
+      : dayOf(endOf(span)) < day && endOf(span) + stepOf(span) < writtenMs && !isRestorable(task, span);
   const closed = spans.filter(isClosed);
   return closed.length < PAGE_SPANS_MIN ? [] : closed;
 }

@@ -29,7 +29,7 @@ import type { ConsumedOccurrences, Occurrence, Task } from './task.ts';
  *   The later runs of its day get the same delay.
  * - A pending run that `previous_workday` puts in the past is dropped as missed, because it may only move earlier.
  * - A pending run whose nominal time has passed is dropped as excluded if the new definition does not contain it.
- * - A dropped run is restored if a later change puts it in the future.
+ * - A dropped run is restored if a later change puts it in the future, unless a later occurrence is consumed.
  */
 
 export interface ChangeContext {
@@ -109,7 +109,7 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
   };
   const afterMs = Math.min(Math.max(change.newAfterMs, lastScheduledAtMs ?? 0), ...upcomingMs.map((ms) => ms - 1));
   const regularMs = nextRegularDueMs(changed, afterMs, planner);
-  const carried = planCarried(task, kept, regularMs, change);
+  const carried = appendWaiting(changed, planCarried(task, kept, regularMs, change), regularMs, planner);
   const skipped = dropped.map((run) => toSkipEvent(task, run, [toSingleSpan(run.nominalMs)]));
   if (firstUnplannedMs !== null) skipped.push(dropRestOfDay(task, firstUnplannedMs, regularMs, change));
   const isTracked = shiftsRuns(schedule) || shiftsRuns(task.definition.schedule) || task.consumed !== undefined;
@@ -241,6 +241,29 @@ function planCarried(
   const soonestMs = planner.offUntilMs(schedule, effectiveMs) ?? effectiveMs + 1;
   const firstMs = Math.min(soonestMs, (regularMs ?? Infinity) - later.length);
   return [...overdue, ...later.map(({ nominalMs }, at) => ({ nominalMs, dueAtMs: firstMs + at }))];
+}
+
+/**
+ * Appends the regular runs that wait out days off behind the carried runs, with their regular due times. A calendar
+ * change can move them before a carried run, and the new calendar does not show that they were pending.
+ */
+function appendWaiting(
+  task: Task,
+  carried: readonly Occurrence[],
+  regularMs: number | null,
+  planner: SchedulePlanner,
+): readonly Occurrence[] {
+  const { schedule } = task.definition;
+  const lastMs = carried.at(-1)?.dueAtMs;
+  if (lastMs === undefined || schedule.kind === 'once' || schedule.within?.otherwise !== 'next_workday') return carried;
+  const all = [...carried];
+  for (let dueAtMs = regularMs; dueAtMs !== null && all.length < CARRIED_OCCURRENCES_MAX; ) {
+    const nominalMs = planner.nominalMs(schedule, dueAtMs);
+    if (nominalMs > lastMs || planner.offUntilMs(schedule, nominalMs) === null) break;
+    all.push({ nominalMs, dueAtMs });
+    dueAtMs = nextRegularDueMs(task, dueAtMs, planner);
+  }
+  return all;
 }
 
 const toSkipEvent = (

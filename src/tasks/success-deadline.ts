@@ -208,7 +208,8 @@ export function checkSuccessDeadline(
   const { nowMs, planner, newest } = context;
   const { expect, schedule } = task.definition;
   const { resumesAtMs = 0, unsent } = current;
-  const dropped = listExpectedDrops(task).find(({ nominalMs }) => nominalMs === current.expected?.nominalMs);
+  const drops = listExpectedDrops(task);
+  const dropped = drops.find(({ nominalMs }) => nominalMs === current.expected?.nominalMs);
   const next = (fromMs: number): DeadlineWatch | null => {
     const sinceMs = Math.max(fromMs, current.expected?.isDropped ? (dropped?.dueAtMs ?? 0) : 0);
     const watch = createWatch(task, sinceMs, firstExpectedRun(task, sinceMs, current, context), planner);
@@ -222,9 +223,15 @@ export function checkSuccessDeadline(
       : current) ?? {};
   if (expected === undefined || untilMs > nowMs) return { missing: null, watch: next(current.sinceMs) };
   const { dueAtMs, nominalMs, isDropped } = expected;
-  if (isDropped ? dropped === undefined : isExcused(task, dueAtMs)) return { missing: null, watch: next(dueAtMs) };
-  // A run that was restored and dropped again is expected from the last change.
-  const isDroppedAgain = isDropped && dropped !== undefined && dropped.dueAtMs > dueAtMs + MISFIRE_AFTER_MS;
+  // The runs that one change dropped share a deadline.
+  const sibling = drops.find((one) => one.dueAtMs === (dropped?.dueAtMs ?? dueAtMs) && one.nominalMs > nominalMs);
+  const siblingWatch = isDropped && sibling !== undefined ? { ...current, expected: sibling } : null;
+  if (isDropped ? dropped === undefined : isExcused(task, dueAtMs))
+    return { missing: null, watch: siblingWatch ?? next(dueAtMs) };
+  // A run that was restored and dropped again is expected from the last change. A time of day that follows that change
+  // stays the deadline, even if the time zone has changed since.
+  const renewsAfterMs = 'byMinutes' in expect ? untilMs - 1 : dueAtMs + MISFIRE_AFTER_MS;
+  const isDroppedAgain = isDropped && dropped !== undefined && dropped.dueAtMs > renewsAfterMs;
   const renewed = isDroppedAgain ? createWatch(task, dropped.dueAtMs, dropped, planner) : null;
   if (renewed !== null && renewed.checkAtMs > nowMs && renewed.sinceMs <= nowMs)
     return { missing: null, watch: { ...current, ...renewed } };
@@ -234,7 +241,11 @@ export function checkSuccessDeadline(
       ? planner.nextFireMs(dailyScheduleAt(expect, schedule), untilMs - LONGEST_DAY_MS - 1)
       : null;
   const isInWindow = (ms: number): boolean => Math.min(dueAtMs, previousMs ?? dueAtMs) <= ms && ms < untilMs;
-  const due = newest.filter((run) => isInWindow(run.scheduledAtMs) || nominalMsOf(run) === nominalMs);
+  // With `succeeded_by`, one of the day's runs is enough, including a backfill of any run that was dropped on that day.
+  const accepted = [expected, ...('byMinutes' in expect ? drops.filter((one) => isInWindow(one.dueAtMs)) : [])];
+  const due = newest.filter(
+    (run) => isInWindow(run.scheduledAtMs) || accepted.some((one) => one.nominalMs === nominalMsOf(run)),
+  );
   const succeeded = due.filter(({ state }) => state === 'succeeded');
   // Only the newest runs were loaded. If none of them is a success in the window, the task knows whether there was one.
   const { succeededDueMs = current.expected === undefined && 'byMinutes' in expect ? task.lastSuccessMs : 0 } = task;
@@ -243,12 +254,14 @@ export function checkSuccessDeadline(
       ? succeededDueMs
       : succeeded.find(({ endedAtMs }) => (endedAtMs ?? nowMs) <= untilMs)?.scheduledAtMs;
   if ('byMinutes' in expect) {
-    if (metMs !== undefined) return { missing: null, watch: next(untilMs - 1) };
+    // After a change of the time zone, the next day can begin before this deadline.
+    const dayEndMs = Math.min(untilMs, successDeadlineMs(expect, schedule, dueAtMs, planner) ?? untilMs);
+    if (metMs !== undefined) return { missing: null, watch: next(dayEndMs - 1) };
     // If the cluster was down for several days, one notification is enough.
-    const lastUntilMs = planner.latestFireMs(dailyScheduleAt(expect, schedule), untilMs, nowMs);
+    const lastUntilMs = planner.latestFireMs(dailyScheduleAt(expect, schedule), dayEndMs, nowMs);
     return { missing: missingRunOf(task, due, dueAtMs), watch: next(lastUntilMs - 1) };
   }
-  if (metMs !== undefined) return { missing: null, watch: next(Math.max(dueAtMs, metMs)) };
+  if (metMs !== undefined) return { missing: null, watch: siblingWatch ?? next(Math.max(dueAtMs, metMs)) };
   // If several deadlines have passed by now, one notification is enough.
   const missing = missingRunOf(task, due.toReversed(), dueAtMs);
   return { missing, watch: next(Math.max(dueAtMs, nowMs - expect.withinMs)) };

@@ -4,9 +4,10 @@ import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner
 import { replanAfterCalendarChange } from '../../src/tasks/calendar-change.ts';
 import type { TaskChanges } from '../../src/tasks/command.ts';
 import { nominalMsOf } from '../../src/tasks/execution.ts';
+import { listLedgerPageKeys } from '../../src/tasks/ledger.ts';
 import { buildOccurrenceHistory } from '../../src/tasks/ledger-history.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
-import { checkSuccessDeadline } from '../../src/tasks/success-deadline.ts';
+import { checkSuccessDeadline, decideSuccessDeadline } from '../../src/tasks/success-deadline.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
 
 /** Regression tests for faults that `npm run sim -- --edits` found. 4 January 2027 is a Monday. */
@@ -18,8 +19,39 @@ const off = (day: number) => [{ fromDay: january(day) / (24 * HOUR_MS), throughD
 const update = (given: Scenario, changes: TaskChanges): void =>
   assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
 
-function listOutcomes({ task, openRuns, nowMs }: Scenario): readonly string[] {
-  const { spans } = buildOccurrenceHistory(task, [], openRuns, { nowMs, planner });
+/** Replaces the days off without an edit, as a calendar upload does, and replans the task. */
+function uploadCalendar(given: Scenario, fields: TaskChanges, days: readonly number[]): void {
+  const { schedule } = new Scenario().create({ ...fields, except: days.flatMap(off) }).task.definition;
+  given.state.putTask({ ...given.task, definition: { ...given.task.definition, schedule } });
+  const decision = replanAfterCalendarChange(given.task, given.nowMs, planner);
+  if (decision !== null) given.apply(decision);
+}
+
+/** Sends the run with this due time by a backfill. The run succeeds. */
+function backfillRun(given: Scenario, dueAtMs: number): void {
+  const spans = [{ fromMs: dueAtMs, throughMs: dueAtMs }];
+  const backfill = { version: null, sinceMs: dueAtMs, spans, replannedAtMs: null, again: false };
+  assert.equal(given.when({ type: 'BackfillTask', ...backfill }), null);
+  assert.ok(given.claimAttempt(given.task.runCount));
+  given.outcome(given.task.runCount, responseOutcome(200));
+}
+
+/** Checks each deadline up to `untilMs` on time, as the leader does. Returns the times of the missed ones. */
+function listMissedDeadlines(given: Scenario, untilMs: number): readonly number[] {
+  const missedMs: number[] = [];
+  const newest = Array.from({ length: given.task.runCount }, (_, at) => given.run(at + 1)).toReversed();
+  for (let watch = readWatch(given); watch.checkAtMs <= untilMs; watch = readWatch(given)) {
+    const { task, nowMs } = given.at(watch.checkAtMs);
+    const result = checkSuccessDeadline(task, watch, { nowMs, planner, newest });
+    if (result.missing !== null) missedMs.push(nowMs);
+    given.apply(decideSuccessDeadline(task, result));
+  }
+  return missedMs;
+}
+
+function listOutcomes({ state, task, openRuns, nowMs }: Scenario): readonly string[] {
+  const pages = [...listLedgerPageKeys(task)].flatMap((key) => state.key(key) ?? []);
+  const { spans } = buildOccurrenceHistory(task, pages, openRuns, { nowMs, planner });
   return spans.flatMap(({ outcome, count }) => Array<string>(count).fill(outcome));
 }
 
@@ -87,11 +119,7 @@ for (const [name, before, after] of [
 ] as const)
   test(`a backfilled run is not sent again when an edit moves it into the future (${name})`, () => {
     const given = new Scenario().at(january(4, 20)).create(before);
-    const spans = [{ fromMs: january(4, 9), throughMs: january(4, 9) }];
-    const backfill = { version: null, sinceMs: january(4), spans, replannedAtMs: null, again: false };
-    assert.equal(given.when({ type: 'BackfillTask', ...backfill }), null);
-    assert.ok(given.claimAttempt(1));
-    given.outcome(1, responseOutcome(200));
+    backfillRun(given, january(4, 9));
     update(given, after);
     assert.deepEqual(given.fireUntil(january(9)), []);
   });
@@ -204,3 +232,60 @@ test('with succeeded_by, a success earlier in the same day meets a deadline that
   const context = { nowMs: january(5, 7), planner, newest: [given.run(1)] };
   assert.equal(checkSuccessDeadline(given.task, readWatch(given), context).missing, null);
 });
+
+test('a run that waits behind a carried run is sent after an upload removes its holiday', () => {
+  const fields = { schedule: '0 9 * * 1,4', otherwise: 'next_workday' } as const;
+  const given = new Scenario().create({ ...fields, except: off(4) });
+  // Monday's run is carried over to Tuesday, and then to Friday, where it precedes Thursday's run.
+  uploadCalendar(given.at(january(4, 12)), fields, [30]);
+  uploadCalendar(given.at(january(5, 6)), fields, [5, 6, 7]);
+  uploadCalendar(given.at(january(7, 12)), fields, [30]);
+  given.fireUntil(january(9));
+  const sentMs = Array.from({ length: given.task.runCount }, (_, at) => nominalMsOf(given.run(at + 1)));
+  assert.deepEqual(sentMs, [january(4, 9), january(7, 9)]);
+});
+
+test('a restored run is no longer missed, even if the ledger wrote a page when the run was dropped', () => {
+  // These times cannot share a span. Thursday's runs are on two UTC days, so the second day closes the first.
+  const fields = { schedule: '0 1,2,4,8,13,21 * * 4', timezone: 'Asia/Tokyo', otherwise: 'previous_workday' } as const;
+  const given = new Scenario().at(january(4)).create(fields);
+  given.fireUntil(january(8));
+  backfillRun(given.at(january(8)), january(-1, 16));
+  backfillRun(given, january(-1, 19));
+  update(given.at(january(13, 14)), { except: off(14) });
+  assert.ok(listOutcomes(given).includes('changed'));
+  update(given, { except: null });
+  assert.deepEqual(new Set(listOutcomes(given)), new Set(['succeeded']));
+});
+
+test('a change of the time zone does not delay the deadline of a run that was dropped twice', () => {
+  const given = onMondayEvening({ expect: { byMinutes: 7 * 60 } });
+  update(given, { except: off(5) });
+  update(given.at(january(4, 21)), { except: null });
+  update(given, { except: off(5) });
+  update(given, { timezone: 'America/New_York' });
+  assert.deepEqual(listMissedDeadlines(given, january(6)), [january(5, 7)]);
+});
+
+test('a success before a change of the time zone does not meet the next deadline in the new zone', () => {
+  const given = new Scenario().at(january(4, 8)).create({ schedule: '0 9 * * *', expect: { byMinutes: 7 * 60 } });
+  given.fireUntil(january(4, 9));
+  // In Tokyo, the next run is at 00:00 UTC, and the deadline is at 22:00 UTC.
+  update(given.at(january(4, 10)), { timezone: 'Asia/Tokyo' });
+  assert.deepEqual(listMissedDeadlines(given, january(5, 23)), [january(5, 22)]);
+});
+
+for (const [expect, backfilledHours, missedMs] of [
+  [{ withinMs: HOUR_MS }, [9], [january(4, 21)]],
+  [{ withinMs: HOUR_MS }, [17], [january(4, 21)]],
+  [{ withinMs: HOUR_MS }, [9, 17], []],
+  [{ byMinutes: 7 * 60 }, [], [january(5, 7)]],
+  [{ byMinutes: 7 * 60 }, [9], []],
+  [{ byMinutes: 7 * 60 }, [17], []],
+] as const)
+  test(`two dropped runs with ${JSON.stringify(expect)} and backfills of [${backfilledHours}] miss ${missedMs.length} deadlines`, () => {
+    const given = onMondayEvening({ schedule: '0 9,17 * * 2', expect });
+    update(given, { except: off(5) });
+    for (const hour of backfilledHours) backfillRun(given, january(4, hour));
+    assert.deepEqual(listMissedDeadlines(given, january(6)), missedMs);
+  });
