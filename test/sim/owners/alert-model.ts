@@ -8,6 +8,8 @@ export interface Expectation {
   readonly sinceMs: number;
   /** False if the rules allow both an alert and none. */
   readonly isRequired: boolean;
+  /** The deadline is a time of day, so one run meets it for all runs that share it. */
+  readonly isDaily?: boolean;
 }
 
 interface Success {
@@ -78,14 +80,16 @@ export class AlertModel {
     nowMs: number,
     hasUnknownDeadline: boolean,
   ) {
-    const judgedMs = alerts.length > 0 ? nowMs : nowMs - ALERT_DELAY_MS;
-    const unmet = this.#open.filter((open) => open.deadlineMs <= judgedMs && !this.#isMet(open));
-    this.remove(({ deadlineMs }) => deadlineMs <= judgedMs);
+    const cutoffMs = alerts.length > 0 ? nowMs : nowMs - ALERT_DELAY_MS;
+    const passed = this.#open.filter(({ deadlineMs }) => deadlineMs <= cutoffMs);
+    const metDailyMs = passed.filter((open) => open.isDaily && this.#isMet(open)).map(({ deadlineMs }) => deadlineMs);
+    const unmet = passed.filter((open) => !this.#isMet(open));
+    this.remove(({ deadlineMs }) => deadlineMs <= cutoffMs);
     const isSuppressed = (atMs: number): boolean =>
       this.#alertedAtMs !== null &&
       !this.#successes.some(({ endsAtMs }) => endsAtMs >= (this.#alertedAtMs ?? 0) && endsAtMs <= atMs);
     const violations: string[] = [];
-    const required = unmet.find(({ isRequired }) => isRequired);
+    const required = unmet.find(({ isRequired, deadlineMs }) => isRequired && !metDailyMs.includes(deadlineMs));
     if (required !== undefined && alerts.length === 0 && !isSuppressed(fromMs))
       violations.push(
         `missing alert for ${formatTime(required.nominalMs)} at ${formatTime(required.deadlineMs)}, checked at ${formatTime(nowMs)}`,

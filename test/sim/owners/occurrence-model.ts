@@ -165,22 +165,33 @@ export class OccurrenceModel {
       const isRestored = old?.state === 'calendar_changed';
       const isUncertain = old?.isOptional === true && (old.state === 'paused' || old.state === 'unsent');
       if (old !== undefined && !isRestored && !isUncertain && old.state !== 'excluded') continue;
-      const isOptional = isRestored ? old.isOptional : isUncertain || Math.min(next.nominalMs, next.plannedMs) <= nowMs;
+      // A dropped run stays missed once a later run has been sent or skipped.
+      const isOvertaken =
+        isRestored &&
+        this.list('succeeded', 'failed', 'missed', 'paused', 'skipped').some(
+          ({ nominalMs }) => nominalMs > next.nominalMs,
+        );
+      const isOptional = isRestored
+        ? old.isOptional || isOvertaken
+        : isUncertain || Math.min(next.nominalMs, next.plannedMs) <= nowMs;
       this.occurrences.set(next.nominalMs, { ...next, state: 'pending', isOptional });
-      if (isRestored) this.alerts.remove(({ nominalMs }) => nominalMs === next.nominalMs);
+      if (isOvertaken) this.alerts.makeOptional(({ nominalMs }) => nominalMs === next.nominalMs);
+      else if (isRestored) this.alerts.remove(({ nominalMs }) => nominalMs === next.nominalMs);
     }
     const regular = this.list('pending').find((one) => !carried.includes(one) && one.dueMs !== this.#heldDueMs);
     const limitMs = Math.min(regular?.dueMs ?? Infinity, Date.parse(definition.ends_at ?? '9999') + 1);
-    // Runs that would be overtaken are due at once, but never on a day off.
-    if (carried.some(({ dueMs }) => dueMs >= limitMs))
-      for (const one of carried) Object.assign(one, { dueMs: this.#findWorkdayStartMs(nowMs) });
+    // Runs that would be overtaken are due at once, or when the days off end. They precede a regular run at that time.
+    if (carried.some(({ dueMs }) => dueMs >= limitMs)) {
+      const dueMs = Math.min(this.#findWorkdayStartMs(nowMs), (regular?.dueMs ?? Infinity) - 1);
+      for (const one of carried) Object.assign(one, { dueMs });
+    }
     // A manual skip also covers its due time, whichever occurrence a change puts there.
     for (const one of this.list('pending')) one.isOptional ||= this.#skippedDueMs.has(one.dueMs);
   }
 
   /** Lists the occurrences that are due and have no record yet, because the task is paused or waits for a workday. */
   #listBacklog(): readonly TrackedOccurrence[] {
-    const isInPause = ({ dueMs }: TrackedOccurrence): boolean => this.isPaused && dueMs > this.#pausedSinceMs;
+    const isInPause = ({ dueMs }: TrackedOccurrence): boolean => this.isPaused && dueMs >= this.#pausedSinceMs;
     return this.list('overdue', 'paused').filter((one) => one.state === 'overdue' || isInPause(one));
   }
 
@@ -210,9 +221,15 @@ export class OccurrenceModel {
       if (one.nominalMs <= nowMs && !this.#defined.has(one.nominalMs)) one.isOptional = true;
   }
 
-  /** Whether a revised occurrence has not run. Its deadline is unknown, so it justifies an alert for some days. */
+  /**
+   * Whether a revised occurrence has not run. Its deadline is unknown, so it justifies an alert for some days, or for as
+   * long as a pause hides its due time.
+   */
   hasUnknownDeadline(nowMs: number): boolean {
-    return this.list('overdue', 'unsent').some(({ isRevised, dueMs }) => isRevised && dueMs > nowMs - 5 * DAY_MS);
+    return this.list('overdue', 'unsent').some(
+      ({ isRevised, dueMs, state }) =>
+        isRevised && (dueMs > nowMs - 5 * DAY_MS || (this.isPaused && state === 'overdue')),
+    );
   }
 
   setPaused(isPaused: boolean, nowMs: number): void {
@@ -242,7 +259,7 @@ export class OccurrenceModel {
     const isDaily = 'succeeded_by' in (this.definition.expect ?? {});
     // With `succeeded_by`, any run since the previous day's deadline is enough.
     const sinceMs = isDaily ? (computeDeadlineMs(this.definition, deadlineMs - 1.5 * DAY_MS) ?? dueMs) : dueMs;
-    this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs, isRequired: !isOptional });
+    this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs, isRequired: !isOptional, isDaily });
     // A dropped run may also cause an alert if only an earlier run of its day has succeeded.
     if (state === 'calendar_changed')
       this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs: dueMs, isRequired: false });
