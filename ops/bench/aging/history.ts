@@ -72,7 +72,8 @@ async function createDirectories(cleanup: AsyncDisposableStack, setup: Setup, ru
 function waitForConversion(node: ObservedNode): Promise<void> {
   return waitUntil(node, 'the end of the conversion', async () => {
     const pending = await readMetric(node.port, 'xcron_runs_conversion_pending');
-    return pending !== 1;
+    if (Number.isNaN(pending)) throw new Error('the node does not export xcron_runs_conversion_pending');
+    return pending === 0;
   });
 }
 
@@ -99,13 +100,7 @@ async function* measureUpgrade({ programs, agedTasks }: Setup, directories: ByVe
   yield perTask('bytes per task after the conversion, pages in use', readUsedBytes(node.paths.state, agedTasks));
 
   startedAtMs = performance.now();
-  const defrag = [programs.current, 'store', 'defrag', '--data-dir', directories.current];
-  try {
-    await promisify(execFile)(process.execPath, defrag);
-  } catch (error) {
-    if (/unknown command/.test(String(error))) return;
-    throw error;
-  }
+  await promisify(execFile)(process.execPath, [programs.current, 'store', 'defrag', '--data-dir', directories.current]);
   yield once('defragmentation: time, s', (performance.now() - startedAtMs) / 1_000);
   yield perTask('bytes per task after defragmentation, file size', readFileBytes(node.paths.state));
 }

@@ -10,7 +10,7 @@ import { getJson, withCallbackTimeout } from './observed-node.ts';
 const TYPED_TEXT = 'zucchini';
 const KEYSTROKE_INTERVAL_MS = 150;
 const CALLBACK_INTERVAL_MS = 10;
-const CALLBACK_DELAY_MS = 1_500;
+const CALLBACK_DELAY_MS = 2_000;
 const BASELINE_WINDOW_MS = 2_000;
 
 /** Resolves to the duration of the search. */
