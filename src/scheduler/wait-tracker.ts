@@ -111,11 +111,10 @@ export class WaitTracker {
     const queuedFromMs = Math.max(fromMs, resumedAtMs, execution === undefined ? rescheduledAtMs(task) : fromMs);
     // Several causes can hold at once. The cap counts that time once, for the cause that comes first here.
     const timelines = [this.#cluster, record?.timeline, this.#namespaces.get(task.definition.namespace ?? null)];
-    const segments = timelines.flatMap((timeline) => timeline?.since(queuedFromMs, nowMs) ?? []);
-    const queued = capWaits(
-      sumWaits([...capWaits([['paused', pausedMs]], nowMs - fromMs), ...segments.flatMap(({ waits }) => waits)]),
-      nowMs - fromMs,
-    );
+    const waits = [...capWaits([['paused', pausedMs]], nowMs - fromMs)];
+    for (const timeline of timelines)
+      for (const segment of timeline?.since(queuedFromMs, nowMs) ?? []) waits.push(...segment.waits);
+    const queued = capWaits(sumWaits(waits), nowMs - fromMs);
     return totalWaitMs(queued) < RECORDED_WAIT_MIN_MS ? backoff : [...backoff, ...queued];
   }
 

@@ -46,7 +46,7 @@ export const toWait = ([reason, durationMs, name]: StoredWait): Wait => ({
 
 export const totalWaitMs = (waits: readonly StoredWait[]): number => waits.reduce((sum, [, ms]) => sum + ms, 0);
 
-const withDuration = ([reason, , name]: StoredWait, durationMs: number): StoredWait =>
+export const withDuration = ([reason, , name]: StoredWait, durationMs: number): StoredWait =>
   name === undefined ? [reason, durationMs] : [reason, durationMs, name];
 
 /** Sums the waits per reason and name, in the order of their first appearance. */
@@ -63,12 +63,14 @@ export function sumWaits(waits: readonly StoredWait[]): readonly StoredWait[] {
 /** Rounds the waits down, and shortens the last ones until the total is at most `maxMs`. */
 export function capWaits(waits: readonly StoredWait[], maxMs: number): readonly StoredWait[] {
   let remainingMs = maxMs;
-  return waits.flatMap((wait) => {
+  const capped: StoredWait[] = [];
+  for (const wait of waits) {
     const durationMs = Math.floor(Math.min(wait[1], remainingMs));
-    if (durationMs <= 0) return [];
+    if (durationMs <= 0) continue;
     remainingMs -= durationMs;
-    return [withDuration(wait, durationMs)];
-  });
+    capped.push(withDuration(wait, durationMs));
+  }
+  return capped;
 }
 
 /** Formats a duration for a sentence: `250 ms`, `1.5 s`, `45 s`, `2 min 10 s`, `3 h 5 min`. */

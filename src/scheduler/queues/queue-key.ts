@@ -98,8 +98,15 @@ export const formatQueueId = ({
  * Returns the map key of the slot pool, which all namespaces share. Like a sender, the leader counts each lane and each
  * limit of an origin separately. A worker has one pool.
  */
-export const formatSlotPoolId = ({ target, limit, lane }: SlotPoolKey): string =>
-  (limit ?? lane) === null || isReceiverUrl(target) ? target : `${target}|${limit ?? lane}`;
+export function formatSlotPoolId({ target, limit, lane }: SlotPoolKey): string {
+  const name = limit ?? lane;
+  if (name === null || isReceiverUrl(target)) return target;
+  if (lastPool.target !== target || lastPool.name !== name) lastPool = { target, name, id: `${target}|${name}` };
+  return lastPool.id;
+}
+
+/** Each claim looks up its pool many times, and a Map would have to flatten and hash each new string. */
+let lastPool = { target: '', name: '', id: '|' };
 
 export const isTargetQueueKey = (key: QueueKey): key is TargetQueueKey =>
   key.target !== null && (key.kind === 'first_attempt' || key.kind === 'retry');

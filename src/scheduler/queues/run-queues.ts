@@ -434,7 +434,8 @@ export class RunQueues {
   #tryTake(queue: Queue): QueuedRun | null {
     const { key, namespace } = queue;
     // The head may have been removed, or the clock stepped back.
-    if (this.#headAtMs(queue) > this.#nowMs || !this.#isInItsList(queue)) {
+    const priority = this.#headAtMs(queue) > this.#nowMs ? null : this.#priorityOf(queue);
+    if (priority === null || !this.#isInItsList(queue, priority)) {
       this.#schedule(queue);
       return null;
     }
@@ -443,7 +444,7 @@ export class RunQueues {
       this.#block(queue, blocker);
       return null;
     }
-    const isReserved = this.#priorityOf(queue) === 'on_time' && !this.#policy.admits(key.namespace, 'backlog');
+    const isReserved = priority === 'on_time' && !this.#policy.admits(key.namespace, 'backlog');
     const run = this.#takeHead(queue);
     if (run === null) return null;
     const second = secondOf(run.position.dueAtMs);
@@ -614,8 +615,8 @@ export class RunQueues {
     return !isBlockedBy(queue.limitId, queue.key, this.#policy.blockerOf(queue.key));
   }
 
-  #isInItsList(queue: Queue): boolean {
-    const list = queue.namespace.ready[this.#priorityOf(queue)];
+  #isInItsList(queue: Queue, priority = this.#priorityOf(queue)): boolean {
+    const list = queue.namespace.ready[priority];
     return queue.list === list?.others || queue.list === list?.loaded;
   }
 

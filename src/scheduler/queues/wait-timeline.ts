@@ -1,4 +1,4 @@
-import { type StoredWait, sumWaits, type WaitReason } from '../../tasks/waits.ts';
+import { type StoredWait, sumWaits, type WaitReason, withDuration } from '../../tasks/waits.ts';
 import { WAIT_SEGMENTS_MAX } from '../limits.ts';
 
 export interface WaitCause {
@@ -50,8 +50,15 @@ export class WaitTimeline {
 
   /** Returns the segments after `fromMs`, including the wait that lasts until now. */
   since(fromMs: number, nowMs: number): readonly WaitSegment[] {
-    const open = this.#cause === null ? [] : [toSegment(this.#cause, this.#causeSinceMs, nowMs)];
-    return [...this.#segments, ...open].flatMap((segment) => clip(segment, fromMs) ?? []);
+    // This runs several times for each claim of a backlog, and `flatMap` is much slower than a loop.
+    const clipped: WaitSegment[] = [];
+    for (const segment of this.#segments) {
+      const part = clip(segment, fromMs);
+      if (part !== null) clipped.push(part);
+    }
+    const open = this.#cause && clip(toSegment(this.#cause, this.#causeSinceMs, nowMs), fromMs);
+    if (open !== null) clipped.push(open);
+    return clipped;
   }
 
   dropBefore(atMs: number): void {
@@ -77,9 +84,7 @@ function clip(segment: WaitSegment, fromMs: number): WaitSegment | null {
   const cutMs = fromMs - segment.fromMs;
   if (segment.toMs <= Math.max(fromMs, segment.fromMs)) return null;
   if (cutMs <= 0) return segment;
-  const waits = segment.waits.flatMap(([reason, ms, ...name]): StoredWait[] =>
-    ms > cutMs ? [[reason, ms - cutMs, ...name]] : [],
-  );
+  const waits = segment.waits.filter((wait) => wait[1] > cutMs).map((wait) => withDuration(wait, wait[1] - cutMs));
   return waits.length === 0 ? null : { fromMs, toMs: segment.toMs, waits };
 }
 
