@@ -4,6 +4,7 @@ import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated, TaskEvent } from './event.ts';
 import { formatScheduledExecutionId } from './execution.ts';
 import { copyStoredFields } from './fields/stored-fields.ts';
+import { getNamespacedKey } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
 import type { Callback, RetryPolicy, Task, TaskDefinition } from './task.ts';
 import type { StoredWait } from './waits.ts';
@@ -87,8 +88,8 @@ function expandDecision(decision: LogDecision | CompactDecision | null, version:
 }
 
 /**
- * The compact form of a simple task creation. It holds only the non-default fields, and its only precondition is that
- * the id is new (decision 0020).
+ * The compact form of a simple task creation. It holds only the non-default fields, and its only preconditions are
+ * that the id is new and, since entry version 10, that its key is unused (decision 0020).
  */
 interface CompactCreation {
   readonly created: {
@@ -114,7 +115,7 @@ const NO_TAGS: readonly string[] = [];
 const NO_HEADERS: Callback['headers'] = {};
 
 function compactCreation(decision: LogDecision, version: number): CompactCreation | null {
-  const created = simpleCreationOf(decision);
+  const created = simpleCreationOf(decision, version);
   if (created === null) return null;
   const { taskId, nextAtMs, definition } = created;
   return {
@@ -123,22 +124,27 @@ function compactCreation(decision: LogDecision, version: number): CompactCreatio
   };
 }
 
-function simpleCreationOf({ requires, events }: LogDecision): TaskCreated | null {
+function simpleCreationOf({ requires, events }: LogDecision, version: number): TaskCreated | null {
   const [event] = events;
-  const [required] = requires;
-  if (event?.type !== 'TaskCreated' || events.length > 1 || (event.idempotency ?? event.trace) !== undefined)
-    return null;
-  return requires.length === 1 && required?.type === 'task-is-new' && required.taskId === event.taskId ? event : null;
+  const [isNew, isFree] = requires;
+  if (event?.type !== 'TaskCreated' || events.length > 1 || requires.length > 2) return null;
+  if ((event.idempotency ?? event.trace ?? event.scheduledRuns) !== undefined) return null;
+  if (isNew?.type !== 'task-is-new' || isNew.taskId !== event.taskId) return null;
+  if (isFree === undefined) return event.definition.key === undefined ? event : null;
+  const isNewKey =
+    isFree.type === 'task-key-is-free' && isFree.former === null && isFree.key === getNamespacedKey(event.definition);
+  return isNewKey && version >= FEATURE_LEVELS.compactRows ? event : null;
 }
 
 /** Returns undefined for a default value, so that JSON.stringify omits the property. */
 const omitIf = <T>(isDefault: boolean, value: T): T => (isDefault ? (undefined as T) : value);
 
 function omitDefaults(definition: TaskDefinition, defaultRetry: RetryPolicy): NonDefaultFields {
-  const { namespace, name, tags, schedule, callback, retry, misfire, overlap, delivery } = definition;
+  const { namespace, key, name, tags, schedule, callback, retry, misfire, overlap, delivery } = definition;
   const { url, method, headers, body, isText } = callback;
   return copyStoredFields(definition, {
     namespace: namespace as string,
+    key: key as string,
     name: omitIf(name === null, name),
     tags: omitIf(tags.length === 0, tags),
     schedule,
@@ -171,14 +177,17 @@ function expandCreation({ created, by }: CompactCreation, version: number): LogD
   const { url, method = 'POST', headers = NO_HEADERS, body, isText } = definition.callback;
   const callback = isText === undefined ? { url, method, headers, body } : { url, method, headers, body, isText };
   const fields = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
-  const { namespace } = definition;
+  const { namespace, key } = definition;
+  const keyed = key === undefined ? fields : { key, ...fields };
+  const isNew = { type: 'task-is-new', taskId } as const;
+  const newKey = getNamespacedKey(definition);
   return {
-    requires: [{ type: 'task-is-new', taskId }],
+    requires: newKey === null ? [isNew] : [isNew, { type: 'task-key-is-free', key: newKey, former: null }],
     events: [
       {
         type: 'TaskCreated',
         taskId,
-        definition: copyStoredFields(definition, namespace === undefined ? fields : { namespace, ...fields }),
+        definition: copyStoredFields(definition, namespace === undefined ? keyed : { namespace, ...keyed }),
         nextAtMs,
       },
     ],

@@ -1,6 +1,8 @@
 import fc from 'fast-check';
 import type { EntryContent } from '../../src/tasks/entry.ts';
+import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-compaction.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../tasks/scenario.ts';
@@ -16,6 +18,7 @@ const step = fc.record({
     ...(['lose', 'withhold', 'cut-off', 'gone', 'pause', 'resume', 'cancel', 'run', 'run', 'rename'] as const),
     ...(['accept', 'accept', 'hear', 'done', 'silent'] as const),
     ...(['reschedule', 'put-off', 'restart', 'prune', 'remove', 'expire', 'nothing'] as const),
+    ...(['compact', 'compact', 'create-before-upgrade', 'retention'] as const),
   ),
 });
 export type HistoryStep = typeof step extends fc.Arbitrary<infer T> ? T : never;
@@ -163,6 +166,20 @@ class History extends Scenario {
         this.apply({ requires: [], events: [{ type: 'IdempotencyKeysExpired', keys }], by: 'retention' });
         break;
       }
+      case 'compact': {
+        const throughTaskId = nth === 3 ? LAST_POSSIBLE_TASK_ID : this.taskId;
+        this.apply({ requires: [], events: [{ type: 'RunsCompacted', throughTaskId }], by: 'retention' });
+        break;
+      }
+      case 'retention':
+        this.apply({ requires: [], events: [{ type: 'RetentionSet', changes: { runs: nth || null } }], by: 'test' });
+        break;
+      case 'create-before-upgrade':
+        // Entry version 9 stores a task key in another form.
+        this.version = 9;
+        this.createOne(task);
+        this.version = ENTRY_VERSION;
+        break;
       case 'nothing':
         this.apply();
     }

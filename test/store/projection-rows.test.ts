@@ -57,6 +57,39 @@ test('an execution with every optional field survives an encode/decode round tri
     backfill: { sinceMs: 1, left: [{ fromMs: 1, throughMs: 2 }], again: true },
   };
   assert.deepEqual(decodeExecution(execution.taskId, execution.run, encodeExecution(execution)), execution);
+  const unsent = { ...attempt, number: 7, result: 'withheld', startedAtMs: null, endedAtMs: null } as const;
+  const polled = {
+    status: null,
+    error: null,
+    excerpt: null,
+    isPolled: true,
+    leaseMs: 5,
+    waits: [['backoff', 9]],
+  } as const;
+  const attempts = [...execution.attempts, { ...unsent, ...polled, withheldCause: 'paused' } as const];
+  const ended: Execution = { ...execution, state: 'cancelled', endedAtMs: 9, attempts, output: '"scheduledAtMs":1' };
+  const document = encodeExecution(ended, true);
+  assert.equal(document[0], '[');
+  assert.deepEqual(decodeExecution(ended.taskId, ended.run, document), ended);
+});
+
+test('the compact form of a plain run never changes, because it is part of the state hash (I4)', () => {
+  const at = 1_800_000_000_000;
+  const sender = { number: 1, nodeId: 'a', incarnation: 2, instance: 'i', version: 3, claimedAtMs: at - 400 };
+  const response = { result: 'succeeded', status: 204, error: null, excerpt: null } as const;
+  const execution: Execution = {
+    ...{ executionId: `7-${at}` as ExecutionId, taskId: '7' as TaskId, run: 1, trigger: 'schedule', late: false },
+    ...{ state: 'succeeded', failures: 0, nextAttemptAtMs: null },
+    ...{ scheduledAtMs: at, createdAtMs: at - 400, endedAtMs: at + 60 },
+    attempts: [{ ...sender, ...response, startedAtMs: at + 1, endedAtMs: at + 50 }],
+  };
+  assert.equal(encodeExecution(execution, true), '[1800000000000,-400,60,[[0,1,50,204,3,"a",2,"i"]]]');
+  assert.equal(
+    encodeExecution({ ...execution, late: true }, true),
+    '[1800000000000,-400,60,[[0,1,50,204,3,"a",2,"i"]],{"late":true}]',
+  );
+  for (const other of [{ state: 'failed' }, { state: 'waiting', endedAtMs: null }] as const)
+    assert.equal(encodeExecution({ ...execution, ...other }, true), encodeExecution({ ...execution, ...other }));
 });
 
 test('state metadata with every optional field survives an encode/decode round trip', () => {
@@ -82,6 +115,7 @@ test('state metadata with every optional field survives an encode/decode round t
     calendars: { a: '2027-01-01', 'shop/b': '2027-12-24/2027-12-26' },
     calendarsChanged: { a: 1 },
     tzdata: '2027a',
+    runsCompactedThrough: '5' as TaskId,
   };
   assert.deepEqual(decodeMeta(encodeMeta(meta)), meta);
   assert.equal(encodeMeta(reverseKeys(meta)), encodeMeta(meta));
@@ -104,9 +138,11 @@ test('entity encoding is independent of key order and round-trips (I4)', () => {
         assert.deepEqual(decodeTask(task.taskId, status, definitionRow), given);
       }
       for (const execution of state.executions.values()) {
-        const document = encodeExecution(execution);
-        assert.equal(encodeExecution(reverseKeys(execution)), document);
-        assert.deepEqual(decodeExecution(execution.taskId, execution.run, document), execution);
+        for (const isCompact of [false, true]) {
+          const document = encodeExecution(execution, isCompact);
+          assert.equal(encodeExecution(reverseKeys(execution), isCompact), document);
+          assert.deepEqual(decodeExecution(execution.taskId, execution.run, document), execution);
+        }
         assert.deepEqual(parseRunKey(formatRunKey(execution.taskId, execution.run)), {
           taskId: execution.taskId,
           run: execution.run,

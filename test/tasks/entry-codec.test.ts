@@ -44,6 +44,25 @@ test('the compact encoding of a task creation omits default values', () => {
   );
 });
 
+test('a creation with a new key is compact since entry version 10, and no creation loses its key or run count', () => {
+  const keyed = decideCreation({ ...DEFAULT_DRAFT, key: 'nightly', namespace: 'shop' });
+  const [isNew, isFree] = keyed.requires as [Precondition, Precondition];
+  const reused = { ...keyed, requires: [isNew, { ...isFree, former: '5' as TaskId }] };
+  const counted = decideCreation({ ...DEFAULT_DRAFT, maxRuns: 5, initial: { runs: 3 } });
+  assert.equal(counted.events[0]?.type === 'TaskCreated' && counted.events[0].scheduledRuns, 3);
+  for (const [decision, v, isCompact] of [
+    [keyed, 10, true],
+    [keyed, 9, false],
+    [reused, 10, false],
+    [counted, 10, false],
+  ] as const) {
+    const content = { v, atMs: START_MS, pairs: [decision] };
+    const text = encodeEntry(content);
+    assert.deepEqual(decodeEntry(text), { ok: true, value: content });
+    assert.equal(text.includes('"created"'), isCompact);
+  }
+});
+
 /** The same creation as entry version 7 wrote it, which had a different default retry policy. */
 const VERSION_7_ENTRY =
   `{"v":7,"atMs":${START_MS},"pairs":[{"created":{"taskId":"${TASK_ID}","nextAtMs":1830297600000,"definition":` +

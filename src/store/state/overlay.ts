@@ -41,6 +41,8 @@ export interface Overlay {
   readonly appliedIndex: LogIndex;
   readonly size: number;
   readonly weight: number;
+  /** The number of tasks with a key that were created since the last freeze. Each adds two entities to `size`. */
+  readonly newKeyedTasks: number;
   /** The number of batches of stored runs that the next flush must convert. */
   readonly conversionBatches: number;
   readonly cachedEntities: number;
@@ -112,6 +114,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
   const unfinishedTasks = new UnfinishedTaskCounter();
   let betweenEntries = true;
   let conversionBatches = 0;
+  let newKeyedTasks = 0;
   /** The tasks created by the current entry, by the earlier entries of this batch, and by the previous batch. */
   let creating: EntryCreations | null = null;
   let created: EntryCreations[] = [];
@@ -123,6 +126,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       betweenEntries = false;
       taskCounts[task.state] += 1;
       unfinishedTasks.onTaskChanged(undefined, task);
+      if (task.definition.key !== undefined) newKeyedTasks += 1;
       creating ??= new EntryCreations();
       tasks.set(task.taskId, creating.add(task));
     },
@@ -222,6 +226,9 @@ export function createOverlay(options: OverlayOptions): Overlay {
     get weight() {
       return tasks.overlayWeight + executions.overlayWeight + keys.overlayWeight;
     },
+    get newKeyedTasks() {
+      return newKeyedTasks;
+    },
     get conversionBatches() {
       return conversionBatches;
     },
@@ -257,6 +264,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       invariant(betweenEntries, 'I4', `a flush would write half of the entry after ${appliedIndex}`);
       const convertsRunsThrough = conversionBatches === 0 ? null : (meta.runsCompactedThrough ?? null);
       conversionBatches = 0;
+      newKeyedTasks = 0;
       return {
         index: appliedIndex,
         meta,
@@ -280,6 +288,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       appliedIndex = index;
       meta = stored;
       conversionBatches = 0;
+      newKeyedTasks = 0;
       unfinishedTasks.counts.clear();
       taskCounts = { ...counts };
       betweenEntries = true;

@@ -180,7 +180,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
   }
 
   const hasReachedLimit = (factor: number): boolean =>
-    overlay.size >= flushAtEntities * factor ||
+    overlay.size - 2 * overlay.newKeyedTasks >= flushAtEntities * factor ||
     overlay.weight >= OVERLAY_FLUSH_THRESHOLD_BYTES * factor ||
     overlay.conversionBatches >= factor;
 

@@ -1,6 +1,9 @@
 /** All resource limits of the projection (invariant I10). */
 
-/** A flush starts when the overlay holds this many entities or bytes. */
+/**
+ * A flush starts when the overlay holds this many entities or bytes. New tasks with a key count only by their bytes:
+ * each key dirties a random page, so a larger flush writes fewer pages per task.
+ */
 export const OVERLAY_FLUSH_THRESHOLD_ENTITIES = 5_000;
 export const OVERLAY_FLUSH_THRESHOLD_BYTES = 16 * 2 ** 20;
 /**

@@ -1,14 +1,13 @@
 import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
-import { EMPTY_META } from '../../tasks/entities.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
-import { isLaterTaskId, type Task, type TaskId } from '../../tasks/task.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
 import { NEVER_MS } from '../../tasks/task-key.ts';
 import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
 import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
 import { KeyTagWriter } from './key-tags.ts';
-import type { ProjectionCounts, RunRef } from './projection.ts';
+import { compareTaskIds, INITIAL_STATE_META, type ProjectionCounts, type RunRef } from './projection.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import type {
   CreatedTasks,
@@ -74,7 +73,7 @@ export function createProjectionWrites(
    * Task ids are monotonic, so a task with a higher id than the last one in the file is new and needs no lookup. This
    * saves 1 µs of 8.
    */
-  const isNew = (taskId: TaskId): boolean => isLaterTaskId(taskId, storedMeta.lastTaskId);
+  const isNew = (taskId: TaskId): boolean => compareTaskIds(taskId, storedMeta.lastTaskId) > 0;
 
   function begin(): void {
     if (!database.inTransaction) database.exec('BEGIN IMMEDIATE');
@@ -262,7 +261,10 @@ export function createProjectionWrites(
     },
     convertRuns(throughTaskId) {
       begin();
-      const start = { taskId: storedMeta.runsCompactedThrough ?? EMPTY_META.lastTaskId, run: Number.MAX_SAFE_INTEGER };
+      const start = {
+        taskId: storedMeta.runsCompactedThrough ?? INITIAL_STATE_META.lastTaskId,
+        run: Number.MAX_SAFE_INTEGER,
+      };
       const { hashDelta, through } = convertRuns(convertedThrough ?? start, throughTaskId);
       hash = sumHashes(hash, hashDelta);
       convertedThrough = through;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
+import { EXECUTION_INDEX_MARKER } from '../../../src/store/state/execution-index.ts';
 import type { ExecutionPosition, Projection } from '../../../src/store/state/projection.ts';
 import { EXECUTION_SCAN_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
@@ -27,9 +28,11 @@ async function withProjection(given: Scenario, use: (projection: Projection) => 
 }
 
 async function scan(projection: Projection, nowMs: number, filter: ExecutionFilter, below: ExecutionPosition | null) {
-  const { rows, through } = await projection.scanExecutions({ filter, below, limit: 10, nowMs });
+  const { rows, through } = (await projection.scanExecutions({ filter, below, limit: 10, nowMs })) ?? assert.fail();
   return { runs: rows.map(({ execution }) => execution.run), through };
 }
+
+const FORGET_INDEX = `DELETE FROM meta WHERE name = '${EXECUTION_INDEX_MARKER}'`;
 
 /** Writes one succeeded run to the file, and then executes `sql` on it. */
 async function writeOneRun(sql: string): Promise<Scenario> {
@@ -44,7 +47,7 @@ async function writeOneRun(sql: string): Promise<Scenario> {
 }
 
 test('a state file of an older xcron gets the index when it is opened', async () => {
-  const given = await writeOneRun('DROP INDEX executions_by_time');
+  const given = await writeOneRun(`DROP TABLE execution_times; ${FORGET_INDEX}`);
   await withProjection(given, async (projection) => {
     assert.deepEqual(await scan(projection, given.nowMs, {}, null), { runs: [1], through: null });
   });
@@ -54,7 +57,8 @@ test('a scan stops at its budget, and its cursor leads to the remaining runs', a
   const given = await writeOneRun(`
     WITH RECURSIVE numbers (n) AS (SELECT 2 UNION ALL SELECT n + 1 FROM numbers WHERE n <= ${EXECUTION_SCAN_ROWS_MAX})
     INSERT INTO executions (task_id, run, state, hash, document)
-    SELECT task_id, n, 'skipped', 0, document FROM numbers, executions`);
+    SELECT task_id, n, 'skipped', 0, document FROM numbers, executions;
+    ${FORGET_INDEX}`);
   await withProjection(given, async (projection) => {
     const first = await scan(projection, given.nowMs, { states: ['succeeded'] }, null);
     assert.deepEqual([first.runs, first.through?.run], [[], 2]);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import Database from 'better-sqlite3';
 import { RunPruner } from '../../../src/leader/retention.ts';
 import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
@@ -28,17 +29,39 @@ function succeed(given: Scenario, count: number): void {
   }
 }
 
-test('only a low or age-based default scans all tasks, one page per batch', async (t) => {
+test('only an age-based default scans all tasks, one page per batch', async (t) => {
   const given = new Scenario();
   for (let count = 0; count <= PRUNE_SCAN_TASKS_MAX; count += 1) given.create();
   succeed(given, 2);
   const { projection } = await openProjectionOf(t, given);
   assert.deepEqual(await projection.listPrunable(DEFAULTS, null, 100), { rows: [], through: null });
+  const byCount = await projection.listPrunable({ ...DEFAULTS, runs: 1 }, null, 100);
+  assert.deepEqual([byCount.rows.map(({ taskId }) => taskId), byCount.through], [[given.taskId], null]);
   const pruner = new RunPruner();
   const found = [];
   for (let batch = 0; batch < 4; batch += 1)
-    found.push((await pruner.nextBatch(projection, { ...DEFAULTS, runs: 1 })).tasks.map(({ taskId }) => taskId));
+    found.push(
+      (await pruner.nextBatch(projection, { ...DEFAULTS, runs: 1, ageMs: 60_000 })).tasks.map(({ taskId }) => taskId),
+    );
   assert.deepEqual(found, [[], [given.taskId], [], [given.taskId]]);
+});
+
+test('the index of prunable tasks follows the retention setting, and omits tasks within their limit', async (t) => {
+  for (const [runs, indexed] of [
+    [null, 0],
+    [40, 1],
+    [200, 0],
+  ] as const) {
+    const given = new Scenario().create();
+    succeed(given, 55);
+    given.apply({ requires: [], events: [{ type: 'RetentionSet', changes: { runs } }], by: 'test' });
+    const { projection, directory } = await openProjectionOf(t, given);
+    await projection.close();
+    const database = new Database(groupPaths(directory).state, { readonly: true });
+    const cells = database.prepare("SELECT sum(ncell) FROM dbstat WHERE name = 'tasks_prunable'").pluck().get();
+    database.close();
+    assert.equal(cells, indexed, `with a limit of ${runs}`);
+  }
 });
 
 test('a limit of 1,000 runs retains 1,000, and a lowered limit continues without a delay', async (t) => {
