@@ -1,4 +1,7 @@
 import { existsSync, rmSync, statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import Database from 'better-sqlite3';
+import { ok, type Result, refused } from '../result.ts';
 import { openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import { finishSnapshotInstall } from '../store/snapshots/snapshot-install.ts';
@@ -16,15 +19,12 @@ interface Defragmentation {
  * `xcron store defrag`: rewrites the state file of a stopped node without its free pages. The new file replaces the old
  * one only after it is verified, so an interruption loses nothing. Throws `StorageRefused`.
  */
-export async function defragmentState(dataDirectory: string): Promise<Defragmentation> {
+export async function defragmentState(dataDirectory: string): Promise<Result<Defragmentation, string>> {
   const identity = readIdentity(dataDirectory);
   const { state } = groupPaths(dataDirectory);
-  if (identity === undefined || !existsSync(state))
-    throw new StorageRefused(
-      'io',
-      `${dataDirectory} contains no state to defragment`,
-      'Specify the correct directory with --data-dir.',
-    );
+  // SQLite would turn an empty file into a new state.
+  if (identity === undefined || !existsSync(state) || statSync(state).size === 0)
+    return refused(`${resolve(dataDirectory)} contains no state: give the data directory of the node with --data-dir`);
   const directory = openDataDirectory(dataDirectory, identity.nodeId);
   const temporary = `${state}.new`;
   try {
@@ -36,9 +36,19 @@ export async function defragmentState(dataDirectory: string): Promise<Defragment
     const sizes = { bytesBefore: statSync(state).size, bytesAfter: statSync(temporary).size };
     enableWalInHeader(temporary);
     replaceStateFile(temporary, state);
-    return sizes;
+    return ok(sizes);
+  } catch (error) {
+    if (!(error instanceof StorageRefused && isWriteError(error.cause))) throw error;
+    const megabytes = Math.ceil(statSync(state).size / 1e6);
+    return refused(
+      `cannot write ${resolve(temporary)}: ${error.cause.message}. The copy needs up to ${megabytes} MB of free disk space`,
+    );
   } finally {
     rmSync(temporary, { force: true });
     directory.close();
   }
 }
+
+/** SQLite reports a full disk as `SQLITE_FULL`, and an exceeded quota or file size limit as `SQLITE_IOERR_WRITE`. */
+const isWriteError = (error: unknown): error is Error =>
+  error instanceof Database.SqliteError && /^SQLITE_(?:FULL|IOERR_WRITE)$/.test(error.code);

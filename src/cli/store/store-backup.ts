@@ -10,17 +10,12 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { SETTINGS } from '../serve/settings.ts';
 import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 import { type BucketFlags, withRestoreSource } from './restore-source.ts';
-import { handleStorageErrors } from './store-maintenance.ts';
+import { handleStorageErrors, printNothingChanged } from './store-maintenance.ts';
 
 /**
  * The `xcron store` commands for backup and restore, and for forcing a new cluster after the old one has lost its
  * quorum.
  */
-
-const printNothingChanged = (terminal: Terminal, message: string): ExitCode => {
-  terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
-  return EXIT_CODES.refused;
-};
 
 export async function runBackup(
   file: string,

@@ -118,7 +118,9 @@ export async function runDefrag(
   { terminal }: CommandContext,
 ): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
-    const { bytesBefore, bytesAfter } = await defragmentState(dataDir);
+    const result = await defragmentState(dataDir);
+    if (!result.ok) return printNothingChanged(terminal, result.error);
+    const { bytesBefore, bytesAfter } = result.value;
     const [before, after] = [bytesBefore, bytesAfter].map((bytes) => `${(bytes / 1e6).toFixed(1)} MB`);
     terminal.out(`state.db had ${before}, and now has ${after}. The next start replaces snapshot.db.`);
     return EXIT_CODES.done;
@@ -166,6 +168,11 @@ function formatVerifyReport(report: VerifyReport, dataDir: string): readonly str
         `The state cannot be rebuilt to compare it: the log begins at entry ${report.logBegins}, and there is no earlier snapshot of the state.`,
       ];
   }
+}
+
+export function printNothingChanged(terminal: Terminal, message: string): ExitCode {
+  terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
+  return EXIT_CODES.refused;
 }
 
 /**

@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, type TestContext, test } from 'node:test';
+import { crc32 } from 'node:zlib';
+import { recomputeStateHash } from '../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../src/store/store-layout.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
+import { by, createTaskOn, startReadyNode } from '../../support/running-node.ts';
+import { draft } from '../../tasks/scenario.ts';
+import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
+
+const TASKS = 20;
+const BODY_CHARS = 30_000;
+
+const defrag = (directory: string) => runCliInProcess(['store', 'defrag', '--data-dir', directory]);
+
+/** Creates the directory of a stopped node, whose tasks have large bodies. */
+async function createStore(t: TestContext) {
+  const directory = join(createTemporaryDirectory(t), 'data');
+  const node = await startReadyNode(directory);
+  const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(BODY_CHARS)) };
+  const taskIds: TaskId[] = [];
+  for (let number = 0; number < TASKS; number += 1)
+    taskIds.push(
+      await createTaskOn(node, { name: `task ${number}`, key: `k${number}`, schedule: '0 0 1 1 *', callback }),
+    );
+  await node.stop();
+  return { directory, taskIds, state: groupPaths(directory).state };
+}
+
+/** Returns the checksums of the state, the log and their neighbors. Each offline command rewrites the identity file. */
+function checksumStore(directory: string): Readonly<Record<string, number>> {
+  const folder = groupPaths(directory).directory;
+  return Object.fromEntries(readdirSync(folder).map((name) => [name, crc32(readFileSync(join(folder, name)))]));
+}
+
+describe('xcron store defrag', () => {
+  test('shrinks the state after deletions and keeps its hash, and the node starts with all tasks', async (t) => {
+    const { directory, taskIds, state } = await createStore(t);
+    const node = await startReadyNode(directory);
+    const changes = { callback: draft().callback };
+    for (const taskId of taskIds)
+      assert.equal(
+        (await node.submit({ type: 'UpdateTask', taskId, version: null, changes }, by)).outcome,
+        'committed',
+      );
+    await node.stop();
+    const [bytes, verification] = [statSync(state).size, await recomputeStateHash(state)];
+
+    const { code, out, err } = await defrag(directory);
+    assert.equal(code, 0, err);
+    assert.match(out, /^state\.db had 0\.\d MB, and now has 0\.1 MB\./);
+    assert.ok(statSync(state).size < bytes / 2, `${bytes} bytes became ${statSync(state).size}`);
+    assert.deepEqual(await recomputeStateHash(state), { ...verification, isIntact: true });
+
+    const failures: Error[] = [];
+    const restarted = await startReadyNode(directory, failures);
+    const added = await createTaskOn(restarted, { schedule: '0 0 1 1 *' });
+    const tasks = await restarted.listTasks({}, null, TASKS + 2, 'stale');
+    await restarted.stop();
+    assert.deepEqual(tasks.ok && tasks.value.map(({ taskId }) => taskId), [...taskIds, added]);
+    assert.deepEqual(failures, []);
+    assert.match((await runCliInProcess(['verify-state', '--data-dir', directory])).out, /: identical\./);
+  });
+
+  test('replaces the partial copy that an interrupted run has left', async (t) => {
+    const { directory, state } = await createStore(t);
+    const verification = await recomputeStateHash(state);
+    writeFileSync(`${state}.new`, readFileSync(state).subarray(0, 10_000));
+    const { code, err } = await defrag(directory);
+    assert.equal(code, 0, err);
+    assert.equal(existsSync(`${state}.new`), false);
+    assert.deepEqual(await recomputeStateHash(state), verification);
+  });
+
+  test('refuses the directory of a running node', async (t) => {
+    const { directory, state } = await createStore(t);
+    const node = await startReadyNode(directory);
+    try {
+      const { ino } = statSync(state);
+      const { code, err } = await defrag(directory);
+      assert.equal(code, 74);
+      assert.match(err, /is in use by another xcron process/);
+      assert.deepEqual([statSync(state).ino, existsSync(`${state}.new`)], [ino, false]);
+      await createTaskOn(node, { schedule: '0 0 1 1 *' });
+    } finally {
+      await node.stop();
+    }
+  });
+
+  test('refuses a missing directory, an empty directory and an empty state file, and creates nothing', async (t) => {
+    const root = createTemporaryDirectory(t);
+    mkdirSync(join(root, 'empty'));
+    const { directory, state } = await createStore(t);
+    writeFileSync(state, '');
+    const files = checksumStore(directory);
+    for (const path of [join(root, 'missing'), join(root, 'empty'), directory]) {
+      const { code, err } = await defrag(path);
+      const message = `${path} contains no state: give the data directory of the node with --data-dir`;
+      assert.deepEqual([code, err], [1, `xcron: nothing was changed: ${message}`]);
+    }
+    assert.deepEqual(readdirSync(root, { recursive: true }), ['empty']);
+    assert.deepEqual(checksumStore(directory), files);
+  });
+
+  for (const [part, corrupt, cause] of [
+    ['row', (text: string) => text.replaceAll('"task 7"', '"tusk 7"'), /is corrupt: definition \d+/],
+    ['header', (text: string) => text.replace('SQLite', 'SQLate'), /is corrupt: file is not a database/],
+  ] as const)
+    test(`refuses a state with a corrupt ${part}, and leaves it unchanged`, async (t) => {
+      const { directory, state } = await createStore(t);
+      writeFileSync(state, corrupt(readFileSync(state, 'latin1')), 'latin1');
+      const files = checksumStore(directory);
+      const { code, err } = await defrag(directory);
+      assert.equal(code, 74);
+      assert.match(err, cause);
+      assert.match(err, /xcron store rebuild --data-dir/);
+      assert.deepEqual(checksumStore(directory), files);
+    });
+
+  test('reports the space that it needs if the copy does not fit', async (t) => {
+    const { directory } = await createStore(t);
+    const files = checksumStore(directory);
+    const command = [process.execPath, CLI_ENTRY, 'store', 'defrag', '--data-dir', directory];
+    const limited = ['-c', 'ulimit -f 128 && exec "$@"', 'sh', ...command];
+    const { status, stderr } = spawnSync('sh', limited, { encoding: 'utf8', env: { PATH: process.env.PATH } });
+    assert.equal(status, 1, stderr);
+    assert.match(
+      stderr,
+      /nothing was changed: cannot write \S+state\.db\.new: .* needs up to 1 MB of free disk space\n$/,
+    );
+    assert.deepEqual(checksumStore(directory), files);
+  });
+});
