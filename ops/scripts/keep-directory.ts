@@ -6,9 +6,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { isCompactRun } from '../../src/store/state/compact-run.ts';
 import { openStateFileReadOnly } from '../../src/store/state/projection-file.ts';
+import { decodeExecution } from '../../src/store/state/rows.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
 import { runCliInProcess } from '../../test/cli/cli-harness.ts';
 import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
@@ -150,10 +153,11 @@ function checkPreclaims(backup: string, expected: Readonly<Record<string, Execut
   const read = database.prepare('SELECT document FROM executions WHERE task_id = ?').pluck();
   for (const [taskId, state] of Object.entries(expected)) {
     const document = String(read.get(BigInt(taskId)));
-    const run = JSON.parse(document) as Execution;
+    const run = decodeExecution(taskId as TaskId, 1, document);
     const [claim] = run.attempts;
     if (run.state !== state || claim === undefined || claim.claimedAtMs >= run.scheduledAtMs)
       throw new Error(`this run was not claimed ahead, or is not ${state}: ${document}`);
+    if (run.endedAtMs !== null && !isCompactRun(document)) throw new Error(`this run is not compact: ${document}`);
   }
   database.close();
 }
@@ -169,6 +173,9 @@ try {
   await request('PUT', '/v1/calendars/holidays', '["2099-12-24/2099-12-26"]');
   const namespaced = { name: 'namespaced', schedule: YEARLY, except: ['holidays'], callback: { url: `${origin}/ok` } };
   await request('PUT', '/v1/namespaces/shop/tasks/key:report', JSON.stringify(namespaced));
+  await request('POST', '/v1/cluster/set-quota', '{"namespace":"shop","tasks":100,"in_flight":5}');
+  await request('POST', '/v1/cluster/set-retention', '{"runs":200,"dead_letters":"14d"}');
+  await request('PUT', '/v1/targets', JSON.stringify({ url: `${origin}/billing`, health_check: `${origin}/healthz` }));
   await recordOccurrences();
   await recordOutage();
   await request('POST', `/v1/tasks/${await create('paused', '* * * * *')}/pause`);
@@ -178,6 +185,10 @@ try {
   await waitForState(done, 'succeeded');
   await waitForState(failed, 'failed');
   for (const operation of ['pause', 'resume']) await xcron('cluster', operation, '--server', node.url);
+  await until(
+    async () => (await (await fetch(`${node.url}/metrics`)).text()).includes('\nxcron_runs_conversion_pending 0'),
+    () => 'the runs are not converted to the compact form',
+  );
   const withdrawn = await createPreclaimed('withdrawn');
   await request('PATCH', `/v1/tasks/${withdrawn}`, JSON.stringify({ schedule: YEARLY }));
   const returned = await createPreclaimed('given back');

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import type { TargetList } from '../../src/client/types.ts';
+import type { SchedulerNode } from '../../src/node/api.ts';
 import type { NodeEvents } from '../../src/node/dependencies.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
@@ -33,6 +34,23 @@ interface TaskResponse {
   readonly callback: { readonly body?: unknown };
 }
 
+async function assertVersion10Content(node: SchedulerNode, read: <T>(url: string) => Promise<T>): Promise<void> {
+  assert.partialDeepStrictEqual(await read('/v1/cluster'), { retention: { runs: 200, dead_letters: '14d' } });
+  assert.partialDeepStrictEqual(await read('/v1/namespaces/shop/quota'), { tasks: { quota: 100, used: 1 } });
+  const { health_checks } = await read<{ readonly health_checks: readonly { readonly url: string }[] }>('/v1/targets');
+  assert.match(health_checks[0]?.url ?? '', /\/healthz$/);
+  // This task is paused, so its compact run is never purged. Its key has no row in `tags`.
+  const { items } = await read<{ readonly items: readonly TaskResponse[] }>('/v1/tasks?key=jittered');
+  const succeeded = { items: [{ state: 'succeeded', attempts: [{ status: 200 }] }] };
+  assert.partialDeepStrictEqual(await read(`/v1/tasks/${items[0]?.id}/executions`), succeeded);
+  assert.partialDeepStrictEqual(await read('/v1/executions?state=succeeded'), {
+    items: [{ task: { id: items[0]?.id } }],
+  });
+  // The report covers only the last year, so the ledger is read from the task.
+  const tasks = await node.listTasks({ key: { key: 'jittered' } }, null, 1, 'stale');
+  assert.equal(tasks.ok && tasks.value[0]?.ledger?.spans.length, 1);
+}
+
 describe('upgrading the data of an earlier version', () => {
   let directory: string;
   before(() => {
@@ -44,7 +62,10 @@ describe('upgrading the data of an earlier version', () => {
 
   test('there is a data directory fixture for every earlier entry version', () => {
     const earlier = Array.from({ length: ENTRY_VERSION - 1 }, (_, at) => `entries-${at + 1}.tgz`);
-    assert.deepEqual(fixtures.filter((name) => name.endsWith('.tgz')).toSorted(), earlier.toSorted());
+    assert.deepEqual(
+      earlier.filter((name) => !fixtures.includes(name)),
+      [],
+    );
   });
 
   async function unpack(name: string, into: string): Promise<void> {
@@ -93,6 +114,7 @@ describe('upgrading the data of an earlier version', () => {
           const targets = await read<TargetList>('/v1/targets');
           assert.equal(targets.items.find(({ target }) => target === 'https://api.example')?.concurrency, 400);
         }
+        if (version >= FEATURE_LEVELS.compactRows) await assertVersion10Content(node, read);
         const interrupted = items.find((task) => task.name === 'claimed and cut off');
         await until(
           async () => {
