@@ -6,9 +6,12 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import { RELEASE } from '../bench/aging/fixture.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';
+import { checkClusterConversion } from './released/cluster-conversion.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
+import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkMixedClusterState } from './released/mixed-cluster.ts';
 import { checkOccurrencesAcrossUpgrade, LEAD_TIMES_MS } from './released/occurrences.ts';
 import { upgradeUnderLoad } from './released/rolling-upgrade.ts';
@@ -33,6 +36,15 @@ describe('compatibility with released versions', { skip: missingHistoryReason() 
   }
   test('released versions refuse to restore a backup of the current version', (t) =>
     assertRestoreRejected(t, mkdtempSync(join(folder, 'restored-')), [...programs.values()]));
+
+  test(`aged tasks of ${RELEASE} keep every run when the node is killed during their conversion`, (t) =>
+    checkKilledConversion(t, mkdtempSync(join(folder, 'aged-')), join(folder, RELEASE)));
+
+  test(`a ${RELEASE} cluster converts its runs only after the last upgrade, and despite a failover`, () => {
+    const directory = mkdtempSync(join(folder, 'converted-'));
+    const released = programs.get(RELEASE) ?? '';
+    return checkClusterConversion({ directory, released, current: CURRENT }, join(folder, RELEASE));
+  });
 
   for (const { commit, entryVersion } of RELEASED_VERSIONS) {
     test(`a three-node ${commit} cluster survives a rolling upgrade with one rollback under load`, async (t) => {

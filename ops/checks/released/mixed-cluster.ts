@@ -10,6 +10,7 @@ import { withScenarioFixture } from '../../faults/scenarios/scenario.ts';
 import { checkStates } from '../../faults/state-check.ts';
 import { until } from '../../faults/wait.ts';
 import { restartWithVersion, retryOperation, type UpgradeOptions } from './rolling-upgrade.ts';
+import { assertReleasedRowForms } from './stored-runs.ts';
 
 const DEAD_LETTER_TIMEOUT_MS = 60_000;
 
@@ -80,6 +81,7 @@ export function checkMixedClusterState({
     }
     const violations: string[] = [];
     await checkStates(cluster, (what) => violations.push(what));
+    assertReleasedRowForms(upgraded.node);
     return violations;
   });
 }
