@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { checkOutRelease } from '../checks/released/checkout.ts';
-import { RELEASE } from './aging/fixture.ts';
+import { RELEASE, RUNS_PER_TASK } from './aging/fixture.ts';
 import { measureHistory } from './aging/history.ts';
 import { measureImport, measureLargeImport } from './aging/imports.ts';
 import { ROW_NAMES, type RowName, type Setup, type Workload } from './aging/setup.ts';
@@ -12,7 +12,7 @@ import { measureCreate, measureDue } from './aging/throughput.ts';
 import { createTempDir } from './own-servers.ts';
 
 /** Measures the cost of run history and task keys, in the working tree and in the last release. Needs Linux's /proc. */
-const USAGE = `usage: npm run bench -- aging [ROW...] [--aged TASKS] [--new TASKS] [--rounds COUNT]
+const USAGE = `usage: npm run bench -- aging [ROW...] [--aged TASKS] [--runs COUNT] [--new TASKS] [--rounds COUNT]
 rows: ${ROW_NAMES.join(', ')}`;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Both versions run from their sources, because the release has no bundle. */
@@ -20,7 +20,7 @@ const ENTRY_POINT = 'src/cli/main.ts';
 
 /** The rows of one workload share its fixture. */
 const WORKLOADS: readonly (readonly [rows: readonly RowName[], measure: Workload])[] = [
-  [['disk', 'check', 'idle'], measureHistory],
+  [['disk', 'check', 'idle', 'sizing'], measureHistory],
   [['import'], measureImport],
   [['wal', 'search'], measureLargeImport],
   [['create'], measureCreate],
@@ -33,6 +33,7 @@ function parseOptions(args: readonly string[]) {
     allowPositionals: true,
     options: {
       aged: { type: 'string', default: '20000' },
+      runs: { type: 'string', default: String(RUNS_PER_TASK) },
       new: { type: 'string', default: '100000' },
       rounds: { type: 'string', default: '3' },
     },
@@ -43,7 +44,10 @@ function parseOptions(args: readonly string[]) {
   };
   const unknown = positionals.filter((name) => !ROW_NAMES.some((row) => row === name));
   if (unknown.length > 0) throw new Error(`unknown row: ${unknown.join(', ')}`);
+  // Retention would delete the surplus during the measurement.
+  if (parseCount('runs') > RUNS_PER_TASK) throw new Error(`--runs must be at most ${RUNS_PER_TASK}`);
   return {
+    runsPerTask: parseCount('runs'),
     rows: new Set(ROW_NAMES.filter((row) => positionals.length === 0 || positionals.includes(row))),
     agedTasks: parseCount('aged'),
     newTasks: parseCount('new'),

@@ -27,8 +27,9 @@ import {
   type TableLine,
   type Version,
 } from './setup.ts';
+import { measureSizing } from './throughput.ts';
 
-/** The rows `disk`, `check` and `idle`: what tasks with a full run history cost. */
+/** The rows `disk`, `check`, `idle` and `sizing`: what tasks with a full run history cost. */
 
 /** Four retention cycles. */
 const IDLE_WINDOW_MS = 20_000;
@@ -36,18 +37,18 @@ const IDLE_WINDOW_MS = 20_000;
 export async function* measureHistory(setup: Setup): AsyncGenerator<TableLine> {
   const { rows, rounds, agedTasks, programs } = setup;
   await using cleanup = new AsyncDisposableStack();
-  const aged = await createDirectories(cleanup, setup, RUNS_PER_TASK);
+  const aged = await createDirectories(cleanup, setup, setup.runsPerTask);
   yield* measureUpgrade(setup, aged);
-  if (!rows.has('check') && !rows.has('idle')) return;
+  if (!rows.has('check') && !rows.has('idle') && !rows.has('sizing')) return;
 
-  // The nodes of the last round keep running for the idle measurement.
+  // The nodes of the last round keep running for the other rows.
   const checkRounds = rows.has('check') ? rounds : 1;
   const checks = await runInterleaved(checkRounds, async (version, round) => {
     const node = await startObservedNode(cleanup, programs[version], aged[version]);
     const before = readCpuSeconds(node);
     await node.waitForStartCheck();
     const cpuSeconds = readCpuSeconds(node) - before;
-    await assertHistory(node, agedTasks);
+    await assertHistory(node, setup);
     if (round < checkRounds - 1) await node.stop();
     return { node, cpuSeconds };
   });
@@ -56,8 +57,10 @@ export async function* measureHistory(setup: Setup): AsyncGenerator<TableLine> {
   yield line('the same per task, µs', ({ cpuSeconds }) => (cpuSeconds * 1e6) / agedTasks);
 
   const last = checks.at(-1);
-  if (rows.has('idle') && last !== undefined)
-    yield* measureIdle(cleanup, setup, { current: last.current.node, release: last.release.node });
+  if (last === undefined) return;
+  const nodes = { current: last.current.node, release: last.release.node };
+  if (rows.has('idle')) yield* measureIdle(cleanup, setup, nodes);
+  if (rows.has('sizing')) yield* measureSizing(setup, nodes);
 }
 
 /** Creates a directory of the release, and an identical copy for the working tree. */
@@ -78,7 +81,8 @@ function waitForConversion(node: ObservedNode): Promise<void> {
 }
 
 /** Upgrades the working tree's directory as an operator would: start, wait for the conversion, stop, defragment. */
-async function* measureUpgrade({ programs, agedTasks }: Setup, directories: ByVersion<string>) {
+async function* measureUpgrade(setup: Setup, directories: ByVersion<string>) {
+  const { programs, agedTasks } = setup;
   await using cleanup = new AsyncDisposableStack();
   const once = (label: string, current: number): TableLine => ({ row: 'disk', label, values: [{ current }] });
   const releaseBytes = readFileBytes(groupPaths(directories.release).state);
@@ -86,7 +90,7 @@ async function* measureUpgrade({ programs, agedTasks }: Setup, directories: ByVe
     row: 'disk',
     label,
     values: [{ current: bytes / agedTasks, release: releaseBytes / agedTasks }],
-    goal: ['ratio', '≤', 0.3],
+    ...(setup.runsPerTask === RUNS_PER_TASK ? { goal: ['ratio', '≤', 0.3] as const } : {}),
   });
 
   const node = await startObservedNode(cleanup, programs.current, directories.current);
@@ -95,9 +99,9 @@ async function* measureUpgrade({ programs, agedTasks }: Setup, directories: ByVe
   await waitForConversion(node);
   yield once('conversion: time, s', (performance.now() - startedAtMs) / 1_000);
   yield once('conversion: bytes written per task, including copies of the state', readWrittenBytes(node) / agedTasks);
-  await assertHistory(node, agedTasks);
+  await assertHistory(node, setup);
   await node.stop();
-  yield perTask('bytes per task after the conversion, pages in use', readUsedBytes(node.paths.state, agedTasks));
+  yield perTask('bytes per task after the conversion, pages in use', readUsedBytes(node.paths.state, setup));
 
   startedAtMs = performance.now();
   await promisify(execFile)(process.execPath, [programs.current, 'store', 'defrag', '--data-dir', directories.current]);
@@ -106,12 +110,12 @@ async function* measureUpgrade({ programs, agedTasks }: Setup, directories: ByVe
 }
 
 /** Returns the size of a stopped node's state without its free pages. Throws if the state has lost runs. */
-function readUsedBytes(stateFile: string, taskCount: number): number {
+function readUsedBytes(stateFile: string, { agedTasks, runsPerTask }: Setup): number {
   const database = new Database(stateFile, { fileMustExist: true });
   try {
     const read = (sql: string): number => Number(database.prepare(sql).pluck().get());
     const runs = read("SELECT value ->> 'executions' FROM meta WHERE name = 'counts'");
-    if (runs !== taskCount * RUNS_PER_TASK) throw new Error(`the state has ${runs} runs for ${taskCount} tasks`);
+    if (runs !== agedTasks * runsPerTask) throw new Error(`the state has ${runs} runs for ${agedTasks} tasks`);
     return (read('PRAGMA page_count') - read('PRAGMA freelist_count')) * read('PRAGMA page_size');
   } finally {
     database.close();
@@ -119,13 +123,13 @@ function readUsedBytes(stateFile: string, taskCount: number): number {
 }
 
 /** Checks the number of tasks, and that the API returns the full history of one of them. */
-async function assertHistory(node: ObservedNode, taskCount: number): Promise<void> {
-  await assertTaskCount(node, taskCount);
+async function assertHistory(node: ObservedNode, { agedTasks, runsPerTask }: Setup): Promise<void> {
+  await assertTaskCount(node, agedTasks);
   type Page = { readonly items: readonly { readonly id: string; readonly state: string }[] };
   const [task] = (await getJson<Page>(node, '/v1/tasks?limit=1')).items;
   const { items } = await getJson<Page>(node, `/v1/tasks/${task?.id}/executions?limit=100`);
   const succeeded = items.filter(({ state }) => state === 'succeeded').length;
-  if (succeeded !== RUNS_PER_TASK) throw new Error(`task ${task?.id} has ${succeeded} succeeded runs`);
+  if (succeeded !== runsPerTask) throw new Error(`task ${task?.id} has ${succeeded} succeeded runs`);
 }
 
 /** Measures all four nodes in the same windows. They use so little processor time that they do not compete. */

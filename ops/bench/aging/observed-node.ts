@@ -34,6 +34,9 @@ export function readWrittenBytes({ pid }: RunningServer): number {
   return bytes;
 }
 
+export const readPeakMemoryBytes = ({ pid }: RunningServer): number =>
+  Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1_024;
+
 export const readFileBytes = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 /** Polls `isDone`. Rejects if the node exits or logs an error, such as a failed check. */

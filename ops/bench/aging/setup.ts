@@ -1,6 +1,6 @@
 /** The types that all workloads share, and the order in which they measure the two versions. */
 
-export const ROW_NAMES = ['disk', 'check', 'idle', 'import', 'wal', 'search', 'create', 'due'] as const;
+export const ROW_NAMES = ['disk', 'check', 'idle', 'sizing', 'import', 'wal', 'search', 'create', 'due'] as const;
 export type RowName = (typeof ROW_NAMES)[number];
 
 export type Version = 'current' | 'release';
@@ -9,6 +9,7 @@ export type ByVersion<T> = Readonly<Record<Version, T>>;
 export interface Setup {
   readonly rows: ReadonlySet<RowName>;
   readonly agedTasks: number;
+  readonly runsPerTask: number;
   readonly newTasks: number;
   readonly rounds: number;
   readonly releaseRoot: string;

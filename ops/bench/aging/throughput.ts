@@ -1,14 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../../scripts/system-tools.ts';
 import { startBullMq } from '../bullmq.ts';
-import { startTarget } from '../calls.ts';
+import { type BenchTarget, startTarget } from '../calls.ts';
 import { PUT, startEtcd } from '../etcd.ts';
 import { BODY, createBulkTasks } from '../falling-due.ts';
 import { type RunningServer, runHttpLoad } from '../measuring.ts';
 import { createTempDir, startBenchCluster, startNodeIn } from '../own-servers.ts';
 import { INSTALL_HINTS, measureBurst, measureCreations } from '../peers.ts';
-import { readCpuSeconds, withCallbackTimeout } from './observed-node.ts';
-import { createLineBuilder, runConcurrently, runInterleaved, type Setup, type TableLine } from './setup.ts';
+import { readCpuSeconds, readPeakMemoryBytes, withCallbackTimeout } from './observed-node.ts';
+import {
+  type ByVersion,
+  createLineBuilder,
+  runConcurrently,
+  runInterleaved,
+  type Setup,
+  type TableLine,
+} from './setup.ts';
 
 /** The rows `create` and `due`: the workloads of the `peers` benchmark, which must not become slower. */
 
@@ -50,6 +57,33 @@ export async function* measureCreate({ programs, rounds }: Setup): AsyncGenerato
   }
 }
 
+/** Sends a burst of new tasks through the node, and measures its rate and the node's processor time. */
+async function measureNodeBurst(node: RunningServer, target: BenchTarget) {
+  let before = 0;
+  const perSecond = await runBurst(target, async (dueAtMs) => {
+    await createBulkTasks(node, BURST_TASKS, () => `${target.origin}/${dueAtMs}`, dueAtMs);
+    before = readCpuSeconds(node);
+  });
+  await sleep(BURST_FLUSH_MS);
+  return { perSecond, cpuUs: ((readCpuSeconds(node) - before) * 1e6) / BURST_TASKS };
+}
+
+const runBurst = (target: BenchTarget, create: (dueAtMs: number) => Promise<unknown>): Promise<number> =>
+  withCallbackTimeout(measureBurst(BURST_TASKS, target, create));
+
+/** The row `sizing`: the burst of `due` on nodes with aged tasks, and their peak memory since the start. */
+export async function* measureSizing({ rounds }: Setup, nodes: ByVersion<RunningServer>): AsyncGenerator<TableLine> {
+  await using cleanup = new AsyncDisposableStack();
+  const target = await startTarget(cleanup);
+  const results = await runInterleaved(rounds + 1, async (version) => ({
+    ...(await measureNodeBurst(nodes[version], target)),
+    peakBytes: readPeakMemoryBytes(nodes[version]),
+  }));
+  const line = createLineBuilder('sizing', results.slice(1));
+  yield line(`${BURST_TASKS} more tasks due at once: runs per second`, ({ perSecond }) => perSecond);
+  yield line('peak memory, including the start check, MB', ({ peakBytes }) => peakBytes / 1e6);
+}
+
 export async function* measureDue({ programs, rounds }: Setup): AsyncGenerator<TableLine> {
   await using cleanup = new AsyncDisposableStack();
   const redis = findProgram('redis-server');
@@ -60,26 +94,15 @@ export async function* measureDue({ programs, rounds }: Setup): AsyncGenerator<T
     startNodeIn(cleanup, createTempDir(cleanup, 'aging'), [], programs[version]),
   );
   const urlOf = (dueAtMs: number): string => `${target.origin}/${dueAtMs}`;
-  const runBurst = (create: (dueAtMs: number) => Promise<unknown>): Promise<number> =>
-    withCallbackTimeout(measureBurst(BURST_TASKS, target, create));
-  const measure = async (node: RunningServer) => {
-    let before = 0;
-    const perSecond = await runBurst(async (dueAtMs) => {
-      await createBulkTasks(node, BURST_TASKS, urlOf, dueAtMs);
-      before = readCpuSeconds(node);
-    });
-    await sleep(BURST_FLUSH_MS);
-    return { perSecond, cpuUs: ((readCpuSeconds(node) - before) * 1e6) / BURST_TASKS };
-  };
 
   // Round 0 is a warm-up and is discarded.
   const jobRates: number[] = [];
   const results = await runInterleaved(rounds + 1, async (version, round) => {
     if (bullMq !== null)
-      jobRates[round] ??= await runBurst((dueAtMs) =>
+      jobRates[round] ??= await runBurst(target, (dueAtMs) =>
         bullMq.measure({ kind: 'many', count: BURST_TASKS, dueAtMs, url: urlOf(dueAtMs), body: JSON.stringify(BODY) }),
       );
-    return measure(nodes[version]);
+    return measureNodeBurst(nodes[version], target);
   });
   const line = createLineBuilder('due', results.slice(1));
   yield line(`${BURST_TASKS} due at once: runs per second`, ({ perSecond }) => perSecond, ['ratio', '≥', 0.9]);

@@ -237,7 +237,9 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     for await (const task of iterateTasks(projection)) {
       const key = getNamespacedKey(task.definition);
       if (key === null) continue;
-      const owner = (await findKeyOwner(projection, key))?.task ?? task;
+      const recorded = await findKeyOwner(projection, key);
+      if (recorded?.taskId === task.taskId) continue;
+      const owner = recorded?.task ?? task;
       const [older, newer] = isLaterTaskId(owner.taskId, task.taskId) ? [task, owner] : [owner, task];
       if (older !== newer && older.finishedAtMs === null) {
         const { key: _, ...definition } = older.definition;

@@ -29,100 +29,96 @@ type CompactAttempt = readonly [
 
 export const isCompactRun = (document: string): boolean => document.startsWith('[');
 
-const RUN_DEFAULTS = {
-  trigger: 'schedule',
-  late: false,
-  state: 'succeeded',
-  failures: 0,
-  nextAttemptAtMs: null,
-} as const satisfies Partial<Execution>;
-
-const ATTEMPT_DEFAULTS = { result: 'succeeded', error: null } as const satisfies Partial<Attempt>;
-
 const shift = (ms: number | null, byMs: number): number | null => (ms === null ? null : ms + byMs);
 
-/** Returns the last element of a compact form, or no element if all fields have their defaults. */
-function findOverrides<Fields extends object>(fields: Fields, defaults: Partial<Fields>): [Partial<Fields>?] {
+/** Returns the fields that differ from those that the rest of the array implies, or undefined if there are none. */
+function findOverrides<Fields extends object>(fields: Fields, implied: Fields): Partial<Fields> | undefined {
   let overrides: Partial<Fields> | undefined;
-  for (const name in fields)
-    if (fields[name] !== undefined && fields[name] !== defaults[name])
-      overrides = { ...overrides, [name]: fields[name] } as Partial<Fields>;
-  return overrides === undefined ? [] : [overrides];
+  for (const name in fields) {
+    const value = fields[name];
+    if (value !== undefined && value !== implied[name]) overrides = { ...overrides, [name]: value } as Partial<Fields>;
+  }
+  return overrides;
 }
 
 /** The fields of `execution` must be in canonical order (rows.ts), because the overrides keep their order. */
 export function encodeCompactRun(taskId: TaskId, execution: Omit<Execution, 'taskId' | 'run'>): string {
-  const { scheduledAtMs, createdAtMs, endedAtMs, attempts, ...rest } = execution;
+  const { scheduledAtMs, createdAtMs, endedAtMs, attempts } = execution;
   const compact: CompactRun = [
     scheduledAtMs,
     createdAtMs - scheduledAtMs,
     shift(endedAtMs, -scheduledAtMs),
     attempts.map((attempt, index) => toCompactAttempt(attempt, index + 1, execution)),
-    ...findOverrides(rest, { executionId: formatScheduledExecutionId(taskId, scheduledAtMs), ...RUN_DEFAULTS }),
   ];
-  return JSON.stringify(compact);
+  const overrides = findOverrides(execution, toPlainRun(taskId, 0, compact, attempts));
+  return JSON.stringify(overrides === undefined ? compact : [...compact, overrides]);
 }
 
 type RunTimes = Pick<Execution, 'scheduledAtMs' | 'createdAtMs'>;
 
-function toCompactAttempt(attempt: Attempt, number: number, { scheduledAtMs, createdAtMs }: RunTimes): CompactAttempt {
-  const { claimedAtMs, startedAtMs, endedAtMs, status, version, nodeId, incarnation, instance, excerpt, ...rest } =
-    attempt;
-  const overrides = findOverrides(rest, { number, ...ATTEMPT_DEFAULTS });
-  const tail = excerpt === null && overrides.length === 0 ? ([] as const) : ([excerpt, ...overrides] as const);
-  return [
-    claimedAtMs - createdAtMs,
-    shift(startedAtMs, -scheduledAtMs),
-    shift(endedAtMs, -scheduledAtMs),
-    status,
-    version,
-    nodeId,
-    incarnation,
-    instance ?? null,
-    ...tail,
-  ];
+function toCompactAttempt(attempt: Attempt, number: number, run: RunTimes): CompactAttempt {
+  const plain = [
+    attempt.claimedAtMs - run.createdAtMs,
+    shift(attempt.startedAtMs, -run.scheduledAtMs),
+    shift(attempt.endedAtMs, -run.scheduledAtMs),
+    attempt.status,
+    attempt.version,
+    attempt.nodeId,
+    attempt.incarnation,
+    attempt.instance ?? null,
+  ] as const;
+  const compact: CompactAttempt = attempt.excerpt === null ? plain : [...plain, attempt.excerpt];
+  const overrides = findOverrides(attempt, toPlainAttempt(compact, number, run));
+  return overrides === undefined ? compact : [...plain, attempt.excerpt, overrides];
 }
 
 export function decodeCompactRun(taskId: TaskId, run: number, document: string): Execution {
-  const [scheduledAtMs, createdOffsetMs, endedOffsetMs, attempts, overrides] = JSON.parse(document) as CompactRun;
-  const createdAtMs = scheduledAtMs + createdOffsetMs;
+  const compact = JSON.parse(document) as CompactRun;
+  const [scheduledAtMs, createdOffsetMs, , compactAttempts, overrides] = compact;
+  const times = { scheduledAtMs, createdAtMs: scheduledAtMs + createdOffsetMs };
+  const attempts = compactAttempts.map((one, index) => Object.assign(toPlainAttempt(one, index + 1, times), one[9]));
+  return Object.assign(toPlainRun(taskId, run, compact, attempts), overrides);
+}
+
+/** Builds the run without its overrides. These defaults must never change, because stored rows rely on them. */
+function toPlainRun(taskId: TaskId, run: number, compact: CompactRun, attempts: readonly Attempt[]): Execution {
+  const [scheduledAtMs, createdOffsetMs, endedOffsetMs] = compact;
   return {
     executionId: formatScheduledExecutionId(taskId, scheduledAtMs),
     taskId,
     run,
+    trigger: 'schedule',
     scheduledAtMs,
-    attempts: attempts.map((attempt, index) => fromCompactAttempt(attempt, index + 1, { scheduledAtMs, createdAtMs })),
-    createdAtMs,
+    late: false,
+    state: 'succeeded',
+    attempts,
+    failures: 0,
+    nextAttemptAtMs: null,
+    createdAtMs: scheduledAtMs + createdOffsetMs,
     endedAtMs: shift(endedOffsetMs, scheduledAtMs),
-    ...RUN_DEFAULTS,
-    ...overrides,
   };
 }
 
-function fromCompactAttempt(
-  compact: CompactAttempt,
-  number: number,
-  { scheduledAtMs, createdAtMs }: RunTimes,
-): Attempt {
-  const [claimed, started, ended, status, version, nodeId, incarnation, instance, excerpt = null, overrides] = compact;
-  return {
+function toPlainAttempt(compact: CompactAttempt, number: number, { scheduledAtMs, createdAtMs }: RunTimes): Attempt {
+  const [claimed, started, ended, status, version, nodeId, incarnation, instance, excerpt = null] = compact;
+  const attempt: Attempt = {
     number,
     nodeId,
     incarnation,
     version,
     claimedAtMs: createdAtMs + claimed,
+    result: 'succeeded',
     startedAtMs: shift(started, scheduledAtMs),
     endedAtMs: shift(ended, scheduledAtMs),
     status,
+    error: null,
     excerpt,
-    ...ATTEMPT_DEFAULTS,
-    ...(instance === null ? {} : { instance }),
-    ...overrides,
   };
+  return instance === null ? attempt : Object.assign(attempt, { instance });
 }
 
 /** Reads only how and when the run ended, in half the time of `decodeCompactRun`. */
 export function readCompactOutcome(document: string): Pick<Execution, 'state' | 'endedAtMs'> {
   const [scheduledAtMs, , endedOffsetMs, , overrides] = JSON.parse(document) as CompactRun;
-  return { state: overrides?.state ?? RUN_DEFAULTS.state, endedAtMs: shift(endedOffsetMs, scheduledAtMs) };
+  return { state: overrides?.state ?? 'succeeded', endedAtMs: shift(endedOffsetMs, scheduledAtMs) };
 }

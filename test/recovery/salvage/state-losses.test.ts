@@ -8,6 +8,7 @@ import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
 import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { encodeIdempotencyRecord } from '../../../src/store/state/rows.ts';
 import { findKeyKind, STATE_KINDS, type StateKind, type StateKindName } from '../../../src/tasks/state-kinds.ts';
+import { NEVER_MS } from '../../../src/tasks/task-key.ts';
 import { runCliInProcess, spawnCli } from '../../cli/cli-harness.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/log-directory.ts';
 import { createCompleteBackup, readStateKind } from '../state-kinds-fixture.ts';
@@ -137,7 +138,8 @@ describe('store rescue after one bit has flipped in a backup', () => {
     const row = readKeys(backup).find(({ key }) => key === 'task\npayroll') ?? assert.fail();
     const { out, file } = await rescueFlipped(encodeIdempotencyRecord(row));
     assert.doesNotMatch(out, /records of finished tasks/);
-    assert.deepEqual(readKeys(file), readKeys(backup));
+    const rebuilt = readKeys(backup).map((one) => (one.key === row.key ? { ...one, expiresAtMs: NEVER_MS } : one));
+    assert.deepEqual(readKeys(file), rebuilt);
   });
 
   const SETTINGS_KINDS = STATE_KINDS.filter(({ fields }) => fields !== undefined);
