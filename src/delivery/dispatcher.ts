@@ -426,7 +426,7 @@ export class Dispatcher {
           outcome,
         ),
       (wait) => {
-        entry.waits = sumWaits([...(entry.waits ?? []), wait]);
+        entry.waits = entry.waits === undefined ? [wait] : sumWaits([...entry.waits, wait]);
       },
     );
     // The attempt may have been superseded while it waited for the lease.

@@ -61,4 +61,4 @@ export const OBSERVED_OUTAGES_MAX = 100;
 export const OBSERVED_TARGET_CHARS_MAX = 300;
 
 /** The number of stored runs that one entry converts to the compact form. A batch ends with a whole task. */
-export const RUN_COMPACTION_BATCH_ROWS = 10_000;
+export const RUN_CONVERSION_BATCH_ROWS = 10_000;

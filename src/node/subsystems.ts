@@ -27,7 +27,7 @@ import { OutageRecorder } from '../leader/outage-recorder.ts';
 import { PreclaimMarker } from '../leader/preclaim-marker.ts';
 import { Replanner } from '../leader/replanner.ts';
 import { RetentionService } from '../leader/retention.ts';
-import { RunCompactor } from '../leader/run-compactor.ts';
+import { RunConverter } from '../leader/run-converter.ts';
 import { SuccessMonitor } from '../leader/success-monitor.ts';
 import { WatchdogPing } from '../leader/watchdog-ping.ts';
 import { ActorRegistry } from '../observability/actor-registry.ts';
@@ -319,7 +319,7 @@ export function createSubsystems(deps: NodeDeps) {
     new BacklogMonitor({ clock, scheduler, onQueueBehind: (queue, ageMs) => events.queueBehind(queue, ageMs) }),
     new Replanner({ projection, replica, planner, clock, replanned: (report) => events.replanned(report) }),
     retention,
-    new RunCompactor({ projection, replica, clock, stopSignal }),
+    new RunConverter({ projection, replica, clock, stopSignal }),
   ];
   const leader = new Leader({
     identity,

@@ -8,7 +8,7 @@ import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts'
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { isRunCompactionComplete } from '../tasks/run-compaction.ts';
+import { isRunConversionComplete } from '../tasks/run-conversion.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { EMPTY_FEED_COUNTERS, type EventFeed } from './events/event-feed.ts';
@@ -61,7 +61,7 @@ export function collectMetrics({
     appliedIndex: replica.appliedIndex,
     durableIndex: projection.durableIndex,
     counts: projection.counts,
-    isRunConversionPending: projection.counts.executions > 0 && !isRunCompactionComplete(projection.entities.meta()),
+    isRunConversionPending: projection.counts.executions > 0 && !isRunConversionComplete(projection.entities.meta()),
     lostTasks: stateRepair.lostTasks,
     fsyncSeconds: replica.fsyncSeconds.read(),
     latenessSeconds: dispatcher.latenessSeconds.read(),

@@ -1,4 +1,4 @@
-import { existsSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../result.ts';
@@ -30,6 +30,11 @@ export async function defragmentState(dataDirectory: string): Promise<Result<Def
   try {
     finishSnapshotInstall(directory);
     rmSync(temporary, { force: true });
+    // The copy keeps the owner and mode of the state, also if root runs the command.
+    const { mode, uid, gid } = statSync(state);
+    writeFileSync(temporary, '', { mode: 0o600 });
+    if (process.geteuid?.() === 0) chownSync(temporary, uid, gid);
+    chmodSync(temporary, mode);
     vacuumStateFile(state, temporary);
     const { isIntact, examples } = await recomputeStateHash(temporary);
     if (!isIntact) throw corruptProjectionError(state, examples.join(', '));

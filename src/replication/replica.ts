@@ -15,6 +15,7 @@ import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { ApplyResult, LogDecision } from '../tasks/entry.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../tasks/entry-version.ts';
+import { YoungGenerationMap } from '../young-map.ts';
 import { type AppliedEntry, LogApplier } from './applier.ts';
 import {
   BATCH_WAIT_MS_MAX,
@@ -564,7 +565,7 @@ const firstReadIdOf = (incarnation: Incarnation): number =>
 
 export class ReadBarriers {
   #queued: ReadCallback[] = [];
-  readonly #submitted = new Map<number, ReadCallback>();
+  readonly #submitted = new YoungGenerationMap<number, ReadCallback>();
   readonly #confirmed: { readonly index: LogIndex; readonly settle: ReadCallback }[] = [];
   #nextId: number;
 

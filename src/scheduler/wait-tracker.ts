@@ -110,12 +110,13 @@ export class WaitTracker {
     const pausedMs = resumedAtMs - Math.max(fromMs, lastPausedAtMs(task) ?? resumedAtMs);
     const queuedFromMs = Math.max(fromMs, resumedAtMs, execution === undefined ? rescheduledAtMs(task) : fromMs);
     // Several causes can hold at once. The cap counts that time once, for the cause that comes first here.
-    const timelines = [this.#cluster, record?.timeline, this.#namespaces.get(task.definition.namespace ?? null)];
-    const waits = [...capWaits([['paused', pausedMs]], nowMs - fromMs)];
-    for (const timeline of timelines)
-      for (const segment of timeline?.since(queuedFromMs, nowMs) ?? []) waits.push(...segment.waits);
-    const queued = capWaits(sumWaits(waits), nowMs - fromMs);
-    return totalWaitMs(queued) < RECORDED_WAIT_MIN_MS ? backoff : [...backoff, ...queued];
+    const waits: StoredWait[] = pausedMs > 0 ? [['paused', pausedMs]] : [];
+    this.#cluster.collect(queuedFromMs, nowMs, waits);
+    record?.timeline.collect(queuedFromMs, nowMs, waits);
+    this.#namespaces.get(task.definition.namespace ?? null)?.collect(queuedFromMs, nowMs, waits);
+    const queued = capWaits(waits.length > 1 ? sumWaits(waits) : waits, nowMs - fromMs);
+    if (totalWaitMs(queued) < RECORDED_WAIT_MIN_MS) return backoff;
+    return backoff.length === 0 ? queued : [...backoff, ...queued];
   }
 
   #find(position: DuePosition): RunWaits | undefined {

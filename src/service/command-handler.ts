@@ -41,6 +41,7 @@ import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../tasks/
 import { planPut } from '../tasks/put.ts';
 import { nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
+import { YoungGenerationMap } from '../young-map.ts';
 import { DECISION_ATTEMPTS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import { type QuotaReservation, revivesTask, type TaskQuotaGuard } from './task-quota.ts';
 
@@ -67,7 +68,7 @@ interface CommandHandlerOptions {
 export class CommandHandler {
   readonly #options: CommandHandlerOptions;
   /** The last change in flight for each task, by task id, or by key for a put. */
-  readonly #pendingChanges = new Map<string, Promise<void>>();
+  readonly #pendingChanges = new YoungGenerationMap<string, Promise<void>>();
   readonly #keyed: KeyedWriteHandler;
 
   constructor(options: CommandHandlerOptions) {

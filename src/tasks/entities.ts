@@ -92,8 +92,8 @@ export interface StateMeta {
   readonly runsRemembered?: number;
   /** The version of the time zone rules that all next due times are based on. */
   readonly tzdata?: string;
-  /** The runs of the tasks up to this id are stored in compact form (run-compaction.ts). Since entry version 10. */
-  readonly runsCompactedThrough?: TaskId;
+  /** The runs of the tasks up to this id are stored in compact form (run-conversion.ts). Since entry version 10. */
+  readonly runsConvertedThrough?: TaskId;
 }
 
 export interface RecordedOutage extends Outage {

@@ -448,8 +448,8 @@ export interface QuotaSet {
   readonly quota: Quota | null;
 }
 /** Converts the stored runs of the tasks up to this id to their compact form. Since entry version 10. */
-export interface RunsCompacted {
-  readonly type: 'RunsCompacted';
+export interface RunsConverted {
+  readonly type: 'RunsConverted';
   readonly throughTaskId: TaskId;
 }
 /** Changes the cluster's retention settings. Since entry version 10. */
@@ -581,7 +581,7 @@ export type TaskEvent =
   | LimitSet
   | LimitRemoved
   | RetentionSet
-  | RunsCompacted
+  | RunsConverted
   | QuotaSet
   | TargetSet
   | CalendarSet

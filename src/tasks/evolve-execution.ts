@@ -75,11 +75,8 @@ export function recordWaits(
 ): Execution {
   const attempt = (waits ?? cause) === undefined ? undefined : execution.attempts.at(-1);
   if (attempt === undefined || version < FEATURE_LEVELS.waits) return execution;
-  const recorded: Attempt = {
-    ...attempt,
-    ...(waits === undefined ? {} : { waits: sumWaits([...(attempt.waits ?? []), ...waits]) }),
-    ...(cause === undefined ? {} : { withheldCause: cause }),
-  };
+  const waited = waits === undefined ? attempt : { ...attempt, waits: sumWaits(attempt.waits?.concat(waits) ?? waits) };
+  const recorded: Attempt = cause === undefined ? waited : { ...waited, withheldCause: cause };
   return { ...execution, attempts: execution.attempts.with(-1, recorded) };
 }
 

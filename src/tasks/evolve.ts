@@ -74,7 +74,7 @@ import {
   recordBacklogNotified,
 } from './recorded-outages.ts';
 import { mergeRetention } from './retention-policy.ts';
-import { advanceRunCompaction } from './run-compaction.ts';
+import { advanceRunConversion } from './run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskId, type TaskRecord } from './task.ts';
 import { assignTaskKey, encodeTaskKeyRowKey, savePurgedRunCount } from './task-key.ts';
 import { setToken } from './tokens.ts';
@@ -361,8 +361,8 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.removeTask(event.taskId);
       return;
     }
-    case 'RunsCompacted':
-      state.putMeta(advanceRunCompaction(state.meta(), event.throughTaskId));
+    case 'RunsConverted':
+      state.putMeta(advanceRunConversion(state.meta(), event.throughTaskId));
       return;
     case 'RunsRemembered':
       savePurgedRunCount(state, event);

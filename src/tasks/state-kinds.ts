@@ -41,7 +41,7 @@ const SPECS = {
     label: 'counters',
     isExported: false,
     tables: ['meta'],
-    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsCompactedThrough'],
+    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsConvertedThrough'],
   },
   expectations: { label: 'expectations', isExported: false, keyPrefix: 'expected\n' },
   ledgers: { label: 'ledgers', isExported: false, keyPrefix: 'ledger\n' },

@@ -68,7 +68,7 @@ describe('upgrading the data of an earlier version', () => {
     );
   });
 
-  async function unpack(name: string, into: string): Promise<void> {
+  async function unpack(name: string, into: string, ...restoreFlags: readonly string[]): Promise<void> {
     if (name.endsWith('.tgz')) {
       mkdirSync(into);
       const unpacked = spawnSync('tar', ['-xzf', join(FIXTURES, name), '-C', into]);
@@ -77,7 +77,7 @@ describe('upgrading the data of an earlier version', () => {
     }
     const backup = `${into}.backup`;
     writeFileSync(backup, gunzipSync(readFileSync(join(FIXTURES, name))));
-    const { code, err } = await runCliInProcess(['store', 'restore', backup, '--data-dir', into]);
+    const { code, err } = await runCliInProcess(['store', 'restore', backup, '--data-dir', into, ...restoreFlags]);
     assert.equal(code, 0, err);
   }
 
@@ -145,6 +145,20 @@ describe('upgrading the data of an earlier version', () => {
       assert.match(out, /: identical\.|every row of the state is intact/);
     });
   }
+
+  for (const name of fixtures.filter((one) => one.startsWith('backup')))
+    test(`${name}: a restore with --paused starts, and lists the runs of the backup`, async () => {
+      const dataDirectory = join(directory, `${name}-paused`);
+      await unpack(name, dataDirectory, '--paused');
+      const node = await startReadyNode(dataDirectory);
+      try {
+        const { inject } = createTestServer({ node });
+        assert.equal((await inject('GET', '/v1/cluster')).json.scheduling_paused, true);
+        assert.notDeepEqual((await inject('GET', '/v1/executions')).json.items ?? [], []);
+      } finally {
+        await node.stop();
+      }
+    });
 
   test('after an upgrade from entry version 9, a stored target outage continues, and its 12 waiting runs are delivered later', async (t) => {
     const port = 35_867;

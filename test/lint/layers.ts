@@ -146,8 +146,8 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/* → src/tasks/retention-policy.ts': 'rows store retention limits, and a query applies them',
   'src/store/state/prunable-runs.ts → src/tasks/clock-jumps.ts': 'the age of a run excludes forward clock steps',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
-  'src/store/state/projection-flush.ts → src/tasks/run-compaction.ts': 'the watermark decides the form of a row',
-  'src/store/state/* → src/tasks/task-key.ts': 'a lookup by key reads the row of the key',
+  'src/store/state/projection-flush.ts → src/tasks/run-conversion.ts': 'the watermark decides the form of a row',
+  'src/store/state/key-tags.ts → src/tasks/task-key.ts': 'a lookup by key reads the row of the key',
   'src/store/state/key-tags.ts → src/tasks/namespaced-key.ts': 'the row of a key includes its namespace',
   'src/store/state/* → src/tasks/entry-codec.ts': 'the projection worker decodes entries into rows off the main thread',
 };

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import type { EntryContent } from '../../src/tasks/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-compaction.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-conversion.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../tasks/scenario.ts';
@@ -168,7 +168,7 @@ class History extends Scenario {
       }
       case 'compact': {
         const throughTaskId = nth === 3 ? LAST_POSSIBLE_TASK_ID : this.taskId;
-        this.apply({ requires: [], events: [{ type: 'RunsCompacted', throughTaskId }], by: 'retention' });
+        this.apply({ requires: [], events: [{ type: 'RunsConverted', throughTaskId }], by: 'retention' });
         break;
       }
       case 'retention':

@@ -115,7 +115,7 @@ test('state metadata with every optional field survives an encode/decode round t
     calendars: { a: '2027-01-01', 'shop/b': '2027-12-24/2027-12-26' },
     calendarsChanged: { a: 1 },
     tzdata: '2027a',
-    runsCompactedThrough: '5' as TaskId,
+    runsConvertedThrough: '5' as TaskId,
   };
   assert.deepEqual(decodeMeta(encodeMeta(meta)), meta);
   assert.equal(encodeMeta(reverseKeys(meta)), encodeMeta(meta));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { hasCompactRuns, isRunCompactionComplete } from '../../../src/tasks/run-compaction.ts';
+import { hasCompactRuns, isRunConversionComplete } from '../../../src/tasks/run-conversion.ts';
 import { isLaterTaskId, type TaskId } from '../../../src/tasks/task.ts';
 import { call } from '../../faults/call.ts';
 import type { NodeProcess } from '../../faults/node-process.ts';
@@ -51,6 +51,6 @@ export const waitForConversion = (node: NodeProcess): Promise<void> =>
 export async function killDuringConversion(node: NodeProcess, taskIds: readonly TaskId[]): Promise<number> {
   await node.stop('SIGKILL');
   const { meta } = readSnapshotMetadata(groupPaths(node.dataDirectory).state);
-  assert.ok(!isRunCompactionComplete(meta), `${node.nodeId} completed the conversion before the kill: use more tasks`);
+  assert.ok(!isRunConversionComplete(meta), `${node.nodeId} completed the conversion before the kill: use more tasks`);
   return taskIds.filter((taskId) => hasCompactRuns(meta, taskId)).length;
 }

@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Clock, systemClock, type Timer } from '../../clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
@@ -43,6 +44,8 @@ export interface OpenedStores {
 export async function openStores(options: OpenStoresOptions, directory: DataDirectory): Promise<OpenedStores> {
   const clock = options.clock ?? systemClock;
   removeStaleTempDirs(groupPaths(directory.path, RAFT_GROUP_ID).repairDirPrefix);
+  // An interrupted `store defrag` or `store rebuild` leaves its unfinished copy.
+  rmSync(`${groupPaths(directory.path, RAFT_GROUP_ID).state}.new`, { force: true });
   finishSnapshotInstall(directory, { group: RAFT_GROUP_ID });
   const projection = await openState(options, directory, clock);
   try {

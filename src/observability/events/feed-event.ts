@@ -249,7 +249,7 @@ function detailsOf(event: TaskEvent): EventDetails | null {
     case 'ExecutionFellDue':
     case 'CalendarFollowed':
     case 'RetentionSet':
-    case 'RunsCompacted':
+    case 'RunsConverted':
     case 'QuotaSet':
     case 'SuccessExpected':
       return null;
@@ -306,7 +306,7 @@ const INTERNAL_EVENT_TYPES = [
   'ExecutionFellDue',
   'CalendarFollowed',
   'RetentionSet',
-  'RunsCompacted',
+  'RunsConverted',
   'QuotaSet',
   'SuccessExpected',
 ] as const;

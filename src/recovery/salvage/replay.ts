@@ -7,7 +7,7 @@ import { NewerDataError } from '../../store/store-format.ts';
 import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
 import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../tasks/entry.ts';
 import { decodeEntry } from '../../tasks/entry-codec.ts';
-import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import { FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { TaskCreated } from '../../tasks/event.ts';
 import { applyTaskCommand } from '../../tasks/evolve.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
@@ -18,6 +18,9 @@ import type { SalvagedEntry } from './log-reader.ts';
 import { salvageTaskCreations } from './partial-tasks.ts';
 import type { StateLoss } from './state-losses.ts';
 import type { IncompleteTask, SalvagedState, SalvagedTask } from './state-reader.ts';
+
+/** Task keys are written in the form that every version reads, because the rescued state keeps its store format. */
+const PORTABLE_ENTRY_VERSION = FIRST_RELEASED_ENTRY_VERSION;
 
 export interface TaskIdAndName {
   readonly taskId: TaskId;
@@ -175,7 +178,8 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     await projection.load([{ kind: 'task', taskId }]);
     if (entities.task(taskId) !== undefined) return;
     const { lastTaskId: last, logTimeMs: atMs } = entities.meta();
-    applyEntry(entities, { v: ENTRY_VERSION, atMs, pairs: [{ requires: [], events: [created], by: RESCUE_ACTOR }] });
+    const pairs = [{ requires: [], events: [created], by: RESCUE_ACTOR }];
+    applyEntry(entities, { v: PORTABLE_ENTRY_VERSION, atMs, pairs });
     // A corrupt id may be higher than all later ids.
     const isLast = suspicion.doubt !== 'creation' && isLaterTaskId(taskId, last);
     entities.putMeta({ ...entities.meta(), lastTaskId: isLast ? taskId : last });
@@ -245,8 +249,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
         const { key: _, ...definition } = older.definition;
         entities.putTask({ ...older, definition });
       }
-      // The rescued state may have to stay readable for an older xcron.
-      assignTaskKey(entities, key, newer.taskId, FIRST_RELEASED_ENTRY_VERSION);
+      assignTaskKey(entities, key, newer.taskId, PORTABLE_ENTRY_VERSION);
       await advance();
     }
   }

@@ -321,8 +321,8 @@ function parseMeta(text: string): StateMeta | null {
     // Corrupt values may have the wrong type, which would make encoding fail later.
     encodeMeta(found);
     for (const calendar of Object.values(found.calendars ?? {})) decodeCalendar(calendar);
-    const { logTimeMs, lastTaskId, runsCompactedThrough } = found;
-    const isWatermarkValid = runsCompactedThrough === undefined || parseTaskId(runsCompactedThrough) !== null;
+    const { logTimeMs, lastTaskId, runsConvertedThrough } = found;
+    const isWatermarkValid = runsConvertedThrough === undefined || parseTaskId(runsConvertedThrough) !== null;
     return isNonNegativeInteger(logTimeMs) && /^\d+$/.test(lastTaskId) && isWatermarkValid ? found : null;
   } catch {
     return null;

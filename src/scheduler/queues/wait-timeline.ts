@@ -61,6 +61,12 @@ export class WaitTimeline {
     return clipped;
   }
 
+  /** Appends the waits after `fromMs` to `waits`. */
+  collect(fromMs: number, nowMs: number, waits: StoredWait[]): void {
+    if (this.#cause === null && (this.#segments.at(-1)?.toMs ?? fromMs) <= fromMs) return;
+    for (const segment of this.since(fromMs, nowMs)) for (const wait of segment.waits) waits.push(wait);
+  }
+
   dropBefore(atMs: number): void {
     while ((this.#segments[0]?.toMs ?? atMs) < atMs) this.#segments.shift();
   }

@@ -11,9 +11,9 @@ import { openGuardFile } from '../log/guard-file.ts';
 import { baseToLogTail, EMPTY_LOG_BASE, snapshotToLogBase } from '../log/log-rows.ts';
 import { createLogFile } from '../log/sqlite-log-file.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
-import { hashRow, sumHashes } from '../state/entity-hash.ts';
+import { formatHash, hashRow, sumHashes } from '../state/entity-hash.ts';
 import { enableWalInHeader } from '../state/projection-copy.ts';
-import { readStateFileMetadata, writeStateFileMetadata } from '../state/projection-file.ts';
+import { readStateFileMetadata } from '../state/projection-file.ts';
 import { decodeMeta, encodeMeta } from '../state/rows.ts';
 import { groupPaths } from '../store-layout.ts';
 import { type BackupRecord, removeBackupRecord, verifyBackup } from './backup-file.ts';
@@ -101,7 +101,12 @@ function pauseScheduling(file: string): void {
     const state = readStateFileMetadata(database, file);
     const meta = encodeMeta({ ...decodeMeta(state.meta), schedulingPaused: true });
     const hash = sumHashes(state.hash - hashRow('meta', '', state.meta), hashRow('meta', '', meta));
-    database.transaction(() => writeStateFileMetadata(database, { ...state, meta, hash }))();
+    // `writeStateFileMetadata` would also mark the derived tables as valid, although an older backup may lack them.
+    const update = database.prepare('UPDATE meta SET value = ? WHERE name = ?');
+    database.transaction(() => {
+      update.run(meta, 'state');
+      update.run(formatHash(hash), 'state_hash');
+    })();
   } finally {
     database.close();
   }

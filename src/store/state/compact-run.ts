@@ -120,5 +120,8 @@ function toPlainAttempt(compact: CompactAttempt, number: number, { scheduledAtMs
 /** Reads only how and when the run ended, in half the time of `decodeCompactRun`. */
 export function readCompactOutcome(document: string): Pick<Execution, 'state' | 'endedAtMs'> {
   const [scheduledAtMs, , endedOffsetMs, , overrides] = JSON.parse(document) as CompactRun;
-  return { state: overrides?.state ?? 'succeeded', endedAtMs: shift(endedOffsetMs, scheduledAtMs) };
+  return {
+    state: overrides?.state ?? 'succeeded',
+    endedAtMs: overrides?.endedAtMs ?? shift(endedOffsetMs, scheduledAtMs),
+  };
 }

@@ -81,13 +81,12 @@ export class ExecutionIndex {
   }
 
   /**
-   * Sorts the entries in a scratch file without a journal, and then appends them in order. Direct inserts would hit
+   * Sorts the entries in a scratch file that is never fsynced, and then appends them in order. Direct inserts would hit
    * random pages, and write a whole page to the WAL for each entry.
    */
   *#backfillInSteps(): Generator<void> {
     const database = this.#database;
     database.prepare('ATTACH ? AS sort').run(this.#sortFile);
-    // SQLite's defensive mode ignores `journal_mode = OFF` (https://www.sqlite.org/c3ref/c_dbconfig_defensive.html).
     for (const pragma of ['journal_mode = MEMORY', 'synchronous = OFF', `cache_size = -${INDEX_BACKFILL_CACHE_KIB}`])
       database.pragma(`sort.${pragma}`);
     database.exec(tableSchema('sort.entries'));

@@ -12,9 +12,12 @@ import { encodeTaskKeyAsTag } from './row-columns.ts';
  * is omitted only if entry version 10 has written the row in `keys`, which its expiry shows (`assignTaskKey`).
  */
 
+/** Matches the rows in `keys` that stand in for a tag. */
+export const REPLACES_TAG_SQL = `expires_at > ${NEVER_MS}`;
+
 /** Selects the ids of all tasks with a key, as `task_id`. `toKeyParameters` returns its parameters. */
 export const TASKS_WITH_KEY_SQL = `SELECT CAST(document ->> 'taskId' AS INTEGER) AS task_id FROM keys
-  WHERE key = @keyRow AND expires_at > ${NEVER_MS} AND json_valid(document)
+  WHERE key = @keyRow AND ${REPLACES_TAG_SQL} AND json_valid(document)
   UNION SELECT task_id FROM tags WHERE tag = @keyTag`;
 
 const toKeyRow = ({ namespace, key }: TaskKeyRef): string => encodeTaskKeyRowKey(toNamespacedKey(namespace, key));
@@ -26,7 +29,7 @@ export const hasKey = (labels: TaskLabels): labels is TaskLabels & TaskKeyRef =>
 /** Returns a function that tells whether a lookup by key finds the task. */
 export function prepareKeyLookupCheck(database: Database.Database): (id: bigint, ref: TaskKeyRef) => boolean {
   const select = database.prepare(
-    `SELECT 1 FROM keys WHERE key = @keyRow AND expires_at > ${NEVER_MS}
+    `SELECT 1 FROM keys WHERE key = @keyRow AND ${REPLACES_TAG_SQL}
        AND iif(json_valid(document), document ->> 'taskId', NULL) = CAST(@id AS TEXT)
      UNION ALL SELECT 1 FROM tags WHERE tag = @keyTag AND task_id = @id`,
   );

@@ -180,7 +180,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     putMeta(changed) {
       betweenEntries = false;
       if (changed.quotas !== meta.quotas) unfinishedTasks.onQuotasChanged(changed.quotas);
-      if (changed.runsCompactedThrough !== meta.runsCompactedThrough) conversionBatches += 1;
+      if (changed.runsConvertedThrough !== meta.runsConvertedThrough) conversionBatches += 1;
       meta = changed;
     },
   };
@@ -262,7 +262,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     },
     freeze() {
       invariant(betweenEntries, 'I4', `a flush would write half of the entry after ${appliedIndex}`);
-      const convertsRunsThrough = conversionBatches === 0 ? null : (meta.runsCompactedThrough ?? null);
+      const convertsRunsThrough = conversionBatches === 0 ? null : (meta.runsConvertedThrough ?? null);
       conversionBatches = 0;
       newKeyedTasks = 0;
       return {

@@ -142,7 +142,11 @@ export function openStateFileReadOnly(path: string): Database.Database {
 export function vacuumStateFile(path: string, to: string): void {
   const database = openStateFile(path);
   try {
-    withStorageErrors(path, () => database.prepare('VACUUM INTO ?').run(to));
+    withStorageErrors(path, () => {
+      // The replacement deletes the WAL first, and `close` would not report a failed checkpoint.
+      database.pragma('wal_checkpoint(TRUNCATE)');
+      database.prepare('VACUUM INTO ?').run(to);
+    });
   } finally {
     database.close();
   }

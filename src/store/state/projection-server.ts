@@ -87,22 +87,32 @@ function openState(path: string): StateFile {
 
   function commit(end: WorkerRequest<'commit'>): WorkerResponse<'commit'> {
     write(() => writes.commit(end));
+    // Under a constant load, the next flush would begin before the timer of the backfill fires.
+    continueBackfill();
     committed?.resolve();
     committed = undefined;
     return { hash: formatHash(writes.state.hash), counts: writes.state.counts };
   }
 
-  /** Backfills in up to half of the worker's time. After an error, the next flush or copy reports it. */
-  async function backfillExecutionIndex(): Promise<void> {
-    for (let stepMs = 0; !executionIndex.isComplete; ) {
-      await pause(stepMs);
-      if (!database.open) return;
-      const startedMs = performance.now();
+  /** Performs one step of the backfill between two flushes. The next flush or copy reports an error. */
+  function continueBackfill(): void {
+    try {
       write(() => executionIndex.continueBackfill());
+    } catch {
+      // `write` has stored the error.
+    }
+  }
+
+  /** Uses up to half of the worker's time. */
+  async function backfillInBackground(): Promise<void> {
+    for (let stepMs = 0; !executionIndex.isComplete && writeError === undefined; ) {
+      await pause(stepMs);
+      const startedMs = performance.now();
+      continueBackfill();
       stepMs = performance.now() - startedMs;
     }
   }
-  backfillExecutionIndex().catch(() => undefined);
+  void backfillInBackground();
 
   const handlers: StateFile['handlers'] = {
     ...createProjectionQueries(database, path),
@@ -128,6 +138,8 @@ function openState(path: string): StateFile {
     },
     async close() {
       if (!database.open) return null;
+      // A commit that waits for a copy must not store its index without the rows that are rolled back here.
+      writeError ??= new Error('the projection is closed');
       copier.abort();
       writes.rollback();
       committed?.resolve();

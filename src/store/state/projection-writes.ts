@@ -2,11 +2,10 @@ import type Database from 'better-sqlite3';
 import { invariant } from '../../invariant.ts';
 import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { NEVER_MS } from '../../tasks/task-key.ts';
 import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
 import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
-import { KeyTagWriter } from './key-tags.ts';
+import { KeyTagWriter, REPLACES_TAG_SQL } from './key-tags.ts';
 import { compareTaskIds, INITIAL_STATE_META, type ProjectionCounts, type RunRef } from './projection.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import type {
@@ -262,7 +261,7 @@ export function createProjectionWrites(
     convertRuns(throughTaskId) {
       begin();
       const start = {
-        taskId: storedMeta.runsCompactedThrough ?? INITIAL_STATE_META.lastTaskId,
+        taskId: storedMeta.runsConvertedThrough ?? INITIAL_STATE_META.lastTaskId,
         run: Number.MAX_SAFE_INTEGER,
       };
       const { hashDelta, through } = convertRuns(convertedThrough ?? start, throughTaskId);
@@ -358,7 +357,7 @@ function prepareWrites(database: Database.Database) {
        VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
     ),
     removeExecution: write<[bigint, number]>('DELETE FROM executions WHERE task_id = ? AND run = ?'),
-    oldKey: old<[string], OldKey>(`SELECT hash, iif(expires_at > ${NEVER_MS}, document, NULL) FROM keys WHERE key = ?`),
+    oldKey: old<[string], OldKey>(`SELECT hash, iif(${REPLACES_TAG_SQL}, document, NULL) FROM keys WHERE key = ?`),
     putKey: write<[string, number, bigint, string]>(
       'INSERT OR REPLACE INTO keys (key, expires_at, hash, document) VALUES (?, ?, ?, ?)',
     ),

@@ -10,7 +10,7 @@ import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot-read
 import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/run-compaction.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/run-conversion.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { createTemporaryDirectory } from '../../cli/cli-harness.ts';
 import { testNode } from '../../store/log-directory.ts';
@@ -29,7 +29,7 @@ async function createStore(t: TestContext, convertedTasks: number) {
     given.fireUntil(given.nowMs + RUNS_PER_TASK * 60_000);
   }
   const throughTaskId = convertedTasks === TASKS ? LAST_POSSIBLE_TASK_ID : (taskIds[convertedTasks - 1] as TaskId);
-  given.apply({ requires: [], events: [{ type: 'RunsCompacted', throughTaskId }], by: 'test' });
+  given.apply({ requires: [], events: [{ type: 'RunsConverted', throughTaskId }], by: 'test' });
   // The log is compacted up to its middle, so these empty entries push the history out of it.
   for (let remaining = given.entries.length; remaining > 0; remaining -= 1) given.apply();
   const root = createTemporaryDirectory(t);

@@ -28,7 +28,7 @@ import {
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
 import type { EntityRef } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { hasCompactRuns } from '../../../src/tasks/run-compaction.ts';
+import { hasCompactRuns } from '../../../src/tasks/run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
 import { createMemoryQueries } from './memory-projection-queries.ts';
 
@@ -166,7 +166,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     for (const write of writes) disk.hash = sumHashes(disk.hash, write());
     const replaced = hashRow('meta', '', encodeMeta(frozen.meta)) - hashRow('meta', '', encodeMeta(disk.meta));
     disk.hash = sumHashes(disk.hash, replaced);
-    if (frozen.meta.runsCompactedThrough !== disk.meta.runsCompactedThrough)
+    if (frozen.meta.runsConvertedThrough !== disk.meta.runsConvertedThrough)
       for (const [key, run] of disk.executions)
         disk.hash = sumHashes(disk.hash, executionHash(key, run, frozen.meta) - executionHash(key, run, disk.meta));
     disk.index = frozen.index;

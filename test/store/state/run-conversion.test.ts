@@ -4,7 +4,7 @@ import Database from 'better-sqlite3';
 import { RUN_CONVERSION_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/run-compaction.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/run-conversion.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
@@ -29,7 +29,7 @@ function createAgedTasks(t: TestContext) {
     return given.taskId;
   });
   const compact = (throughTaskId: TaskId) =>
-    given.apply({ requires: [], events: [{ type: 'RunsCompacted', throughTaskId }], by: 'retention' });
+    given.apply({ requires: [], events: [{ type: 'RunsConverted', throughTaskId }], by: 'retention' });
   /** Applies the new entries to the file, compares it with the model, and counts the compact rows of each task. */
   async function sync(): Promise<unknown> {
     const [projection, model] = [await openManualFlushProjection(directory), openMemoryProjection()];

@@ -5,11 +5,11 @@ import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { isRunCompactionComplete, LAST_POSSIBLE_TASK_ID } from '../tasks/run-compaction.ts';
-import { RUN_COMPACTION_BATCH_ROWS } from './limits.ts';
+import { isRunConversionComplete, LAST_POSSIBLE_TASK_ID } from '../tasks/run-conversion.ts';
+import { RUN_CONVERSION_BATCH_ROWS } from './limits.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
-interface RunCompactorOptions {
+interface RunConverterOptions {
   readonly projection: Projection;
   readonly replica: Replica;
   readonly clock: Clock;
@@ -20,18 +20,18 @@ interface RunCompactorOptions {
  * Leader service that converts stored runs to their compact form, one batch per entry. The progress is replicated
  * state, so the conversion continues after a restart or a failover.
  */
-export class RunCompactor implements LeaderService {
-  readonly name = 'run-compaction';
+export class RunConverter implements LeaderService {
+  readonly name = 'run-conversion';
   readonly intervalMs = HOUSEKEEPING_INTERVAL_MS;
-  readonly #options: RunCompactorOptions;
+  readonly #options: RunConverterOptions;
 
-  constructor(options: RunCompactorOptions) {
+  constructor(options: RunConverterOptions) {
     this.#options = options;
   }
 
   run(signal: AbortSignal): NextDelayMs | Promise<NextDelayMs> {
     const { projection, replica, stopSignal } = this.#options;
-    if (isRunCompactionComplete(projection.entities.meta())) return Number.POSITIVE_INFINITY;
+    if (isRunConversionComplete(projection.entities.meta())) return Number.POSITIVE_INFINITY;
     const isSupported = featureLevelOf(replica.core.configuration) >= FEATURE_LEVELS.compactRows;
     if (!isSupported || projection.counts.executions === 0 || stopSignal.aborted) return;
     return this.#convertBatch(signal).catch((error: unknown) => {
@@ -42,14 +42,14 @@ export class RunCompactor implements LeaderService {
   async #convertBatch(signal: AbortSignal): Promise<NextDelayMs> {
     const { projection, replica, clock } = this.#options;
     const startedMs = clock.monotonicMs();
-    const { runsCompactedThrough = null } = projection.entities.meta();
-    const last = await projection.findRunBatchEnd(runsCompactedThrough, RUN_COMPACTION_BATCH_ROWS);
+    const { runsConvertedThrough = null } = projection.entities.meta();
+    const last = await projection.findRunBatchEnd(runsConvertedThrough, RUN_CONVERSION_BATCH_ROWS);
     if (signal.aborted) return;
-    const event = { type: 'RunsCompacted', throughTaskId: last ?? LAST_POSSIBLE_TASK_ID } as const;
+    const event = { type: 'RunsConverted', throughTaskId: last ?? LAST_POSSIBLE_TASK_ID } as const;
     const { kind } = await proposeAsync(replica, { requires: [], events: [event], by: 'retention' });
     if (kind === 'refused' || kind === 'unknown') return;
     await projection.flush();
     // The pause leaves time for other work, and lets a slower member keep up.
-    return (clock.monotonicMs() - startedMs) / 2;
+    return Math.min((clock.monotonicMs() - startedMs) / 2, this.intervalMs);
   }
 }

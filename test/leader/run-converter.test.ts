@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/clock.ts';
-import { RUN_COMPACTION_BATCH_ROWS } from '../../src/leader/limits.ts';
-import { RunCompactor } from '../../src/leader/run-compactor.ts';
+import { RUN_CONVERSION_BATCH_ROWS } from '../../src/leader/limits.ts';
+import { RunConverter } from '../../src/leader/run-converter.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import type { LogDecision } from '../../src/tasks/entry.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-compaction.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-conversion.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { applyToProjection } from '../contract/projection.ts';
 import { computeHashAndCounts, createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
@@ -16,7 +16,7 @@ test('the leader converts runs in batches once all members are upgraded, and its
   given.after(60_000).claim();
   given.outcome(1, responseOutcome(200));
   const disk = createMemoryStateDisk();
-  const runsPerTask = RUN_COMPACTION_BATCH_ROWS * 0.4;
+  const runsPerTask = RUN_CONVERSION_BATCH_ROWS * 0.4;
   for (const taskId of ['1', '2', '3', '4', '5', '6', '7'] as TaskId[])
     for (let run = 1; run <= runsPerTask; run += 1)
       disk.executions.set(`${taskId}/${run}`, { ...given.run(1), taskId, run });
@@ -30,12 +30,12 @@ test('the leader converts runs in batches once all members are upgraded, and its
     const replica = {
       core: { configuration: { members: [], featureLevel } },
       async propose(decision: LogDecision, settle: (outcome: object) => void) {
-        const index = proposed.push(decision.events[0]?.type === 'RunsCompacted' && decision.events[0].throughTaskId);
+        const index = proposed.push(decision.events[0]?.type === 'RunsConverted' && decision.events[0].throughTaskId);
         await applyToProjection(projection, index, { v: featureLevel, atMs: START_MS, pairs: [decision] });
         settle({ kind: 'applied', index });
       },
     } as unknown as Replica;
-    return new RunCompactor({ projection, replica, clock: systemClock, stopSignal: signal }).run(signal);
+    return new RunConverter({ projection, replica, clock: systemClock, stopSignal: signal }).run(signal);
   }
 
   await runOnce(9);
