@@ -28,7 +28,7 @@ import { TaskQuotaGuard } from '../service/task-quota.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
 import type { DecisionContext } from '../tasks/decide.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { getNamespacedKey, toNamespacedKey } from '../tasks/namespaced-key.ts';
+import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type {
@@ -124,6 +124,7 @@ export class RequestServices {
       leaderForwarder,
       nextCommandId: () => (isSingleNode() ? null : nextRpcId()),
       unavailableReason: options.writeUnavailableReason,
+      decidesLocally: () => leadership.mayDecide && options.writeUnavailableReason() === null,
       findUnchangedOutcome: (command, by) => this.#findUnchangedOutcome(command, by),
       resolveUnknownCreation: (commandId, command, by) =>
         findCreationOutcome(commandId, command, this.#contextOf(by), options),
@@ -233,9 +234,6 @@ export class RequestServices {
   }
 
   async #findUnchangedOutcome(command: PutTask, by: string) {
-    // The leader must decide the put of a new key anyway, so an import needs no read barrier here.
-    const { namespace, key } = command.draft;
-    if ((await findKeyOwner(this.#options.projection, toNamespacedKey(namespace, key))) === null) return null;
     const read = await this.queries.readTask(command.draft);
     if (!read.ok || read.value === undefined) return null;
     const verdict = planPut(command, read.value, this.#contextOf(by));

@@ -228,19 +228,14 @@ export class CommandHandler {
   /**
    * Serializes the changes of one task. If they were decided concurrently, all but one would have to be decided again.
    */
-  async #serialize(key: string, decide: () => Promise<SubmitOutcome>): Promise<SubmitOutcome> {
-    const before = this.#pendingChanges.get(key) ?? Promise.resolve();
-    const outcome = before.then(decide);
-    const done = outcome.then(
-      () => undefined,
-      () => undefined,
-    );
-    this.#pendingChanges.set(key, done);
-    try {
-      return await outcome;
-    } finally {
+  #serialize(key: string, decide: () => Promise<SubmitOutcome>): Promise<SubmitOutcome> {
+    const outcome = this.#pendingChanges.get(key)?.then(decide) ?? decide();
+    const release = (): void => {
       if (this.#pendingChanges.get(key) === done) this.#pendingChanges.delete(key);
-    }
+    };
+    const done = outcome.then(release, release);
+    this.#pendingChanges.set(key, done);
+    return outcome;
   }
 
   async #change(command: ChangeCommand, by: string, commandId: CommandId | null): Promise<SubmitOutcome> {

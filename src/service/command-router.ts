@@ -40,6 +40,8 @@ interface CommandRouterOptions {
   readonly unavailableReason: () => UnavailableReason | null;
   /** The entry version that all members can read. */
   readonly level: () => number;
+  /** Whether this node is the leader and accepts writes. */
+  readonly decidesLocally: () => boolean;
   /** Returns the outcome of a put that changes nothing, or null if the leader must decide the put. */
   readonly findUnchangedOutcome: (command: PutTask, by: string) => Promise<SubmitOutcome | null>;
   /** Returns what this node knows about a creation that got no response, or null if it knows nothing. */
@@ -77,7 +79,9 @@ export class CommandRouter {
   }
 
   #writeNow(command: Command, context: RequestContext): Promise<SubmitOutcome> {
-    return command.type === 'PutTask' ? this.#put(command, context) : this.#decide(command, context);
+    // The leader's decision compares the task with the request itself.
+    const isForwardedPut = command.type === 'PutTask' && !this.#options.decidesLocally();
+    return isForwardedPut ? this.#put(command, context) : this.#decide(command, context);
   }
 
   async #put(command: PutTask, context: RequestContext): Promise<SubmitOutcome> {

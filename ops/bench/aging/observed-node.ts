@@ -27,12 +27,12 @@ export function readCpuSeconds({ pid }: RunningServer): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
-/** Returns the bytes that the process has written to files on disk. */
-export function readWrittenBytes({ pid }: RunningServer): number {
-  const bytes = Number(/^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
-  if (!(bytes > 0)) throw new Error('the kernel counts no written bytes: set TMPDIR to a directory on a disk');
-  return bytes;
-}
+/**
+ * Returns the bytes of all write calls of the process. `write_bytes` would depend on the kernel, which may count a
+ * whole large folio for each page.
+ */
+export const readWrittenBytes = ({ pid }: RunningServer): number =>
+  Number(/^wchar: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
 
 export const readPeakMemoryBytes = ({ pid }: RunningServer): number =>
   Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1_024;

@@ -36,7 +36,9 @@ function findOverrides<Fields extends object>(fields: Fields, implied: Fields): 
   let overrides: Partial<Fields> | undefined;
   for (const name in fields) {
     const value = fields[name];
-    if (value !== undefined && value !== implied[name]) overrides = { ...overrides, [name]: value } as Partial<Fields>;
+    if (value === undefined || value === implied[name]) continue;
+    overrides ??= {};
+    overrides[name] = value;
   }
   return overrides;
 }

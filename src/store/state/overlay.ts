@@ -79,7 +79,7 @@ interface OverlayOptions {
 }
 
 /**
- * Finished tasks and runs are not cached, because they are rarely needed again. Neither are new tasks that have not
+ * Finished tasks, finished runs and written keys are not cached, because they are rarely needed again. Neither are new tasks that have not
  * been read: they exist only as text and are not worth materializing.
  */
 const isTaskCached = (change: EntityChange<Task, TaskChangeInfo>): boolean =>
@@ -107,7 +107,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
     limits(EXECUTION_SHARE),
     isRunCached,
   );
-  const keys = createCollection<IdempotencyRecord, null>('key', estimateKeyBytes, limits(KEY_SHARE));
+  const keys = createCollection<IdempotencyRecord, null>('key', estimateKeyBytes, limits(KEY_SHARE), () => false);
   let meta = options.meta;
   let appliedIndex = options.appliedIndex;
   let taskCounts = { ...options.taskCounts };
@@ -353,7 +353,7 @@ function createCollection<V, N>(
   kind: string,
   weightOf: (value: V) => number,
   limits: CacheLimits,
-  isCached: (change: EntityChange<V, N>) => boolean = () => true,
+  isCached: (change: EntityChange<V, N>) => boolean,
 ): Collection<V, N> {
   let overlay = new Map<string, EntityChange<V, N>>();
   let flushing = new Map<string, EntityChange<V, N>>();

@@ -221,9 +221,11 @@ export function createProjectionWrites(
 
   function putKey(row: IdempotencyKeyRow): void {
     const { key, expiresAtMs, document } = row;
-    const old = statements.oldKey.get(key);
     const newHash = hashRow('key', key, document);
-    statements.putKey.run(key, expiresAtMs, newHash, document);
+    // Most keys are new, and then one search of the B-tree is enough.
+    const isAdded = statements.addKey.run(key, expiresAtMs, newHash, document).changes > 0;
+    const old = isAdded ? undefined : statements.oldKey.get(key);
+    if (!isAdded) statements.updateKey.run(expiresAtMs, newHash, document, key);
     replaceHash(old?.[0], newHash);
     keyTags.onKeyWritten(row);
     if (old !== undefined) tagFormerOwner(key, old);
@@ -358,8 +360,11 @@ function prepareWrites(database: Database.Database) {
     ),
     removeExecution: write<[bigint, number]>('DELETE FROM executions WHERE task_id = ? AND run = ?'),
     oldKey: old<[string], OldKey>(`SELECT hash, iif(${REPLACES_TAG_SQL}, document, NULL) FROM keys WHERE key = ?`),
-    putKey: write<[string, number, bigint, string]>(
-      'INSERT OR REPLACE INTO keys (key, expires_at, hash, document) VALUES (?, ?, ?, ?)',
+    addKey: write<[string, number, bigint, string]>(
+      'INSERT INTO keys (key, expires_at, hash, document) VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING',
+    ),
+    updateKey: write<[number, bigint, string, string]>(
+      'UPDATE keys SET expires_at = ?, hash = ?, document = ? WHERE key = ?',
     ),
     removeKey: write<[string]>('DELETE FROM keys WHERE key = ?'),
   };
