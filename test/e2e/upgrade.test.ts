@@ -153,7 +153,7 @@ describe('upgrading the data of an earlier version', () => {
       const node = await startReadyNode(dataDirectory);
       try {
         const { inject } = createTestServer({ node });
-        assert.equal((await inject('GET', '/v1/cluster')).json.scheduling_paused, true);
+        assert.equal((await inject('GET', '/v1/cluster')).json.scheduling, 'paused');
         assert.notDeepEqual((await inject('GET', '/v1/executions')).json.items ?? [], []);
       } finally {
         await node.stop();

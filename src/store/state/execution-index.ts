@@ -5,6 +5,7 @@ import {
   INDEX_BACKFILL_STEP_ROWS,
   INDEX_BACKFILL_STEPS_AT_OPEN,
 } from './projection-limits.ts';
+import { createRowBatch, type RowBatch } from './row-batch.ts';
 
 /**
  * The due time of a row in `executions`, in either form. Unlike `json_extract`, this expression does not parse the
@@ -36,7 +37,8 @@ type IndexEntry = [scheduledAtMs: number | bigint, taskId: bigint, run: number |
 export class ExecutionIndex {
   readonly #database: Database.Database;
   readonly #sortFile: string;
-  readonly #insert: Database.Statement<IndexEntry>;
+  /** Takes the due time, task id and run number of each new execution. */
+  readonly added: RowBatch;
   /** Deletes an entry from the table and, during a backfill, from the sort file. */
   readonly #deletes: Database.Statement<IndexEntry>[];
   #backfill: Generator<void> | null = null;
@@ -52,7 +54,7 @@ export class ExecutionIndex {
         database.exec(`DROP TABLE IF EXISTS execution_times; ${tableSchema('execution_times')}`);
         if (database.prepare('SELECT 1 FROM executions').get() === undefined) this.#markComplete();
       })();
-    this.#insert = database.prepare('INSERT OR IGNORE INTO execution_times VALUES (?, ?, ?)');
+    this.added = createRowBatch(database, 'INSERT OR IGNORE INTO execution_times (scheduled_at, task_id, run)', 3);
     this.#deletes = [this.#prepareDelete('execution_times')];
     if (!isExecutionIndexComplete(database)) this.#backfill = this.#backfillInSteps();
     for (let step = 0; step < INDEX_BACKFILL_STEPS_AT_OPEN; step += 1) this.continueBackfill();
@@ -60,10 +62,6 @@ export class ExecutionIndex {
 
   get isComplete(): boolean {
     return this.#backfill === null;
-  }
-
-  add(...entry: IndexEntry): void {
-    this.#insert.run(...entry);
   }
 
   remove(...entry: IndexEntry): void {

@@ -19,6 +19,7 @@ import type {
 } from './projection-protocol.ts';
 import { createRowVerifier } from './projection-queries.ts';
 import { updatePrunableIndex } from './prunable-runs.ts';
+import { createRowBatch } from './row-batch.ts';
 import { buildIndexTags, caseFoldName, getSearchableName, hasLabels, toTaskLabels, toTaskRow } from './row-columns.ts';
 import { countsAsHistory, decodeIdempotencyRecord, decodeMeta, encodeTaskDefinition, formatRunKey } from './rows.ts';
 import { prepareRunConversion } from './run-conversion.ts';
@@ -49,8 +50,12 @@ export function createProjectionWrites(
   const keyTags = new KeyTagWriter(database, labelsInFile);
   const verifyRow = createRowVerifier(database.name);
   const convertRuns = prepareRunConversion(database);
-  const newTasks = createRowBatch(database, 'tasks (id, state, due_at, finished_at, history, hash, status)', 7);
-  const newDefinitions = createRowBatch(database, 'definitions (id, labelled, hash, definition)', 4);
+  const newTasks = createRowBatch(
+    database,
+    'INSERT INTO tasks (id, state, due_at, finished_at, history, hash, status)',
+    7,
+  );
+  const newDefinitions = createRowBatch(database, 'INSERT INTO definitions (id, labelled, hash, definition)', 4);
   let state = opened;
   let tasks: Mutable<ProjectionCounts['tasks']> = { ...opened.counts.tasks };
   let executions = opened.counts.executions;
@@ -101,7 +106,7 @@ export function createProjectionWrites(
     if (old === undefined) executions += 1;
     if (old === undefined || Number(old[3]) !== row.scheduledAtMs) {
       if (old !== undefined) executionIndex.remove(old[3], id, run);
-      executionIndex.add(row.scheduledAtMs, id, run);
+      executionIndex.added.add(row.scheduledAtMs, id, run);
     }
     failingRows.put(id, run, to, row.failingSinceMs);
     changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyContribution(old));
@@ -251,6 +256,7 @@ export function createProjectionWrites(
     apply(slice) {
       begin();
       for (const row of slice.executions) putExecution(row);
+      executionIndex.added.write();
       for (const { taskId, run } of slice.removedExecutions) removeExecution(taskId, run);
       for (const group of slice.createdTasks) putCreated(group);
       newTasks.write();
@@ -300,6 +306,7 @@ export function createProjectionWrites(
       historyChanges.clear();
       newTasks.drop();
       newDefinitions.drop();
+      executionIndex.added.drop();
     },
   };
 }
@@ -367,43 +374,5 @@ function prepareWrites(database: Database.Database) {
       'UPDATE keys SET expires_at = ?, hash = ?, document = ? WHERE key = ?',
     ),
     removeKey: write<[string]>('DELETE FROM keys WHERE key = ?'),
-  };
-}
-
-/**
- * Buffers new rows of one table for multi-row inserts. This reduces the worker's time per new task from 18 µs to 14 µs.
- */
-interface RowBatch {
-  add(...values: readonly unknown[]): void;
-  /** Inserts the buffered rows. Call this before the table is read and before the transaction ends. */
-  write(): void;
-  /** Discards the buffered rows after a rollback. */
-  drop(): void;
-}
-
-const ROWS_PER_STATEMENT = 16;
-
-/** `into` is the table name followed by its column list, in the order of the values. */
-function createRowBatch(database: Database.Database, into: string, columns: number): RowBatch {
-  const row = `(${Array(columns).fill('?').join(', ')})`;
-  const prepare = (rows: number): Database.Statement<unknown[]> =>
-    database.prepare(`INSERT INTO ${into} VALUES ${Array(rows).fill(row).join(', ')}`);
-  const [one, many] = [prepare(1), prepare(ROWS_PER_STATEMENT)];
-  let buffered: unknown[] = [];
-
-  return {
-    add(...values) {
-      buffered.push(...values);
-      if (buffered.length < columns * ROWS_PER_STATEMENT) return;
-      many.run(...buffered);
-      buffered = [];
-    },
-    write() {
-      for (let at = 0; at < buffered.length; at += columns) one.run(...buffered.slice(at, at + columns));
-      buffered = [];
-    },
-    drop() {
-      buffered = [];
-    },
   };
 }

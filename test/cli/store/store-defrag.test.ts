@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { crc32 } from 'node:zlib';
@@ -48,9 +48,11 @@ describe('xcron store defrag', () => {
       );
     await node.stop();
     const [bytes, verification] = [statSync(state).size, await recomputeStateHash(state)];
+    chmodSync(state, 0o640);
 
     const { code, out, err } = await defrag(directory);
     assert.equal(code, 0, err);
+    assert.equal(statSync(state).mode & 0o777, 0o640);
     assert.match(out, /^state\.db had 0\.\d MB, and now has 0\.1 MB\./);
     assert.ok(statSync(state).size < bytes / 2, `${bytes} bytes became ${statSync(state).size}`);
     assert.deepEqual(await recomputeStateHash(state), { ...verification, isIntact: true });

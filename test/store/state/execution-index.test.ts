@@ -46,7 +46,8 @@ test('the backfill continues after the file is open, and includes the changes th
     database.exec(
       `INSERT INTO executions (task_id, run, state, hash, document) VALUES (${steps + 1}, 2, 'waiting', 0, '[5]')`,
     );
-    index.add(5, BigInt(steps + 1), 2);
+    index.added.add(5, BigInt(steps + 1), 2);
+    index.added.write();
     index.continueBackfill();
   }
   assert.ok(steps > INDEX_BACKFILL_STEPS_AT_OPEN);
