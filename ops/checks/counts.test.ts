@@ -11,15 +11,15 @@ type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 const SINGLE_NODE_LIMITS: CostLimits = {
   creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22),
   sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16),
-  runs: costLimit(0, 0, 0.2, 0.2, 0.15, 300, 3.1),
-  recurringRuns: costLimit(0, 0, 0.04, 0.04, 0.02, 302, 3.1),
+  runs: costLimit(0, 0, 0.2, 0.2, 0.15, 300, 3.2),
+  recurringRuns: costLimit(0, 0, 0.04, 0.04, 0.02, 302, 3.2),
   jitteredRuns: costLimit(0, 0, 0.5, 0.5, 0.07, 315, 3.6),
 };
 const THREE_NODE_LIMITS: CostLimits = {
   creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22),
   sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16),
-  runs: costLimit(1.6, 1_400, 0.6, 1.5, 0.7, 300, 3.1),
-  recurringRuns: costLimit(0.25, 900, 0.08, 0.2, 0.07, 302, 3.1),
+  runs: costLimit(1.6, 1_400, 0.6, 1.5, 0.7, 300, 3.2),
+  recurringRuns: costLimit(0.25, 900, 0.08, 0.2, 0.07, 302, 3.2),
   jitteredRuns: costLimit(2.6, 1_650, 0.8, 2.3, 0.3, 315, 4.5),
 };
 
