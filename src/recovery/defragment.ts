@@ -6,13 +6,22 @@ import { openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import { finishSnapshotInstall } from '../store/snapshots/snapshot-install.ts';
 import { enableWalInHeader, replaceStateFile } from '../store/state/projection-copy.ts';
-import { corruptProjectionError, vacuumStateFile } from '../store/state/projection-file.ts';
+import {
+  corruptProjectionError,
+  openStateFileReadOnly,
+  readStateFileMetadata,
+  vacuumStateFile,
+} from '../store/state/projection-file.ts';
 import { recomputeStateHash } from '../store/state/projection-verify.ts';
+import { decodeMeta } from '../store/state/rows.ts';
 import { groupPaths } from '../store/store-layout.ts';
+import { isRunConversionComplete } from '../tasks/run-conversion.ts';
 
 interface Defragmentation {
   readonly bytesBefore: number;
   readonly bytesAfter: number;
+  /** Whether the state has runs that still await their conversion to the compact form. */
+  readonly isConversionPending: boolean;
 }
 
 /**
@@ -24,7 +33,9 @@ export async function defragmentState(dataDirectory: string): Promise<Result<Def
   const { state } = groupPaths(dataDirectory);
   // SQLite would turn an empty file into a new state.
   if (identity === undefined || !existsSync(state) || statSync(state).size === 0)
-    return refused(`${resolve(dataDirectory)} contains no state: give the data directory of the node with --data-dir`);
+    return refused(
+      `${resolve(dataDirectory)} contains no state: give the node's data directory, which contains group-0, with --data-dir`,
+    );
   const directory = openDataDirectory(dataDirectory, identity.nodeId);
   const temporary = `${state}.new`;
   try {
@@ -39,9 +50,12 @@ export async function defragmentState(dataDirectory: string): Promise<Result<Def
     const { isIntact, examples } = await recomputeStateHash(temporary);
     if (!isIntact) throw corruptProjectionError(state, examples.join(', '));
     const sizes = { bytesBefore: statSync(state).size, bytesAfter: statSync(temporary).size };
+    const database = openStateFileReadOnly(temporary);
+    const { meta, counts } = readStateFileMetadata(database, temporary);
+    database.close();
     enableWalInHeader(temporary);
     replaceStateFile(temporary, state);
-    return ok(sizes);
+    return ok({ ...sizes, isConversionPending: counts.executions > 0 && !isRunConversionComplete(decodeMeta(meta)) });
   } catch (error) {
     if (!(error instanceof StorageRefused && isWriteError(error.cause))) throw error;
     const megabytes = Math.ceil(statSync(state).size / 1e6);

@@ -120,9 +120,13 @@ export async function runDefrag(
   return handleStorageErrors(terminal, dataDir, async () => {
     const result = await defragmentState(dataDir);
     if (!result.ok) return printNothingChanged(terminal, result.error);
-    const { bytesBefore, bytesAfter } = result.value;
+    const { bytesBefore, bytesAfter, isConversionPending } = result.value;
     const [before, after] = [bytesBefore, bytesAfter].map((bytes) => `${(bytes / 1e6).toFixed(1)} MB`);
     terminal.out(`state.db had ${before}, and now has ${after}. The next start replaces snapshot.db.`);
+    if (isConversionPending)
+      terminal.out(
+        'Some runs are not converted yet. To free more, repeat this once xcron_runs_conversion_pending is 0.',
+      );
     return EXIT_CODES.done;
   });
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -67,6 +67,20 @@ describe('xcron store defrag', () => {
     assert.match((await runCliInProcess(['verify-state', '--data-dir', directory])).out, /: identical\./);
   });
 
+  test('advises to repeat the command if the runs of an older version are not converted yet', async (t) => {
+    const { directory } = await createStore(t);
+    assert.doesNotMatch((await defrag(directory)).out, /not converted yet/);
+    const older = join(directory, 'older');
+    mkdirSync(older);
+    execFileSync('tar', [
+      '-xzf',
+      join(import.meta.dirname, '../../fixtures/data-directories/entries-9.tgz'),
+      '-C',
+      older,
+    ]);
+    assert.match((await defrag(older)).out, /not converted yet.*xcron_runs_conversion_pending/);
+  });
+
   test('replaces the partial copy that an interrupted run has left', async (t) => {
     const { directory, state } = await createStore(t);
     const verification = await recomputeStateHash(state);
@@ -100,7 +114,7 @@ describe('xcron store defrag', () => {
     const files = checksumStore(directory);
     for (const path of [join(root, 'missing'), join(root, 'empty'), directory]) {
       const { code, err } = await defrag(path);
-      const message = `${path} contains no state: give the data directory of the node with --data-dir`;
+      const message = `${path} contains no state: give the node's data directory, which contains group-0, with --data-dir`;
       assert.deepEqual([code, err], [1, `xcron: nothing was changed: ${message}`]);
     }
     assert.deepEqual(readdirSync(root, { recursive: true }), ['empty']);
