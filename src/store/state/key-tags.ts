@@ -26,7 +26,7 @@ export const toKeyParameters = (ref: TaskKeyRef) => ({ keyRow: toKeyRow(ref), ke
 
 export const hasKey = (labels: TaskLabels): labels is TaskLabels & TaskKeyRef => labels.key !== undefined;
 
-/** Returns a function that tells whether a lookup by key finds the task. */
+/** Returns a function that checks whether a lookup by key finds the task. */
 export function prepareKeyLookupCheck(database: Database.Database): (id: bigint, ref: TaskKeyRef) => boolean {
   const select = database.prepare(
     `SELECT 1 FROM keys WHERE key = @keyRow AND ${REPLACES_TAG_SQL}
