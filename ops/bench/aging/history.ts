@@ -98,6 +98,10 @@ async function* measureUpgrade(setup: Setup, directories: ByVersion<string>) {
   let startedAtMs = performance.now();
   await waitForConversion(node);
   yield once('conversion: time, s', (performance.now() - startedAtMs) / 1_000);
+  // The index of runs is backfilled meanwhile. It counts towards the size, and a restart would begin it again.
+  const listUrl = `http://127.0.0.1:${node.port}/v1/executions?limit=1`;
+  await waitUntil(node, 'the end of the backfill', async () => (await fetch(listUrl, { method: 'HEAD' })).ok);
+  yield once('conversion and indexing: time, s', (performance.now() - startedAtMs) / 1_000);
   yield once('conversion: bytes written per task, including copies of the state', readWrittenBytes(node) / agedTasks);
   await assertHistory(node, setup);
   await node.stop();
