@@ -243,27 +243,25 @@ function sentEarlyOf(
   // A backfill in progress continues.
   const byBackfills = [...(task.backfilled ?? []), ...(task.backfills ?? [])];
   const sent: DueSpan[] = [...(task.sentEarly ?? []), ...byBackfills, ...listManuallySkippedSpans(task)];
-  let runBefore = 0;
-  let sentBeforeMs = afterMs;
-  let hasPrunedGap = false;
+  const runs = newest
+    .map((one, at) => ({ ...one, prunedBefore: one.run - (newest.length - at) }))
+    .filter(({ trigger }) => trigger === 'schedule');
+  const sentRuns = runs.filter((one) => !wasWithdrawnUnsent(one)).sort((a, b) => a.scheduledAtMs - b.scheduledAtMs);
+  sent.push(...sentRuns.map(({ scheduledAtMs }) => ({ fromMs: scheduledAtMs, throughMs: scheduledAtMs })));
   // A preclaim that this correction withdraws has advanced `lastScheduledAtMs`, although it sent nothing.
-  let lastSentMs = task.lastScheduledAtMs ?? 0;
-  for (const execution of newest.toReversed()) {
-    const { run, trigger, scheduledAtMs } = execution;
-    hasPrunedGap ||= run > runBefore + 1;
-    runBefore = run;
-    if (trigger !== 'schedule') continue;
-    if (wasWithdrawnUnsent(execution)) {
-      if (task.openRuns.includes(run)) lastSentMs = Math.min(lastSentMs, scheduledAtMs - 1);
-      continue;
-    }
-    if (hasPrunedGap) sent.push(...listPrunedSpans(task, sentBeforeMs, scheduledAtMs, setBack));
-    sent.push({ fromMs: scheduledAtMs, throughMs: scheduledAtMs });
-    sentBeforeMs = Math.max(afterMs, scheduledAtMs);
-    hasPrunedGap = false;
+  const withdrawn = runs.filter((one) => wasWithdrawnUnsent(one) && task.openRuns.includes(one.run));
+  const lastMs = Math.min(task.lastScheduledAtMs ?? 0, ...withdrawn.map(({ scheduledAtMs }) => scheduledAtMs - 1));
+  // Runs after `lastMs` precede an earlier correction, which has recorded their pruned neighbors in `sentEarly`.
+  const end = { scheduledAtMs: lastMs, prunedBefore: task.runCount - newest.length };
+  const wasReplanned = task.records.some(({ type }) => type === 'TaskReplanned');
+  let previous = { scheduledAtMs: afterMs, prunedBefore: 0 };
+  for (const next of [...sentRuns.filter(({ scheduledAtMs }) => scheduledAtMs <= lastMs), end]) {
+    // After a correction, any pruned run can lie between two consecutive ones. Before a change, a pause is more likely.
+    const isUnordered = wasReplanned && previous.scheduledAtMs >= task.updatedAtMs;
+    if (isUnordered ? end.prunedBefore > 0 : next.prunedBefore > previous.prunedBefore)
+      sent.push(...listPrunedSpans(task, Math.max(afterMs, previous.scheduledAtMs), next.scheduledAtMs, setBack));
+    previous = next;
   }
-  // Retention can also delete the newest scheduled runs.
-  if (hasPrunedGap || runBefore < task.runCount) sent.push(...listPrunedSpans(task, sentBeforeMs, lastSentMs, setBack));
   return mergeSpans(
     sent.filter(({ throughMs }) => throughMs > afterMs),
     (throughMs) => planner.nextFireMs(task.definition.schedule, throughMs),
@@ -281,7 +279,9 @@ function listPrunedSpans(
   setBack: BackwardClockStep,
 ): readonly DueSpan[] {
   if (throughMs <= afterMs) return [];
-  const lastSkip = task.records.findLast(({ fromMs }) => fromMs !== undefined && fromMs <= throughMs);
+  // A run that has waited is skipped after later due times, so the records are not in the order of their ranges.
+  const skips = task.records.filter(({ fromMs }) => fromMs !== undefined && fromMs <= throughMs);
+  const lastSkip = skips.sort((a, b) => (a.throughMs ?? 0) - (b.throughMs ?? 0)).at(-1);
   const since = [afterMs + 1, (lastSkip?.throughMs ?? 0) + 1, task.createdAtMs - INSTANT_PAST_MAX_MS];
   // A client changed the task while the clock was wrong. From then on, its due times followed that clock.
   if (lastSkip === undefined && task.updatedAtMs > setBack.toMs) since.push(setBack.shownMs - MISFIRE_AFTER_MS);

@@ -284,6 +284,78 @@ describe('a clock that runs ahead and is then corrected', () => {
     });
 });
 
+describe('a clock correction after retention has deleted runs', () => {
+  const at = (minute: number): number => START_MS + minute * MINUTE;
+  const range = (from: number, through: number): number[] =>
+    Array.from({ length: through - from + 1 }, (_, index) => from + index);
+
+  function deleteRuns(scenario: Scenario, runs: readonly number[]): void {
+    const events = [{ type: 'HistoryPruned', taskId: scenario.taskId, throughRun: 0, runs }] as const;
+    assert.deepEqual(scenario.apply({ requires: [], events, by: 'retention' }), [{ applied: true }]);
+  }
+
+  /** Runs 1 to 6 are sent early, for minutes 60 to 65. The clock is then corrected to minute 1, which is run 7. */
+  function sendEarlyAndCorrect(deleted: readonly number[] = []): Scenario {
+    const scenario = new Scenario().create({ schedule: '* * * * *' });
+    stepClock(scenario, START_MS, at(60) + 30 * SECOND);
+    assert.deepEqual(minutesOf(scenario.fireUntil(at(65))), range(60, 65));
+    deleteRuns(scenario, deleted);
+    stepClock(scenario, scenario.nowMs, START_MS + 30 * SECOND);
+    assert.ok(correctTask(scenario));
+    return scenario;
+  }
+
+  for (const [label, throughMinute, deleted, expected] of [
+    ['the oldest runs that were sent early', 20, range(1, 3), [...range(21, 59), ...range(66, 80)]],
+    ['the runs after one that was sent early', 20, range(2, 22), [...range(21, 59), ...range(66, 80)]],
+    ['runs that were sent early and whose due times have passed', 70, range(1, 6), range(71, 80)],
+  ] as const)
+    test(`a second backward step omits and repeats no due time without ${label}`, () => {
+      const scenario = sendEarlyAndCorrect();
+      scenario.fireUntil(at(throughMinute));
+      deleteRuns(scenario, deleted);
+      stepClock(scenario, scenario.nowMs, at(10));
+      assert.ok(correctTask(scenario));
+      assert.deepEqual(minutesOf(scenario.fireUntil(at(80))), expected);
+    });
+
+  test('a second backward step makes the due times of a pause due again', () => {
+    const scenario = sendEarlyAndCorrect([1, 2, 3]);
+    scenario.fireUntil(at(20));
+    assert.equal(scenario.when({ type: 'PauseTask', version: null }), null);
+    assert.equal(scenario.at(at(25) + SECOND).when({ type: 'ResumeTask', version: null }), null);
+    scenario.fireUntil(at(30));
+    stepClock(scenario, scenario.nowMs, at(10));
+    assert.ok(correctTask(scenario));
+    assert.deepEqual(minutesOf(scenario.fireUntil(at(32))), [...range(21, 25), 31, 32]);
+  });
+
+  test('a new leader that repeats the correction omits no due time', () => {
+    const scenario = sendEarlyAndCorrect([1, 2, 3]);
+    correctTask(scenario);
+    assert.deepEqual(minutesOf(scenario.fireUntil(at(70))), [...range(1, 59), ...range(66, 70)]);
+  });
+
+  test('skipped due times are due again if an earlier due time was skipped after them', () => {
+    const scenario = new Scenario().create({ schedule: '* * * * *' });
+    assert.ok(scenario.at(at(1)).claim());
+    stepClock(scenario, at(1), at(60) + 30 * SECOND);
+    scenario.fireUntil(at(65));
+    // The first run has waited for its target until now.
+    const { taskId } = scenario;
+    const events = [
+      { type: 'DueTimesSkipped', taskId, fromMs: at(1), throughMs: at(1), reason: 'target_down' },
+      { type: 'ExecutionsWithdrawn', taskId, runs: [1], takenThroughMs: null, isSkipped: true },
+    ] as const;
+    scenario.outcome(1, responseOutcome(503));
+    assert.deepEqual(scenario.apply({ requires: [], events, by: 'schedule' }), [{ applied: true }]);
+    deleteRuns(scenario, range(1, 4));
+    stepClock(scenario, scenario.nowMs, at(1) + 30 * SECOND);
+    assert.ok(correctTask(scenario));
+    assert.deepEqual(minutesOf(scenario.fireUntil(at(70))), [...range(2, 59), ...range(66, 70)]);
+  });
+});
+
 test('after a clock correction, runs claimed in advance are visible to clients only if they were due by the wrong clock', () => {
   const scenario = new Scenario().create({ schedule: '* * * * * *' });
   stepClock(scenario, START_MS, START_MS + HOUR);
