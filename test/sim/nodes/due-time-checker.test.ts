@@ -35,6 +35,30 @@ test('the due time checker rejects a manually skipped run that is due again afte
 
 const minute = (count: number): number => START_MS + count * MINUTE;
 
+/** The run of minute 1 is preclaimed, lost at `lostAtMs` and skipped. A clock correction then chooses `nextAtMs`. */
+function correctAfterLostPreclaim(lostAtMs: number, nextAtMs: number): void {
+  const { taskId, definition } = new Scenario().create({ schedule: '* * * * *' }).task;
+  const checker = new DueTimeChecker();
+  const apply = (event: TaskEvent, atMs: number): void => checker.apply(event, 'schedule', atMs, minute(60));
+  const dueAtMs = minute(1);
+  const attempt = { taskId, run: 1, attempt: 1 };
+  const claim = { ...attempt, executionId: formatScheduledExecutionId(taskId, dueAtMs), nodeId: 'n1', incarnation: 1 };
+  apply({ type: 'TaskCreated', taskId, definition, nextAtMs: dueAtMs }, START_MS);
+  apply({ type: 'ExecutionClaimed', ...claim, scheduledAtMs: dueAtMs, nextAtMs: minute(2) }, dueAtMs - 2_000);
+  apply({ type: 'AttemptLost', ...attempt, nextAttemptAtMs: dueAtMs }, lostAtMs);
+  apply({ type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs: dueAtMs }, minute(60));
+  apply({ type: 'ExecutionsWithdrawn', taskId, runs: [1], takenThroughMs: null, isSkipped: true }, minute(60));
+  const setRight = { takenThroughMs: START_MS, sentEarly: [], runs: [], byMs: HOUR };
+  apply({ type: 'TaskReplanned', taskId, nextAtMs, setRight }, START_MS);
+}
+
+test('after a clock correction, the due time checker expects a lost preclaim again only if it was lost before its due time', () => {
+  correctAfterLostPreclaim(minute(1) - 1, minute(1));
+  assert.throws(() => correctAfterLostPreclaim(minute(1) - 1, minute(2)), /No Due Time Lost/);
+  correctAfterLostPreclaim(minute(1), minute(2));
+  assert.throws(() => correctAfterLostPreclaim(minute(1), minute(1)), /No Due Time Lost/);
+});
+
 /** Feeds the checker the events of one task. All times are minutes after the start. */
 function createCheckedTask(schedule: string, first: number) {
   const { taskId, definition } = new Scenario().create({ schedule }).task;

@@ -208,7 +208,9 @@ export class DueTimeChecker {
         if (execution === undefined) return;
         Object.assign(execution, { waitsUntilMs: event.nextAttemptAtMs, isRunning: false });
         if (event.type === 'AttemptFailed') execution.hasFailed = true;
-        if (event.type === 'AttemptLost') execution.wasLost = true;
+        // A node sends nothing for a preclaim before its due time.
+        const isEarly = execution.isPreclaimed && atMs < execution.scheduledAtMs;
+        if (event.type === 'AttemptLost' && !isEarly) execution.wasLost = true;
         return;
       }
       case 'RunsReplaced':
@@ -223,9 +225,9 @@ export class DueTimeChecker {
           const execution = this.#open.get(keyOf({ taskId: event.taskId, run }));
           if (execution === undefined) continue;
           const { executionId, isPreclaimed, attempt, waitsUntilMs, isRunning, hasFailed, wasLost } = execution;
-          const isReleased = waitsUntilMs !== null && !(isRunning || hasFailed || wasLost);
+          const isUnsent = (isPreclaimed || waitsUntilMs !== null) && !(isRunning || hasFailed || wasLost);
           // If nothing was sent, the same due time may recur after a schedule change or a clock correction.
-          if (isPreclaimed || attempt === 0 || isReleased) this.#started.delete(executionId);
+          if (attempt === 0 || isUnsent) this.#started.delete(executionId);
           else this.#withdrawn.add(executionId);
           this.#open.delete(keyOf({ taskId: event.taskId, run }));
         }
