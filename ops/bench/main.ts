@@ -1,5 +1,6 @@
 import { benchAging } from './aging.ts';
 import { benchBacklog } from './backlog.ts';
+import { benchBlocking } from './blocking.ts';
 import { benchCore } from './core.ts';
 import { benchCounts } from './counts.ts';
 import { benchCreate } from './create.ts';
@@ -28,6 +29,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   counts: benchCounts,
   core: benchCore,
   schedule: benchSchedule,
+  blocking: benchBlocking,
   create: benchCreate,
   lateness: () => benchLateness(),
   million: () => benchMillion(),

@@ -5,6 +5,7 @@ import { CALLBACK_BODY_BYTES_MAX, JSON_NESTING_MAX, REQUEST_BODY_BYTES_MAX } fro
 import { parseJsonBody } from '../../src/http/requests/json-body.ts';
 import type { ErrorCode } from '../../src/http/responses/error-catalogue.ts';
 import { toWirePayload } from '../../src/tasks/callback-text.ts';
+import { members, OVERSIZED_BODIES } from './oversized-bodies.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 /** The response to malformed input states what is wrong, where, and what is allowed. No task is partially created. */
@@ -267,27 +268,12 @@ test('validation reports all invalid fields in one response, up to a limit', asy
   assert.equal((jsonBodyOf(manyErrors).errors as unknown[]).length, 21);
 });
 
-/**
- * No request may block the event loop for more than 50 ms (I10). The test measures CPU time, which does not grow on a
- * busy machine, and this limit allows for a slow one.
- */
-const CPU_MS_MAX = 300;
-const filler = (length: number, item: string): string => Array.from({ length }, () => item).join(',');
-const members = (length: number, value: string): string =>
-  Array.from({ length }, (_, n) => `"f${n}":${value}`).join(',');
-const oversizedBodies: readonly (readonly [name: string, text: string, path: string])[] = [
-  ['80,000 empty tags', `{"tags":[${filler(80_000, '""')}]}`, '/tags'],
-  ['80,000 objects for tags', `{"tags":[${filler(80_000, '{}')}]}`, '/tags'],
-  ['20,000 unknown fields', `{${members(20_000, '1')}}`, ''],
-  ['20,000 headers', `{"callback":{"headers":{${members(20_000, '"1"')}}}}`, '/callback/headers'],
-];
-for (const [name, text, path] of oversizedBodies) {
-  test(`a body with ${name} is rejected without blocking the event loop`, async () => {
-    const { inject } = createTestServer();
-    await inject('POST', '/v1/tasks', { text: '{}' });
-    const before = process.cpuUsage();
-    assertProblem(await inject('POST', '/v1/tasks', { text }), 'validation_failed', path, /at most 64 members/);
-    assert.ok(process.cpuUsage(before).user / 1_000 < CPU_MS_MAX);
+// Validating each member would block the event loop (I10).
+for (const [name, text, path] of OVERSIZED_BODIES) {
+  test(`a body with ${name} is rejected before its members are validated`, async () => {
+    const response = await createTestServer().inject('POST', '/v1/tasks', { text });
+    assertProblem(response, 'validation_failed', path, /at most 64 members/);
+    assert.equal((jsonBodyOf(response).errors as unknown[]).length, 1);
   });
 }
 

@@ -11,6 +11,7 @@ import {
 } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
+import { countOffsetLookups, RARE_EXPRESSIONS } from './expensive-schedules.ts';
 import { createScheduleContext, formatIsoSeconds, mustParseSchedule, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
 const NOW_MS = Date.parse(NEW_YEAR_2027);
@@ -117,35 +118,20 @@ describe('schedule caches', () => {
   });
 });
 
-/** Measures CPU time, so that the test does not fail on a busy machine. */
-function measureCpuMs(action: () => void): number {
-  const before = process.cpuUsage();
-  action();
-  const { user, system } = process.cpuUsage(before);
-  return (user + system) / 1_000;
-}
-
-describe('uncached next fire performance', () => {
-  const SLOWEST_MS = 10;
-  for (const format of ['0 0 29 2 *', '0 0 29 2 */7', '* * 29 2 */7', '0-59 0-59 1 7 11 *', '*/5 2 8-14 3 0']) {
-    test(`the next fire of ${format} is computed in less than ${SLOWEST_MS} ms in every zone`, () => {
+describe('the cost of an uncached next fire', () => {
+  for (const format of RARE_EXPRESSIONS) {
+    test(`the search for the next fire of ${format} skips the days in between, in every zone`, () => {
       for (const timezone of ['UTC', 'America/New_York', 'Australia/Lord_Howe', 'Africa/Casablanca']) {
         const schedule = cronOf(format, timezone);
-        const elapsed = [2088, 2089, 2090].map((year) =>
-          measureCpuMs(() => {
-            const compiled = compileZonedCron(schedule);
-            assert.ok(
-              compiled !== null && computeNextFireMs(compiled.line, compiled.zone, Date.UTC(year, 2, 1)) !== null,
-            );
-          }),
-        );
-        assert.ok(Math.min(...elapsed) < SLOWEST_MS, `${timezone}: ${elapsed} ms`);
+        for (const year of [2088, 2089, 2090]) {
+          const lookups = countOffsetLookups(timezone, () => assert.ok(nextFireMs(schedule, Date.UTC(year, 2, 1))));
+          assert.ok(lookups > 0 && lookups <= 20, `${timezone}, ${year}: ${lookups} lookups`);
+        }
       }
     });
   }
 });
 
-const BISECTED_WITHIN_MS = 5;
 const HOUR_MS = 3_600_000;
 
 function latestOf(format: string, timezone: string, known: string, through: string): string {
@@ -179,18 +165,15 @@ describe('latestFireMs after a downtime', () => {
 
   for (const downtimeHours of [2, 2 * 365 * 24]) {
     for (const timezone of ['UTC', 'America/New_York']) {
-      test(`latestFireMs searches ${downtimeHours} hours of per-second fires in ${timezone} in under ${BISECTED_WITHIN_MS} ms`, () => {
+      test(`latestFireMs searches ${downtimeHours} hours of per-second fires in ${timezone} by bisection`, () => {
         const schedule = mustParseSchedule('* * * * * *', timezone);
         const knownMs = Date.parse('2027-01-01T00:00:00Z');
         const throughMs = knownMs + downtimeHours * HOUR_MS + 500;
-        const elapsed = [1, 2, 3].map(() => {
-          // Measures CPU time, so that the test does not fail on a busy machine.
-          const before = process.cpuUsage();
-          assert.equal(latestFireMs(schedule, knownMs, throughMs), throughMs - 500);
-          const { user, system } = process.cpuUsage(before);
-          return (user + system) / 1_000;
-        });
-        assert.ok(Math.min(...elapsed) < BISECTED_WITHIN_MS, `${elapsed} ms`);
+        const lookups = countOffsetLookups(timezone, () =>
+          assert.equal(latestFireMs(schedule, knownMs, throughMs), throughMs - 500),
+        );
+        // Each step halves the range, and looks up the three days that a search window touches.
+        assert.ok(lookups > 0 && lookups <= 3 * Math.ceil(Math.log2(throughMs - knownMs)), `${lookups} lookups`);
       });
     }
   }

@@ -5,9 +5,8 @@ import { SCHEDULE_CHARS_MAX } from '../../src/schedule/limits.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { ScheduleRefusalCode } from '../../src/schedule/types.ts';
 import { anyCharacter } from '../any-character.ts';
+import { countOffsetLookups, PATHOLOGICAL_INPUTS } from './expensive-schedules.ts';
 import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
-
-const REJECTION_TIME_MAX_MS = 10;
 
 /** Each case is a schedule, its error code, and the error position. */
 const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
@@ -145,12 +144,13 @@ describe('an invalid or never-firing schedule is rejected with a position and a 
     );
   });
 
-  test(`an expression that DST skips for decades is rejected within ${REJECTION_TIME_MAX_MS} ms`, () => {
-    const zones = ['America/Denver', 'America/Chicago', 'America/Boise'];
-    const elapsed = zones.map((zone) =>
-      measureCpuMs(() => mustRejectSchedule('*/5 2 8-14 3 */7', createScheduleContext(zone))),
-    );
-    assert.ok(Math.min(...elapsed) < REJECTION_TIME_MAX_MS, `${elapsed} ms`);
+  test('an expression that DST skips for decades is rejected after a bounded search', () => {
+    for (const zone of ['America/Denver', 'America/Chicago', 'America/Boise']) {
+      const lookups = countOffsetLookups(zone, () =>
+        mustRejectSchedule('*/5 2 8-14 3 */7', createScheduleContext(zone)),
+      );
+      assert.ok(lookups > 0 && lookups <= 200, `${zone}: ${lookups} lookups`);
+    }
   });
 
   test('the error for an unknown zone or DST policy identifies that field', () => {
@@ -163,28 +163,11 @@ describe('an invalid or never-firing schedule is rejected with a position and a 
 });
 
 describe('pathological input', () => {
-  const long = SCHEDULE_CHARS_MAX + 1;
-  const inputs: Readonly<Record<string, string>> = {
-    '10,000 spaces': ' '.repeat(10_000),
-    '10,000 stars': '*'.repeat(10_000),
-    '10,000 digits': '1'.repeat(10_000),
-    '10,000 list items': `${'1,'.repeat(10_000)}1 * * * *`,
-    'one character too many': `${'0,'.repeat(long)}`.slice(0, long),
-    'a field of commas': `${','.repeat(500)} * * * *`,
-    'a field of steps': `${'*/'.repeat(250)} * * *`,
-    'a field of ranges': `${'1-'.repeat(245)} * * * *`,
-    'many fields': '* '.repeat(256),
-    'nested brackets': `H${'('.repeat(400)} * * * *`,
-    'a long zone': `TZ=${'A/'.repeat(240)} * * * * *`,
-    'a long macro': `@${'y'.repeat(500)}`,
-    'a long duration': `@every ${'1w'.repeat(240)}`,
-    'a day that no month has': '0 0 */31 * 1#5',
-    surrogates: '\ud800 \udfff * * *',
-  };
-  for (const [name, format] of Object.entries(inputs)) {
-    test(`${name}: the schedule is rejected within ${REJECTION_TIME_MAX_MS} ms`, () => {
-      const elapsedMs = Math.min(...[1, 2, 3].map(() => measureCpuMs(() => mustRejectSchedule(format))));
-      assert.ok(elapsedMs < REJECTION_TIME_MAX_MS, `${elapsedMs} ms`);
+  // Exponential backtracking would never finish on these inputs.
+  for (const [name, format] of Object.entries(PATHOLOGICAL_INPUTS)) {
+    test(`${name}: the schedule is rejected, and the error has a position within the limit`, () => {
+      const { position } = mustRejectSchedule(format);
+      assert.ok(position !== null && position <= SCHEDULE_CHARS_MAX, `${position}`);
     });
   }
 
@@ -223,14 +206,6 @@ describe('pathological input', () => {
     );
   });
 });
-
-/** Measures CPU time, so that the test does not fail on a busy machine. */
-function measureCpuMs(action: () => unknown): number {
-  const before = process.cpuUsage();
-  action();
-  const { user, system } = process.cpuUsage(before);
-  return (user + system) / 1_000;
-}
 
 test('the error for an invalid instant identifies the invalid part', () => {
   const wrong: readonly (readonly [format: string, named: RegExp])[] = [

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import Database from 'better-sqlite3';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { checkEachCrashPoint } from './crash-points.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
@@ -65,11 +66,16 @@ describe('log store crash safety', () => {
     assert.deepEqual([...terms], [0, 1]);
   });
 
-  test('a second process is locked out immediately, and can open the log once the first is killed', async () => {
+  test('a second process is locked out immediately, and can open the log once the first is killed', async (t) => {
     const holder = startWriter(directory);
     assert.ok(holder.stdout !== null);
     await once(createInterface(holder.stdout), 'line');
-    const startedAtMs = performance.now();
+    const { exec } = Database.prototype;
+    const busyTimeoutsMs: unknown[] = [];
+    t.mock.method(Database.prototype, 'exec', function (this: Database.Database, sql: string) {
+      if (sql === 'BEGIN EXCLUSIVE') busyTimeoutsMs.push(this.pragma('busy_timeout', { simple: true }));
+      return exec.call(this, sql);
+    });
     assert.throws(
       () => openLog(directory),
       (error: unknown) =>
@@ -78,7 +84,7 @@ describe('log store crash safety', () => {
         error.message.includes(directory) &&
         error.remedy.includes('--data-dir'),
     );
-    assert.ok(performance.now() - startedAtMs < 1000, 'without waiting');
+    assert.deepEqual(busyTimeoutsMs, [0], 'one attempt, which does not wait for the lock');
     const second = await collectLines(startWriter(directory));
     assert.match(second[0] ?? '', /^refused locked/);
     holder.kill('SIGKILL');

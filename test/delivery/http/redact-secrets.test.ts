@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { type ExposedSecrets, redactSecrets } from '../../../src/delivery/http/redact-secrets.ts';
+import { countCharacterReads } from '../../support/count-character-reads.ts';
 import { isThorough } from '../../thorough.ts';
 
 const REFERENCE = '$' + '{secret:token}';
@@ -84,28 +85,6 @@ test('any secret is redacted in any encoding and any surrounding text', () => {
     { numRuns: isThorough ? 50_000 : 500 },
   );
 });
-
-/** Returns how many characters `run` reads from strings. */
-function countCharacterReads(run: () => void): number {
-  const { charCodeAt, charAt } = String.prototype;
-  let read = 0;
-  Object.assign(String.prototype, {
-    charCodeAt(this: string, at: number) {
-      read += 1;
-      return charCodeAt.call(this, at);
-    },
-    charAt(this: string, at: number) {
-      read += 1;
-      return charAt.call(this, at);
-    },
-  });
-  try {
-    run();
-  } finally {
-    Object.assign(String.prototype, { charCodeAt, charAt });
-  }
-  return read;
-}
 
 test('redaction takes linear time in the length of the text, even for worst-case secrets', () => {
   for (const [secret, unit] of [

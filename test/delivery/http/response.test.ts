@@ -263,14 +263,12 @@ test('normalizeResponseHead leaves response headers with ambiguous framing uncha
 });
 
 test('any response header block is normalized in linear time', () => {
-  const lines = ['a:b\r\n', 'content-length:1\r\n', 'transfer-encoding:chunked\r\n', ' c\r\n', 'a', ' ', ',', '\u0001'];
-  for (const line of lines) {
-    const head = `HTTP/1.1 200 OK\r\ncontent-length:${line.repeat(60_000 / line.length)}\r\nbad\r\n\r\n`;
-    const fromMs = performance.now();
-    readNormalized([head], 64 * 1_024);
-    // This takes a few milliseconds. A quadratic algorithm would take minutes.
-    assert.ok(performance.now() - fromMs < 5_000, JSON.stringify(line));
-  }
+  const normalize = (value: string): string =>
+    readNormalized([`HTTP/1.1 200 OK\r\ncontent-length:1${value}1\r\nbad\r\n\r\n`], 2 * value.length);
+  const lines = ['a:b\r\n', 'content-length:1\r\n', 'transfer-encoding:chunked\r\n', ' c\r\n', ','];
+  for (const line of lines) assert.ok(!normalize(line.repeat(60_000 / line.length)).includes('bad'), line);
+  // A regular expression that backtracks over such a run would take hours, so the test would time out.
+  for (const character of ['a', ' ', '\u0001']) assert.ok(normalize(character.repeat(3_000_000)).endsWith('1\r\n\r\n'));
 });
 
 /** Returns the bytes that undici reads when a response arrives in these chunks. */

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { extractRawJson, findExcessiveNesting, findJsonSpan } from '../../../src/http/requests/json-body.ts';
 import { anyCharacter } from '../../any-character.ts';
+import { countCharacterReads } from '../../support/count-character-reads.ts';
 
 /** Generators of unusual JSON: whitespace anywhere, escapes in keys, duplicate keys and odd numbers. */
 const whitespace = fc.string({ unit: fc.constantFrom(' ', '\n', '\r', '\t'), maxLength: 2 });
@@ -100,11 +101,14 @@ test('the raw JSON scanner handles deep nesting without recursion, and duplicate
   assert.equal(extractRawJson(deep, ['callback', 'body'])?.length, depth * 2);
   assert.equal(findExcessiveNesting(deep, 256), deep.indexOf('[') + 254);
   const equal = `{"callback":{${'"body":1,'.repeat(30_000)}"body":2}}`;
-  const before = process.cpuUsage();
-  assert.equal(extractRawJson(equal, ['callback', 'body']), '2');
-  const slashes = `{"callback":{"body":"${'\\\\'.repeat(100_000)}"}}`;
-  assert.equal(extractRawJson(slashes, ['callback', 'body'])?.length, 200_002);
-  assert.ok(process.cpuUsage(before).user < 500_000);
+  const slashes = `"${'\\\\'.repeat(100_000)}"`;
+  for (const [text, body] of [
+    [equal, '2'],
+    [`{"callback":{"body":${slashes}}}`, slashes],
+  ] as const) {
+    const reads = countCharacterReads(() => assert.equal(extractRawJson(text, ['callback', 'body']), body));
+    assert.ok(reads > 0 && reads <= 4 * text.length, `${reads} reads of ${text.length} characters`);
+  }
 });
 
 test('the nesting check ignores brackets inside strings', () => {

@@ -155,13 +155,10 @@ describe('scanWal', () => {
     assert.deepEqual(scanWal(path), { kind: 'whole', frames, commits: 1 });
   });
 
-  test('scanWal scans 64 MiB in under a second', (t) => {
-    while (framesInSqlite() < 16_000) commit(2000, 2000);
+  test('scanWal follows the checksums through a WAL that takes several reads', () => {
+    for (let i = 0; i < 3; i += 1) commit(600, 2000);
     copyWal();
-    const before = process.cpuUsage();
-    assert.equal(scanWal(path).kind, 'whole');
-    const tookMs = process.cpuUsage(before).user / 1_000;
-    t.diagnostic(`${framesInSqlite()} frames in ${tookMs.toFixed(0)} ms`);
-    assert.ok(tookMs < 1000);
+    assert.ok(framesInSqlite() * FRAME_BYTES > 3 * 2 ** 20);
+    assert.deepEqual(scanWal(path), { kind: 'whole', frames: framesInSqlite(), commits: 3 });
   });
 });
