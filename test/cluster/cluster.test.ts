@@ -14,6 +14,7 @@ import {
   withCluster,
 } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
+import { withSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 test('a task created on a follower is readable on every node and is sent exactly once', () =>
@@ -213,22 +214,25 @@ test('a restarted node does not send runs that it claimed before the restart, an
   }));
 
 test('without a quorum, a write fails promptly as unavailable, and succeeds once a voter returns', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const [first, second] = cluster.nodes().filter(({ nodeId }) => nodeId !== 'n1');
     first?.kill();
     second?.kill();
     const survivor = cluster.nodes()[0];
     assert.ok(survivor !== undefined && first !== undefined);
-    await until(
+    await time.until(
       () => !survivor.node.health().ready,
       () => 'the node still assumes that there is a leader',
     );
-    const startedAtMs = performance.now();
+    const startedAtMs = time.nowMs();
     const outcome = await submitCreateTask(survivor, '0 0 1 1 *');
-    assert.ok(performance.now() - startedAtMs < 5_000);
+    assert.ok(time.nowMs() - startedAtMs < 5_000);
     assert.equal(outcome.outcome, 'unavailable');
     cluster.restart(first.nodeId);
-    await waitUntilClusterReady(cluster);
+    await time.until(
+      () => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready),
+      () => 'no leader is elected',
+    );
     committedTaskIdOf(await submitCreateTask(survivor, '0 0 1 1 *'));
   }));
 

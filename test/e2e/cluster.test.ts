@@ -179,7 +179,6 @@ describe('three nodes over NATS', () => {
       () => 'the survivor still believes in its leader',
     );
 
-    const requestedAtMs = performance.now();
     const refused = await fetch(`${url}/v1/tasks`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -187,7 +186,8 @@ describe('three nodes over NATS', () => {
     });
     assert.equal(refused.status, 503);
     assert.ok(Number(refused.headers.get('retry-after')) > 0);
-    assert.ok(performance.now() - requestedAtMs < 5_000);
+    // A write that had waited for its deadline would have an unknown outcome instead.
+    assert.equal(((await refused.json()) as { code: string }).code, 'no_leader');
     assert.equal((await readJson(`${url}/v1/tasks/${taskId}`)).status, 503);
     const stale = await readJson<{ id: string }>(`${url}/v1/tasks/${taskId}?consistency=stale`);
     assert.deepEqual([stale.status, stale.value.id], [200, taskId]);

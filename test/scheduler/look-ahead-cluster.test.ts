@@ -5,31 +5,24 @@ import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
 import { LOOK_AHEAD_MAX_MS } from '../../src/scheduler/limits.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
-import {
-  by,
-  committedTaskIdOf,
-  followerOf,
-  leaderOf,
-  submitCreateTask,
-  withCluster,
-} from '../support/cluster-actions.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
+import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
 
 /** Runs `work` with three nodes that use the maximum look-ahead. */
-const withLookAhead = (work: (cluster: MemoryCluster) => Promise<void>): Promise<void> =>
-  withCluster(work, LOOK_AHEAD_MAX_MS);
+const withLookAhead = (work: (cluster: MemoryCluster, time: VirtualTime) => Promise<void>): Promise<void> =>
+  withSteppedCluster(work, LOOK_AHEAD_MAX_MS);
 
-const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
+const inMs = (time: VirtualTime, ms: number): string => new Date(time.nowMs() + ms).toISOString();
 const YEARLY = '0 0 1 1 *';
 
 /** Reads an execution from the local state of a node, which need not be the leader. */
 const executionOf = ({ state }: ClusterNode, taskId: TaskId, run = 1): Promise<Execution | undefined> =>
   state.readExecution(taskId, run);
 
-async function waitForPreclaim(cluster: MemoryCluster, taskId: TaskId): Promise<Execution> {
+async function waitForPreclaim(cluster: MemoryCluster, time: VirtualTime, taskId: TaskId): Promise<Execution> {
   let execution: Execution | undefined;
-  await until(
+  await time.until(
     async () => {
       execution = await executionOf(followerOf(cluster), taskId);
       return execution?.state === 'held';
@@ -41,8 +34,14 @@ async function waitForPreclaim(cluster: MemoryCluster, taskId: TaskId): Promise<
   return execution;
 }
 
-const waitForState = (cluster: MemoryCluster, taskId: TaskId, state: Execution['state'], run = 1): Promise<void> =>
-  until(
+const waitForState = (
+  cluster: MemoryCluster,
+  time: VirtualTime,
+  taskId: TaskId,
+  state: Execution['state'],
+  run = 1,
+): Promise<void> =>
+  time.until(
     async () => (await executionOf(leaderOf(cluster), taskId, run))?.state === state,
     async () => JSON.stringify(await executionOf(leaderOf(cluster), taskId, run)),
   );
@@ -51,11 +50,11 @@ const sentOf = (cluster: MemoryCluster, taskId: TaskId) =>
   cluster.sent.filter(({ request }) => request.taskId === taskId);
 
 test('a run is assigned to a follower before it is due, and is sent once at its due time', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), inMs(2_000)));
-    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), inMs(time, 2_000)));
+    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     assert.notEqual(attempts[0]?.nodeId, leaderOf(cluster).nodeId);
-    await waitForState(cluster, taskId, 'succeeded');
+    await waitForState(cluster, time, taskId, 'succeeded');
     const [sent] = sentOf(cluster, taskId);
     assert.equal(sent?.nodeId, attempts[0]?.nodeId);
     assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
@@ -63,15 +62,15 @@ test('a run is assigned to a follower before it is due, and is sent once at its 
   }));
 
 test('runs claimed in advance are still sent after the leader is killed, and no due time is missed', () =>
-  withLookAhead(async (cluster) => {
+  withLookAhead(async (cluster, time) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
-    await until(
+    await time.until(
       () => cluster.sent.length >= 1,
       () => 'it does not fire',
     );
     const term = leaderOf(cluster).node.status().term;
     leaderOf(cluster).kill();
-    await until(
+    await time.until(
       () => cluster.sent.some(({ request }) => request.term > term),
       () => 'it does not fire under the next leader',
     );
@@ -82,73 +81,73 @@ test('runs claimed in advance are still sent after the leader is killed, and no 
   }));
 
 test('when a node that claimed a run in advance is killed, another node sends the run with the same id', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
-    const { attempts, executionId } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_500)));
+    const { attempts, executionId } = await waitForPreclaim(cluster, time, taskId);
     cluster
       .nodes()
       .find(({ nodeId }) => nodeId === attempts[0]?.nodeId)
       ?.kill();
-    await waitForState(cluster, taskId, 'succeeded');
+    await waitForState(cluster, time, taskId, 'succeeded');
     assert.deepEqual([...new Set(sentOf(cluster, taskId).map(({ request }) => request.executionId))], [executionId]);
   }));
 
 test('changing the schedule cancels a run that was claimed in advance, which is then not sent', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
-    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     const changes = { schedule: YEARLY };
     committedTaskIdOf(
       await followerOf(cluster).node.submit({ type: 'UpdateTask', taskId, version: null, changes }, by),
     );
-    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
-    await waitForState(cluster, taskId, 'cancelled');
+    assert.ok(time.nowMs() < scheduledAtMs, 'the run is not due yet');
+    await waitForState(cluster, time, taskId, 'cancelled');
     const later = committedTaskIdOf(
       await submitCreateTask(leaderOf(cluster), new Date(scheduledAtMs + 300).toISOString()),
     );
-    await waitForState(cluster, later, 'succeeded');
+    await waitForState(cluster, time, later, 'succeeded');
     assert.deepEqual(sentOf(cluster, taskId), []);
   }));
 
 test('a pause releases a run that was claimed in advance, and after a resume it is sent on time as a new attempt', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
-    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
-    await waitForState(cluster, taskId, 'waiting');
+    await waitForState(cluster, time, taskId, 'waiting');
     committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'ResumeTask', taskId, version: null }, by));
-    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
-    await waitForState(cluster, taskId, 'succeeded');
+    assert.ok(time.nowMs() < scheduledAtMs, 'the run is not due yet');
+    await waitForState(cluster, time, taskId, 'succeeded');
     const [sent] = sentOf(cluster, taskId);
     assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
     assert.equal(sent?.request.attempt, 2);
   }));
 
 test('pausing all scheduling also stops runs that were claimed in advance (I6)', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
-    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     const { node } = followerOf(cluster);
     assert.deepEqual(await node.operate({ type: 'pause-scheduling' }, by, null), { outcome: 'done', changed: true });
     const paused = cluster.sent.length;
-    await until(
-      () => Date.now() > scheduledAtMs,
+    await time.until(
+      () => time.nowMs() > scheduledAtMs,
       () => 'time stands still',
     );
     assert.equal(cluster.sent.length, paused);
     await node.operate({ type: 'resume-scheduling' }, by, null);
-    await waitForState(cluster, taskId, 'succeeded');
+    await waitForState(cluster, time, taskId, 'succeeded');
   }));
 
 test('a stopping node immediately releases the runs that it claimed in advance, and another node sends them', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
-    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_500)));
+    const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     const holder = cluster.nodes().find(({ nodeId }) => nodeId === attempts[0]?.nodeId);
     await holder?.node.stop();
-    assert.ok(Date.now() < scheduledAtMs, 'the node waited for the due time of its preclaim');
+    assert.ok(time.nowMs() < scheduledAtMs, 'the node waited for the due time of its preclaim');
     holder?.kill();
-    await waitForState(cluster, taskId, 'succeeded');
+    await waitForState(cluster, time, taskId, 'succeeded');
     assert.deepEqual(
       sentOf(cluster, taskId).map(({ nodeId }) => nodeId === holder?.nodeId),
       [false],
@@ -179,7 +178,7 @@ async function readClientView(cluster: MemoryCluster, taskId: TaskId) {
 }
 
 test('a run claimed in advance is invisible to clients until its due time, and shown as in flight afterwards', () =>
-  withLookAhead(async (cluster) => {
+  withLookAhead(async (cluster, time) => {
     const received: FeedEvent[] = [];
     const { feed } = followerOf(cluster).node;
     const reader = {
@@ -190,15 +189,15 @@ test('a run claimed in advance is invisible to clients until its due time, and s
     };
     assert.ok(feed.subscribe('now', reader).ok);
     cluster.setTargetStatus(null);
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_500)));
-    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     const before = await readClientView(cluster, taskId);
-    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
+    assert.ok(time.nowMs() < scheduledAtMs, 'the run is not due yet');
     const counts = [0, 0, 0, 0];
     assert.deepEqual(before, { nextAtMs: scheduledAtMs, counts, isFound: false, running: 0, next: [taskId] });
     const kinds = (): string[] => received.filter((event) => event.taskId === taskId).map(({ kind }) => kind);
     assert.deepEqual(kinds(), ['TaskCreated']);
-    await until(
+    await time.until(
       () => sentOf(cluster, taskId).length === 1 && kinds().length === 2,
       () => JSON.stringify(kinds()),
     );
@@ -209,13 +208,13 @@ test('a run claimed in advance is invisible to clients until its due time, and s
   }));
 
 test('a task that is cancelled after its next run was claimed in advance shows no run and sends nothing', () =>
-  withLookAhead(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(2_000)));
-    const { scheduledAtMs } = await waitForPreclaim(cluster, taskId);
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_000)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
     committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'CancelTask', taskId, version: null }, by));
-    assert.ok(Date.now() < scheduledAtMs, 'this machine is too slow for the test to show anything');
-    await until(
-      () => Date.now() > scheduledAtMs,
+    assert.ok(time.nowMs() < scheduledAtMs, 'the run is not due yet');
+    await time.until(
+      () => time.nowMs() > scheduledAtMs,
       () => 'time stands still',
     );
     const { counts, isFound } = await readClientView(cluster, taskId);

@@ -12,14 +12,15 @@ import {
   withCluster,
 } from '../support/cluster-actions.ts';
 import type { MemoryCluster } from '../support/memory-cluster.ts';
+import { withSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const HOUR_MS = 3_600_000;
 const thisHourMs = () => Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
 
-async function readTask(cluster: MemoryCluster, taskId: TaskId): Promise<Task> {
+async function readTask(cluster: MemoryCluster, taskId: TaskId, waitUntil = until): Promise<Task> {
   let task: Task | undefined;
-  await until(
+  await waitUntil(
     async () => {
       const result = await followerOf(cluster).node.readTask(taskId);
       task = result.ok ? result.value : undefined;
@@ -71,18 +72,18 @@ for (const overlap of ['allow', 'queue'] as const) {
 }
 
 test('skipping a run that another node has claimed in advance prevents it from being sent', () =>
-  withCluster(async (cluster) => {
-    const dueAtMs = Date.now() + 2_500;
+  withSteppedCluster(async (cluster, time) => {
+    const dueAtMs = time.nowMs() + 2_500;
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), new Date(dueAtMs).toISOString()));
-    await until(
-      async () => (await readTask(cluster, taskId)).openRuns.length === 1,
+    await time.until(
+      async () => (await readTask(cluster, taskId, time.until)).openRuns.length === 1,
       () => 'it is not claimed ahead of its time',
     );
     committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'SkipRun', taskId, version: null, dueAtMs }, by));
-    assert.ok(Date.now() < dueAtMs, 'this machine is too slow for the test to show anything');
-    assert.equal((await readTask(cluster, taskId)).state, 'completed');
+    assert.ok(time.nowMs() < dueAtMs, 'the run is not due yet');
+    assert.equal((await readTask(cluster, taskId, time.until)).state, 'completed');
     const later = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), new Date(dueAtMs + 300).toISOString()));
-    await until(
+    await time.until(
       () => sentOf(cluster, later).length > 0,
       () => 'the later one was not sent',
     );

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../src/clock.ts';
-import { startMemoryCluster } from './memory-cluster.ts';
+import { type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
 const STEP_MS = 1;
 const READY_MS_MAX = 20_000;
+const POLL_INTERVAL_MS = 10;
+const WORK_MS_MAX = 120_000;
 
 /** Starts an in-memory cluster whose shared clock is advanced by the test. */
 export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'], lookAheadMs?: number) {
@@ -34,6 +36,7 @@ export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'
   }
   return {
     cluster,
+    clock,
     pass,
     passUntil,
     waitUntilAllReady: (): Promise<void> =>
@@ -51,4 +54,46 @@ export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'
       await stopped;
     },
   };
+}
+
+/** The clock of a cluster in virtual time. */
+export interface VirtualTime {
+  nowMs(): number;
+  /** Waits until the condition holds. The timeout is in virtual time. */
+  until(condition: () => boolean | Promise<boolean>, describeFailure: () => string | Promise<string>): Promise<void>;
+}
+
+/**
+ * Runs `work` with three ready nodes in virtual time, which advances with the iterations of the event loop. How much of
+ * it an operation takes is therefore the same on every machine, provided that `work` waits for no real timer or I/O.
+ */
+export async function withSteppedCluster(
+  work: (cluster: MemoryCluster, time: VirtualTime) => Promise<void>,
+  lookAheadMs?: number,
+): Promise<void> {
+  const { cluster, clock, pass, waitUntilAllReady, stop } = startSteppedCluster(undefined, lookAheadMs);
+  const { nowMs } = clock;
+  const until: VirtualTime['until'] = async (condition, describeFailure) => {
+    for (const deadlineMs = nowMs() + READY_MS_MAX; !(await condition()); ) {
+      if (nowMs() >= deadlineMs) assert.fail(await describeFailure());
+      await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));
+    }
+  };
+  try {
+    await waitUntilAllReady();
+    const deadlineMs = nowMs() + WORK_MS_MAX;
+    let isDone = false;
+    const done = work(cluster, { nowMs, until });
+    void Promise.allSettled([done]).then(() => {
+      isDone = true;
+    });
+    while (!isDone) {
+      assert.ok(nowMs() < deadlineMs, 'the test hangs');
+      await pass(STEP_MS);
+    }
+    await done;
+    assert.deepEqual(cluster.failures, []);
+  } finally {
+    await stop();
+  }
 }
