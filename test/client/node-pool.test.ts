@@ -27,19 +27,30 @@ async function startFrozenNode(t: TestContext) {
 
 const taskResponse = () => ({ status: 200, body: '{"id":"1"}' });
 
-/** Makes timers of 1 to 5 s ten times faster, to shorten the client's hedge and retry delays. */
-function speedUpTimers(t: TestContext): void {
+const HEDGE_DELAY_MS = 3_000;
+const RETRY_DELAY_MS = 1_000;
+
+/**
+ * Ends the client's first hedge delay when `isDue` resolves, and postpones the later ones, so that a slow response
+ * causes no further hedge. Also shortens the retry delay.
+ */
+function hedgeOnce(t: TestContext, isDue: Promise<void>): void {
   const { setTimeout: real } = globalThis;
-  const fastSetTimeout = (run: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) =>
-    real(run, ms >= 1_000 && ms < 5_000 ? ms / 10 : ms, ...args);
-  t.mock.method(globalThis, 'setTimeout', fastSetTimeout as typeof setTimeout);
+  let hedges = 0;
+  const controlledSetTimeout = (run: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) => {
+    if (ms !== HEDGE_DELAY_MS) return real(run, ms === RETRY_DELAY_MS ? 10 : ms, ...args);
+    hedges += 1;
+    if (hedges === 1) void isDue.then(() => run(...args));
+    return real(run, 60_000, ...args);
+  };
+  t.mock.method(globalThis, 'setTimeout', controlledSetTimeout as typeof setTimeout);
 }
 
 test('an unresponsive node delays only the client’s first call, and later calls skip that node', async (t) => {
   const frozen = await startFrozenNode(t);
   const healthy = await startFakeNode(t, taskResponse);
   const xcron = connect({ url: [frozen.url, healthy.url] });
-  speedUpTimers(t);
+  hedgeOnce(t, frozen.waitForRequests(1));
   assert.equal((await xcron.get('1'))?.id, '1');
   assert.equal((await xcron.put('a', { schedule: '@daily', callback: { url: frozen.url } })).task.id, '1');
   await Promise.all(Array.from({ length: 10 }, () => xcron.pause('1')));
@@ -49,7 +60,7 @@ test('an unresponsive node delays only the client’s first call, and later call
 test('a non-idempotent call probes /livez first and goes to a responsive node', async (t) => {
   const frozen = await startFrozenNode(t);
   const healthy = await startFakeNode(t, taskResponse);
-  speedUpTimers(t);
+  hedgeOnce(t, frozen.waitForRequests(1));
   await connect({ url: [frozen.url, healthy.url] }).skip('1');
   assert.deepEqual(frozen.requests, ['GET /livez']);
   assert.deepEqual(
@@ -64,7 +75,7 @@ test('a slow node’s response is still used after the request was hedged to the
     await frozen.waitForRequests(1);
     return taskResponse();
   });
-  speedUpTimers(t);
+  hedgeOnce(t, Promise.resolve());
   assert.equal((await connect({ url: [slow.url, frozen.url] }).get('1'))?.id, '1');
   assert.equal(slow.requests.length, 1);
 });
@@ -74,7 +85,7 @@ test('the client retries a node that has no leader while its request to an unres
   const voting = await startFakeNode(t, () =>
     voting.requests.length < 3 ? problemResponse(503, 'no_leader', 'there is no leader') : taskResponse(),
   );
-  speedUpTimers(t);
+  hedgeOnce(t, frozen.waitForRequests(1));
   assert.equal((await connect({ url: [frozen.url, voting.url] }).get('1'))?.id, '1');
   assert.deepEqual([voting.requests.length, frozen.requests.length], [3, 1]);
 });

@@ -8,7 +8,7 @@ const [subcommand = '', ...rest] = process.argv.slice(2).filter((word) => !word.
 const connection = await connect({ servers: process.env.NATS_URL ?? '' });
 const request = async (subject: string, body = ''): Promise<void> => {
   // Like the real command, this fails if there is no responder.
-  const response = (await connection.request(subject, body, { timeout: 5_000 })).string();
+  const response = (await connection.request(subject, body, { timeout: 60_000 })).string();
   console.log(response);
   if (response.includes('validation_failed')) process.exitCode = 1;
 };

@@ -177,7 +177,6 @@ export async function killAtRandom(t: TestContext, rounds: number): Promise<void
         await until(
           () => sink.byIdentity.has(runIdentityOf({ taskId, scheduledAtMs: dueMs })),
           () => `task ${taskId} was not sent for ${new Date(dueMs).toISOString()}`,
-          5_000,
         );
       }
     }

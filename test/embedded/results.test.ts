@@ -3,9 +3,11 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { systemClock } from '../../src/clock.ts';
 import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { RESULT_BYTES_MAX } from '../../src/tasks/limits.ts';
+import { until } from '../e2e/node-process.ts';
 
 const SECRET = '1234-private';
 const DECLARED = { 'xcron-result': 'json' };
@@ -64,6 +66,14 @@ test('a result that is too large or invalid fails the run without a retry, and n
 });
 
 test('a read with wait returns when the task or run finishes, or with the current state when time is over', async (t) => {
+  // The long waits never time out, so only the end of the run can finish them.
+  const { setTimer } = systemClock;
+  let longWaits = 0;
+  t.mock.method(systemClock, 'setTimer', (delayMs: number, run: () => void) => {
+    if (delayMs !== 25_000) return setTimer(delayMs, run);
+    longWaits += 1;
+    return { cancel() {} };
+  });
   const { get, start } = await setUp(t);
   const { task, runId, response } = await start();
   const paths = [`/tasks/${task.id}`, `/tasks/${task.id}/executions/1`, `/executions/${runId}`];
@@ -71,10 +81,12 @@ test('a read with wait returns when the task or run finishes, or with the curren
     Promise.all(paths.map(async (path) => (await (await get(`${path}?wait=${wait}`)).json()).state));
   const finished = states('25s');
   assert.deepEqual(await states('50ms'), ['scheduled', 'attempting', 'attempting']);
-  // The time limit of this signal is far below the wait, so the responses cannot come from its end.
-  const tooLate = once(AbortSignal.timeout(15_000), 'abort');
+  await until(
+    () => longWaits === paths.length,
+    () => `${longWaits} reads are waiting`,
+  );
   response.end();
-  assert.deepEqual(await Promise.race([finished, tooLate]), ['completed', 'succeeded', 'succeeded']);
+  assert.deepEqual(await finished, ['completed', 'succeeded', 'succeeded']);
   assert.match((await (await get(`${paths[0]}?wait=26s`)).json()).detail, /at most 25s/);
   assert.equal((await get(`/executions/${task.id}-1?wait=25s`)).status, 404);
 });

@@ -67,5 +67,4 @@ export const waitUntilConnected = (transport: Transport): Promise<void> =>
   until(
     () => transport.connectionProblem() === null,
     () => transport.connectionProblem() ?? '',
-    10_000,
   );

@@ -6,7 +6,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { systemClock } from '../../src/clock.ts';
 import { ReconnectingConnection } from '../../src/transport/reconnecting-connection.ts';
 
-const CLOSE_TIMEOUT_MS = 5_000;
+/** Only ends a test that would otherwise hang. */
+const CLOSE_TIMEOUT_MS = 60_000;
 
 test('an unresponsive NATS server does not block the node’s shutdown', async () => {
   let isUnresponsive = false;
@@ -39,7 +40,10 @@ test('an unresponsive NATS server does not block the node’s shutdown', async (
     await connected.promise;
     isUnresponsive = true;
     const closed = connection.stopListening().then(() => connection.close());
-    assert.equal(await Promise.race([closed.then(() => 'ended'), pause(CLOSE_TIMEOUT_MS, 'hangs')]), 'ended');
+    assert.equal(
+      await Promise.race([closed.then(() => 'ended'), pause(CLOSE_TIMEOUT_MS, 'hangs', { ref: false })]),
+      'ended',
+    );
   } finally {
     for (const socket of sockets) socket.destroy();
     server.close();

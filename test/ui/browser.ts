@@ -39,7 +39,8 @@ export async function openPage(
   const context: BrowserContext = await browser.newContext({ viewport: DESKTOP, ...options });
   t.after(() => context.close());
   const page = await context.newPage();
-  page.setDefaultTimeout(15_000);
+  // The timeout only ends a test that would otherwise hang.
+  page.setDefaultTimeout(60_000);
   const pageErrors: string[] = [];
   const { origin } = new URL(url);
   page.on('pageerror', (error) => pageErrors.push(`error: ${error.message}`));

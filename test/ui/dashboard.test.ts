@@ -115,11 +115,14 @@ describe('the dashboard in a browser', () => {
     await createTask(open.url, { ...YEARLY_TASK, name: 'yearly report' });
     await createTask(open.url, { ...YEARLY_TASK, name: 'x'.repeat(200) });
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/tasks`);
+    // Disables the polls, which come every 10 s, so that only a live event can update the list.
+    await page.addInitScript(`{ const { setTimeout: real } = window;
+      window.setTimeout = (run, ms, ...rest) => (ms >= 10_000 ? 0 : real(run, ms, ...rest)); }`);
+    await page.reload();
     await page.getByRole('link', { name: 'yearly report' }).waitFor();
     await page.getByText('live', { exact: true }).waitFor();
     await createTask(open.url, { ...YEARLY_TASK, name: 'created live' });
-    // The live event must update the list long before the next poll would.
-    await page.getByRole('link', { name: 'created live' }).waitFor({ timeout: 8_000 });
+    await page.getByRole('link', { name: 'created live' }).waitFor();
     await assertAccessible(page, 'tasks');
     assert.equal(await page.title(), 'Tasks · xcron');
     const shown = await page.locator('.table-scroll').evaluate((element) => {

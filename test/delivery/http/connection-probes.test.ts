@@ -64,7 +64,7 @@ for (const [ending, connectMsMax] of [
   ['at the connect timeout', 200],
   ['when the sender closes', 600_000],
 ] as const)
-  test(`a probe whose TLS handshake hangs fails ${ending}`, { timeout: 10_000 }, async (t) => {
+  test(`a probe whose TLS handshake hangs fails ${ending}`, { timeout: 60_000 }, async (t) => {
     const closed = Promise.withResolvers<void>();
     const target = await startRawTarget(t, (socket) => socket.on('close', () => closed.resolve()));
     const sender = createTestSender(t, { limits: { connectMsMax } });

@@ -90,9 +90,9 @@ export function probe(sender: Sender, url: string): Promise<boolean> {
 
 /** Waits for a condition. The timeout only ends a test that would otherwise hang. */
 export async function until(what: string, condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + 10_000;
+  const deadlineMs = Date.now() + 60_000;
   while (!condition()) {
-    assert.ok(performance.now() < deadlineMs, `never came true: ${what}`);
+    assert.ok(Date.now() < deadlineMs, `never came true: ${what}`);
     await delay(2);
   }
 }

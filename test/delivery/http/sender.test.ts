@@ -8,6 +8,7 @@ test('the sender transmits the body byte for byte, with the callback headers', a
   const target = await startHttpTarget(t);
   const sender = createTestSender(t);
   const body = '{ "2":1, "1":2, "k":3, "k":4, "id":289057701458138645, "s":"\\u00e9", "t":"é😀", "a":1.0 }\n';
+  const beforeSec = Math.floor(Date.now() / 1000);
   const outcome = await sendAndWait(
     sender,
     createCallbackRequest(target.url, { body, headers: { 'X-Mine': 'yes' }, attempt: 3 }),
@@ -24,7 +25,8 @@ test('the sender transmits the body byte for byte, with the callback headers', a
   assert.equal(headers['x-mine'], 'yes');
   assert.equal(headers['user-agent'], 'xcron/test');
   assert.match(String(headers['webhook-id']), /^execution-/);
-  assert.ok(Math.abs(Number(headers['webhook-timestamp']) - Date.now() / 1000) < 5);
+  const timestampSec = Number(headers['webhook-timestamp']);
+  assert.ok(timestampSec >= beforeSec && timestampSec <= Date.now() / 1000, `${timestampSec}`);
   assert.equal(headers['xcron-task-id'], '289057701458138645');
   assert.equal(headers['xcron-scheduled-at'], '2026-01-02T03:04:05.006Z');
   assert.equal(headers['xcron-attempt'], '3');
