@@ -108,6 +108,9 @@ describe('the lint rule implementations', () => {
     ['src/raft/a.ts', `// @ts-${'ignore'}`],
     ['test/raft/a.test.ts', 'test.skip(name, f)'],
     ['test/raft/a.test.ts', 'test(name, { skip: slow }, f)'],
+    ['test/raft/a.test.ts', 'const before = process.cpuUsage();'],
+    ['test/raft/a.test.ts', 'assert.ok(performance.now() < deadlineMs);'],
+    ['ops/checks/a.test.ts', 'const isFast = Date.now() - startedAtMs < 100;'],
   ];
   for (const [path, source] of violations) {
     test(`the forbidden-pattern rule rejects ${JSON.stringify(source)} in ${path}`, () =>

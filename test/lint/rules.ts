@@ -40,6 +40,14 @@ const FORBIDDEN_IN_TESTS: readonly (readonly [RegExp, string])[] = [
   [/\b(?:skip|only|todo)\s*:\s*(?:true|!|[a-z])/, 'a test is neither skipped nor alone'],
 ];
 
+/** Patterns that make the outcome of a test depend on the speed of the machine. */
+const FORBIDDEN_TIMING: readonly (readonly [RegExp, string])[] = [
+  [
+    /\b(?:cpuUsage|hrtime)\b|\b(?:performance|Date)\.now\(\) - [\w.]+\)? <|\bassert\b.*\bperformance\.now\b/,
+    'a test sets no limit on real time: count the work, use virtual time, or measure it in ops/bench',
+  ],
+];
+
 export function findForbiddenPatterns(path: string, source: string): string[] {
   const problems: string[] = [];
   const check = (text: string, rules: readonly (readonly [RegExp, string])[]) => {
@@ -56,6 +64,7 @@ export function findForbiddenPatterns(path: string, source: string): string[] {
   check(code, FORBIDDEN_IN_CODE);
   check(source, FORBIDDEN_IN_SOURCE);
   if (path.startsWith('test/')) check(code, FORBIDDEN_IN_TESTS);
+  if (/^(?:test|ops\/checks)\//.test(path)) check(code, FORBIDDEN_TIMING);
   return problems;
 }
 
