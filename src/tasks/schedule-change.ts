@@ -86,7 +86,7 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
     } else if (kept.length === CARRIED_OCCURRENCES_MAX || dropped.length === DROPPED_RECORDS_MAX) {
       firstUnplannedMs = nominalMs;
       break;
-    } else if (dueAtMs <= nowMs || (movedMs !== null && !isMovedEarlier(task, pending, movedMs, change)))
+    } else if (dueAtMs <= nowMs || (movedMs !== null && !isMovedEarlier(pending, movedMs, schedule, planner)))
       kept.push(pending);
     else dropped.push({ nominalMs, dueAtMs: movedMs ?? dueAtMs, cause: movedMs === null ? 'excluded' : 'moved' });
   }
@@ -131,16 +131,9 @@ function findHorizonMs({ schedule, effectiveMs, newAfterMs, planner }: ScheduleC
   return nextMs === null ? Infinity : Math.max(effectiveMs, planner.nominalMs(schedule, nextMs) - 1);
 }
 
-/** Whether `previous_workday` moves a pending run to an earlier day. Less jitter does not count. */
-function isMovedEarlier(
-  { definition: { schedule: before } }: Task,
-  { nominalMs, dueAtMs }: Occurrence,
-  movedMs: number,
-  { schedule, planner }: Pick<ScheduleChange, 'schedule' | 'planner'>,
-): boolean {
-  const jitterMs = before.kind === 'once' ? 0 : (before.within?.jitter?.ms ?? 0);
-  return movedMs < nominalMs && (dueAtMs - movedMs > jitterMs || planner.offUntilMs(schedule, dueAtMs) !== null);
-}
+/** Whether `previous_workday` moves a pending run to an earlier day. An earlier time of the same day does not count. */
+const isMovedEarlier = (pending: Occurrence, movedMs: number, schedule: Schedule, planner: SchedulePlanner): boolean =>
+  movedMs < pending.nominalMs && planner.endOfDayMs(schedule, movedMs) < pending.dueAtMs;
 
 /** Returns the due time of an occurrence, or null if the schedule does not contain it. */
 function findDueMs(schedule: Schedule, nominalMs: number, planner: SchedulePlanner): number | null {
@@ -342,11 +335,7 @@ export function listDroppedRuns(
     const movedMs = findDueMs(schedule, pending.nominalMs, newPlanner);
     const isNamed = pending.nominalMs <= nowMs || pending.dueAtMs === firstDueMs;
     if (movedMs === null && isNamed) dropped.push({ ...pending, cause: 'excluded' });
-    else if (
-      movedMs !== null &&
-      movedMs <= nowMs &&
-      isMovedEarlier(task, pending, movedMs, { schedule, planner: newPlanner })
-    )
+    else if (movedMs !== null && movedMs <= nowMs && isMovedEarlier(pending, movedMs, schedule, newPlanner))
       dropped.push({ ...pending, cause: 'moved' });
     else if (pending.nominalMs > nowMs || (movedMs ?? 0) > nowMs) break;
     if (dropped.length > DROPPED_RECORDS_MAX) break;

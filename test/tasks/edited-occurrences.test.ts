@@ -142,6 +142,15 @@ test('less jitter does not drop a run that previous_workday has moved to today',
   assert.equal(given.fireUntil(january(9)).length, 1);
 });
 
+test('a second edit does not drop a run that the first one carried over on the same day', () => {
+  const fields = { schedule: '0 9 * * 2', otherwise: 'previous_workday', except: off(5) } as const;
+  const given = new Scenario().create({ ...fields, jitterMs: 10 * HOUR_MS });
+  update(given.at(january(4, 9) + 1_000), { jitterMs: null, except: [5, 30].flatMap(off) });
+  update(given, { endsAtMs: january(20) });
+  assert.equal(given.fireUntil(january(9)).length, 1);
+  assert.deepEqual(listOutcomes(given), ['succeeded']);
+});
+
 test('an edit records a dropped run that is not the next one', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 2,4' }).at(january(4, 20));
   update(given, { schedule: '0 9 * * 4', otherwise: 'previous_workday', except: [5, 6, 7].flatMap(off) });
