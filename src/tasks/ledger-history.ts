@@ -1,11 +1,12 @@
 import type { OccurrenceSpan } from '../schedule/types.ts';
-import { listDueOccurrences, occurrenceAt, type SchedulePlanner } from './due-times.ts';
+import { occurrenceAt, type SchedulePlanner } from './due-times.ts';
 import type { IdempotencyRecord } from './entities.ts';
 import { isEnded } from './evolve-execution.ts';
-import { labelOverdue, outcomeOfRun, toSingleSpan } from './evolve-occurrences.ts';
+import { outcomeOfRun, toSingleSpan } from './evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
 import { clipSpan, LEDGER_RETENTION_MS, openLedger, readLedger, type StoredOutcome } from './ledger.ts';
 import { becameDueWhilePaused, findUnsentReason, wasWithdrawnUnsent } from './preclaim.ts';
+import { splitOverdue } from './schedule-change.ts';
 import type { Task } from './task.ts';
 
 /** Reads the ledger: what became of each occurrence of a task. */
@@ -91,9 +92,9 @@ export function buildOccurrenceHistory(
   const { nextAtMs } = task;
   const next = nextAtMs === null ? null : occurrenceAt(task, nextAtMs, planner);
   if (next !== null && next.dueAtMs <= nowMs) {
-    const overdue = listDueOccurrences(task, next.dueAtMs, nowMs, planner);
-    if (task.state === 'paused') spans.push(...labelOverdue(task, overdue));
-    else for (const span of overdue) spans.push({ ...span, outcome: 'waiting' });
+    const { missed, unsent } = splitOverdue(task, next.dueAtMs, { nowMs, planner });
+    for (const span of missed) spans.push({ ...span, outcome: 'changed' });
+    for (const span of unsent) spans.push({ ...span, outcome: task.state === 'paused' ? 'paused' : 'waiting' });
   } else if (next !== null && next.nominalMs <= nowMs) spans.push(single('waiting', next.nominalMs));
   // Without a ledger, the outcome is lost when retention deletes the run.
   const isPruned = spans.length === 0 && executions.length < task.runCount;

@@ -12,7 +12,8 @@ import {
 import type { DueTimesSkipped, OccurrencePlan } from './event.ts';
 import { addConsumed, toSingleSpan } from './evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
-import { CARRIED_OCCURRENCES_MAX, DROPPED_RECORDS_MAX } from './limits.ts';
+import { CARRIED_OCCURRENCES_MAX, DROPPED_RECORDS_MAX, MISFIRE_AFTER_MS } from './limits.ts';
+import { lastPausedAtMs } from './preclaim.ts';
 import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-schedule.ts';
 import type { ConsumedOccurrences, Occurrence, Task } from './task.ts';
 
@@ -315,6 +316,17 @@ export const listOverdueOccurrences = (task: Task, { nowMs, planner }: ChangeCon
   task.nextAtMs === null || task.definition.schedule.kind === 'once'
     ? []
     : listDueOccurrences(task, task.nextAtMs, nowMs, planner);
+
+/**
+ * Splits the overdue occurrences by their due times. Those that were already waiting before a pause are missed, so that
+ * the pause does not hide an incident.
+ */
+export function splitOverdue(task: Task, firstMs: number, { nowMs, planner }: ChangeContext) {
+  const throughMs = task.state === 'paused' ? (lastPausedAtMs(task) ?? 0) - MISFIRE_AFTER_MS - 1 : 0;
+  const laterMs = firstMs > throughMs ? firstMs : nextDueMs(restrictToCurrentSchedule(task), throughMs, planner);
+  const unsent = laterMs === null ? [] : listDueOccurrences(task, laterMs, nowMs, planner);
+  return { missed: listDueOccurrences(task, firstMs, throughMs, planner), throughMs, unsent };
+}
 
 /**
  * Returns the runs that a change would drop, for the response to the client: the recorded ones, and the next run if the

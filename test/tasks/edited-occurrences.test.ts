@@ -131,6 +131,22 @@ test('a preclaimed run that becomes due during a pause is reported as paused', (
   assert.deepEqual(listOutcomes(given.after(500)), ['paused']);
 });
 
+for (const command of [
+  { type: 'ResumeTask', version: null },
+  { type: 'UpdateTask', version: null, changes: { schedule: '0 10 * * *' } },
+  { type: 'CancelTask', version: null },
+] as const)
+  test(`a run that moves into a pause is paused, and one that was overdue before it is missed (${command.type})`, () => {
+    // Monday's run is overdue. Tuesday's run moves to Wednesday, and the pause begins in between.
+    const given = new Scenario().create({ schedule: '0 9 * * 1,2', otherwise: 'next_workday', except: off(5) });
+    assert.equal(given.at(january(5, 12)).when({ type: 'PauseTask', version: null }), null);
+    assert.deepEqual(listOutcomes(given.at(january(6, 12))), ['changed', 'paused']);
+    assert.equal(given.when(command), null);
+    assert.deepEqual(listOutcomes(given), ['changed', 'paused']);
+    const listed = given.task.records.filter(({ reason }) => reason === 'changed').map(({ fromMs }) => fromMs);
+    assert.deepEqual(listed, [january(4, 9)]);
+  });
+
 test('less jitter does not drop a run that previous_workday has moved to today', () => {
   const given = new Scenario().create({
     schedule: '0 9 * * 2',
