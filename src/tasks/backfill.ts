@@ -149,7 +149,8 @@ function scanRange(
   const { nowMs, planner, limit } = context;
   // Due times that are still pending are sent by the schedule, not by the backfill.
   const endMs = Math.min(toMs, nowMs + 1, task.state === 'scheduled' ? (task.nextAtMs ?? toMs) : toMs);
-  const taken: readonly DueSpan[] = [...(task.backfills ?? []), ...(again ? [] : (task.backfilled ?? []))];
+  // A change can move an occurrence into a range that was backfilled without it, so the ledger takes precedence.
+  const taken = [...(task.backfills ?? []), ...(again || task.ledger !== undefined ? [] : (task.backfilled ?? []))];
   const hasRun = again ? () => false : createHasRunCheck(task, newest, context);
   const spans = [...before.spans];
   let { count, ranAlready, lastMs } = before;
@@ -157,13 +158,13 @@ function scanRange(
   for (; atMs !== null && atMs < endMs; atMs = planner.nextFireMs(task.definition.schedule, atMs)) {
     const dueAtMs = atMs;
     if (count + ranAlready >= limit) return { spans, count, ranAlready, nextFromMs: dueAtMs, lastMs };
-    if (taken.some((span) => span.fromMs <= dueAtMs && dueAtMs <= span.throughMs) || hasRun(dueAtMs)) {
+    if (taken.some(overlaps(dueAtMs)) || hasRun(dueAtMs)) {
       ranAlready += 1;
       lastMs = null;
       continue;
     }
     const last = spans.at(-1);
-    const extendsLastSpan = last !== undefined && last.throughMs === lastMs && !taken.some(isBetween(lastMs, dueAtMs));
+    const extendsLastSpan = last !== undefined && last.throughMs === lastMs && !taken.some(overlaps(lastMs, dueAtMs));
     if (extendsLastSpan) spans[spans.length - 1] = { fromMs: last.fromMs, throughMs: dueAtMs };
     else if (spans.length === BACKFILL_SPANS_MAX) return { spans, count, ranAlready, nextFromMs: dueAtMs, lastMs };
     else spans.push({ fromMs: dueAtMs, throughMs: dueAtMs });
@@ -173,10 +174,11 @@ function scanRange(
   return { spans, count, ranAlready, nextFromMs: null, lastMs };
 }
 
-const isBetween =
-  (afterMs: number, beforeMs: number) =>
-  ({ fromMs, throughMs }: DueSpan): boolean =>
-    throughMs > afterMs && fromMs < beforeMs;
+/** Returns a test for spans that share a time with this range. */
+export const overlaps =
+  (fromMs: number, throughMs = fromMs) =>
+  (span: DueSpan): boolean =>
+    span.fromMs <= throughMs && fromMs <= span.throughMs;
 
 function createHasRunCheck(
   task: Task,
@@ -184,17 +186,16 @@ function createHasRunCheck(
   { planner, history }: ScanContext,
 ): (dueAtMs: number) => boolean {
   const contiguous = takeContiguousRuns(newest);
-  const scheduled = contiguous.filter(({ trigger }) => trigger === 'schedule');
+  const claimed = contiguous.filter(({ trigger, attempts }) => trigger !== 'manual' && attempts.length > 0);
   // A run that was replaced by another had already started, so its target may have done the work.
-  const started = scheduled.filter((execution) => !wasWithdrawnUnsent(execution) && !endedUndelivered(execution));
+  const started = claimed.filter((execution) => !wasWithdrawnUnsent(execution) && !endedUndelivered(execution));
   // A run's id contains its due time, so a due time cannot be used twice either.
   const usedDueMs = new Set(started.map(({ scheduledAtMs }) => scheduledAtMs));
   const ran = new Set(started.map(nominalMsOf));
   // While the first run is retained, the executions are a complete record.
   const isHistoryComplete = task.runCount === 0 || contiguous.at(-1)?.run === 1;
-  const knownSinceMs = isHistoryComplete
-    ? Number.NEGATIVE_INFINITY
-    : (scheduled.at(-1)?.scheduledAtMs ?? Number.POSITIVE_INFINITY);
+  const oldest = contiguous.findLast(({ trigger }) => trigger === 'schedule');
+  const knownSinceMs = isHistoryComplete ? -Infinity : (oldest?.scheduledAtMs ?? Infinity);
   const idle = findIdleSpans(task);
   const wasSent = history === undefined ? () => null : createSentCheck(history);
   // The schedule still sends these, possibly after the time that the current definition gives them.
@@ -202,7 +203,8 @@ function createHasRunCheck(
   return (dueAtMs) => {
     const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
     if (usedDueMs.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
-    return wasSent(nominalMs) ?? (dueAtMs < knownSinceMs && !idle.some(includes(dueAtMs)));
+    const wasBackfilled = task.backfilled?.some(overlaps(dueAtMs)) === true;
+    return wasSent(nominalMs) ?? (wasBackfilled || (dueAtMs < knownSinceMs && !idle.some(overlaps(dueAtMs))));
   };
 }
 
@@ -211,11 +213,6 @@ function createHasRunCheck(
  */
 const endedUndelivered = ({ state, attempts }: Execution): boolean =>
   state === 'skipped' || (state === 'failed' && attempts.every(({ startedAtMs }) => startedAtMs === null));
-
-const includes =
-  (atMs: number) =>
-  ({ fromMs, throughMs }: DueSpan): boolean =>
-    fromMs <= atMs && atMs <= throughMs;
 
 /**
  * Returns the newest executions up to the first gap in the run numbers. Gaps occur because failed runs are retained

@@ -1,6 +1,6 @@
 import { unreachable } from '../invariant.ts';
 import { ok, type Result, refused } from '../result.ts';
-import { findLastReplanMs, nextBackfillRun } from './backfill.ts';
+import { findLastReplanMs, nextBackfillRun, overlaps } from './backfill.ts';
 import {
   type BackfillTask,
   type ChangeCommand,
@@ -172,15 +172,15 @@ function decideSkipRun(
 }
 
 function decideBackfill(
-  { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs }: BackfillTask,
+  { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount }: BackfillTask,
   task: Task,
   run: number,
   { nowMs, planner }: ManualRunContext,
 ): ManualDecisionResult {
   const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
   const first = nextBackfillRun(spans, task, planner);
-  const taken = [...backfills, ...(again ? [] : backfilled)];
-  const isTaken = taken.some((one) => spans.some((two) => one.fromMs <= two.throughMs && two.fromMs <= one.throughMs));
+  const taken = [...backfills, ...(again || runCount === task.runCount ? [] : backfilled)];
+  const isTaken = spans.some(({ fromMs, throughMs }) => taken.some(overlaps(fromMs, throughMs)));
   const endMs = task.state === 'scheduled' ? Math.min(nowMs, (nextAtMs ?? Number.POSITIVE_INFINITY) - 1) : nowMs;
   const isReplanned = findLastReplanMs(task) !== scanReplannedAtMs;
   // Since the due times were scanned, another backfill was requested or the schedule changed.

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import { findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
 import { replanAfterCalendarChange } from '../../src/tasks/calendar-change.ts';
 import type { TaskChanges } from '../../src/tasks/command.ts';
 import { nominalMsOf } from '../../src/tasks/execution.ts';
@@ -49,10 +50,34 @@ function listMissedDeadlines(given: Scenario, untilMs: number): readonly number[
   return missedMs;
 }
 
-function listOutcomes({ state, task, openRuns, nowMs }: Scenario): readonly string[] {
+function readHistory({ state, task, openRuns, nowMs }: Scenario) {
   const pages = [...listLedgerPageKeys(task)].flatMap((key) => state.key(key) ?? []);
-  const { spans } = buildOccurrenceHistory(task, pages, openRuns, { nowMs, planner });
-  return spans.flatMap(({ outcome, count }) => Array<string>(count).fill(outcome));
+  return buildOccurrenceHistory(task, pages, openRuns, { nowMs, planner });
+}
+
+const listOutcomes = (given: Scenario): readonly string[] =>
+  readHistory(given).spans.flatMap(({ outcome, count }) => Array<string>(count).fill(outcome));
+
+/** Scans a range as the HTTP route does, and returns the command that backfills it. */
+function planBackfill(given: Scenario, fromMs: number, toMs: number) {
+  const { task, nowMs } = given;
+  const newest = Array.from({ length: task.runCount }, (_, at) => given.run(at + 1)).toReversed();
+  const context = { nowMs, planner, limit: 100, history: readHistory(given) };
+  const { spans } = scanBackfillDueTimes(task, newest, { fromMs, toMs, again: false }, context);
+  const scan = { spans, replannedAtMs: findLastReplanMs(task), runCount: task.runCount };
+  return { type: 'BackfillTask', version: null, sinceMs: fromMs, again: false, ...scan } as const;
+}
+
+/** Sends the queued runs of a backfill, and returns their nominal times. They succeed. */
+function finishBackfill(given: Scenario): readonly number[] {
+  const sentMs: number[] = [];
+  while (given.task.backfills !== undefined) {
+    const run = given.task.runCount;
+    assert.ok(given.claimAttempt(run));
+    given.outcome(run, responseOutcome(200));
+    sentMs.push(nominalMsOf(given.run(run)));
+  }
+  return sentMs;
 }
 
 function readWatch({ state, taskId }: Scenario) {
@@ -123,6 +148,29 @@ for (const [name, before, after] of [
     update(given, after);
     assert.deepEqual(given.fireUntil(january(9)), []);
   });
+
+test('a backfill sends an occurrence that a calendar change has added to a backfilled range, and only once', () => {
+  const fields = { schedule: '0 9 * * *' };
+  const given = new Scenario().at(january(7)).create({ ...fields, except: off(5) });
+  assert.equal(given.when(planBackfill(given, january(4), january(7))), null);
+  assert.deepEqual(finishBackfill(given), [january(4, 9), january(6, 9)]);
+  uploadCalendar(given, fields, [30]);
+  const command = planBackfill(given, january(4), january(7));
+  assert.equal(given.when(command), null);
+  assert.deepEqual(finishBackfill(given), [january(5, 9)]);
+  assert.equal(given.when(command)?.code, 'version_mismatch', 'a concurrent request has to scan again');
+  assert.deepEqual(planBackfill(given, january(4), january(7)).spans, []);
+});
+
+test('a backfill does not reuse the due time, and with it the id, of an earlier backfill run', () => {
+  const given = new Scenario()
+    .at(january(7))
+    .create({ schedule: '0 9 * * 2,4', otherwise: 'next_workday', except: off(5) });
+  assert.equal(given.when(planBackfill(given, january(6), january(7))), null);
+  assert.deepEqual(finishBackfill(given), [january(5, 9)]);
+  update(given, { otherwise: 'previous_workday', except: off(7) });
+  assert.deepEqual(planBackfill(given, january(6), january(7)).spans, []);
+});
 
 test('a preclaimed run that becomes due during a pause is reported as paused', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 1' }).at(january(4, 9) - 400);

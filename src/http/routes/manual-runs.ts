@@ -329,7 +329,7 @@ const backfillTask: ApiRoute = {
       if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
       const { fromMs: sinceMs, again } = range.value;
       const command = { type: 'BackfillTask', taskId: task.taskId, version: conditions.value, sinceMs, again } as const;
-      const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task) };
+      const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task), runCount: task.runCount };
       const outcome = await node.submit({ ...command, ...scanResult }, requestContext);
       if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
       // A concurrent request has changed the task or backfilled part of the range. The next attempt checks both again.
