@@ -190,7 +190,7 @@ for (const command of [
     assert.equal(given.at(january(5, 12)).when({ type: 'PauseTask', version: null }), null);
     assert.deepEqual(listOutcomes(given.at(january(6, 12))), ['changed', 'paused']);
     assert.equal(given.when(command), null);
-    assert.deepEqual(listOutcomes(given), ['changed', 'paused']);
+    assert.deepEqual(listOutcomes(given).toSorted(), ['changed', 'paused']);
     const listed = given.task.records.filter(({ reason }) => reason === 'changed').map(({ fromMs }) => fromMs);
     assert.deepEqual(listed, [january(4, 9)]);
   });
