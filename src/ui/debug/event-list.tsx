@@ -69,7 +69,7 @@ const formatCount = (number: number): string => number.toLocaleString('en');
 function Filters({ debug, trace }: { readonly debug: Debugger; readonly trace: TraceIndex }) {
   const { filter } = debug;
   const change = (part: Partial<TraceFilter>): void => {
-    const next = { ...filter, ...part };
+    const next = { ...debug.filter, ...part };
     debug.set({ filter: JSON.stringify(next) === JSON.stringify(EMPTY_TRACE_FILTER) ? EMPTY_TRACE_FILTER : next });
   };
   return (
