@@ -2,10 +2,12 @@ import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, afterEach, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
+import type { ClusterHistoryResponse } from '../../src/ui/api/dashboard-responses.ts';
+import { replayUrl } from '../../src/ui/debug/replay-link.ts';
 import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
@@ -50,6 +52,26 @@ const lane = (page: Page, node: string) => page.locator(`.lane[data-node="${node
 const waitForRole = (page: Page, node: string, role: string): Promise<void> =>
   lane(page, node).locator('.badge', { hasText: role }).waitFor();
 
+/**
+ * Waits until the newest election in the history is that of the current leader. A leader records its election only
+ * after it has taken over, and until then the history may show an earlier election of the same node.
+ */
+async function waitForRecordedElection(cluster: NatsCluster): Promise<{ leader: string; atMs: number }> {
+  const election = { leader: '', atMs: 0 };
+  await until(
+    async () => {
+      election.leader = await cluster.leader();
+      const { url } = cluster.node(election.leader);
+      const { items } = (await readJson<Partial<ClusterHistoryResponse>>(`${url}/v1/cluster/history`)).value;
+      const newest = items?.find(({ kind }) => kind === 'leader_elected');
+      election.atMs = Date.parse(newest?.at ?? '');
+      return newest?.what.startsWith(`${election.leader} `) === true;
+    },
+    () => `the history lacks the election of ${election.leader}`,
+  );
+  return election;
+}
+
 describe('the debugger on a three-node cluster', () => {
   let browser: Browser;
   let cluster: NatsCluster;
@@ -60,6 +82,10 @@ describe('the debugger on a three-node cluster', () => {
     browser = await openBrowser();
     sink = await openSink();
     cluster = await openNatsCluster(MEMBERS);
+  });
+  // A test that fails after it has killed a node must not cost the next test its quorum.
+  afterEach(async () => {
+    for (const node of MEMBERS) if (!cluster.nodes.has(node)) await cluster.start(node);
   });
   after(async () => {
     await browser?.close();
@@ -94,11 +120,12 @@ describe('the debugger on a three-node cluster', () => {
 
     await cluster.kill(leader, 'SIGKILL');
     await lane(page, leader).getByText('is unreachable').first().waitFor();
-    const next = await cluster.leader();
-    await waitForRole(page, next, 'leader');
-    await lane(page, next)
-      .locator('.peers', { hasText: viewer === next ? third : viewer })
-      .waitFor();
+    // On a busy machine, the leader may change again, so either survivor counts.
+    const leadsPeer = (node: string, peer: string) =>
+      lane(page, node)
+        .filter({ has: page.locator('.badge', { hasText: 'leader' }) })
+        .locator('.peers', { hasText: peer });
+    await leadsPeer(viewer, third).or(leadsPeer(third, viewer)).first().waitFor();
     await assertAccessible(page, 'a member is down');
 
     await slideTo(page, 0.1);
@@ -109,7 +136,12 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByRole('button', { name: 'Next machine step' }).click();
     await page.getByRole('heading', { name: `Projection at ${index + 1}`, exact: true }).waitFor();
     await page.getByRole('button', { name: 'Play', exact: true }).click();
-    await page.getByRole('heading', { name: `Projection at ${index + 3}`, exact: true }).waitFor();
+    // Playback shows each step only briefly, so any later step counts.
+    const heading = page.getByRole('heading', { name: /^Projection at \d+$/ });
+    await until(
+      async () => Number((await heading.innerText()).match(/\d+/)?.[0]) >= index + 3,
+      () => 'playback does not advance',
+    );
     await page.getByRole('button', { name: 'Stop', exact: true }).click();
 
     await page.getByLabel('Kind').selectOption('vote');
@@ -147,37 +179,45 @@ describe('the debugger on a three-node cluster', () => {
   });
 
   test('the history replays the failover after a leader is killed, and shows the trace of one run', async (t) => {
-    const killed = await cluster.leader();
-    const [viewer = '', third = ''] = MEMBERS.filter((node) => node !== killed);
-    const { url } = cluster.node(viewer);
-    const { taskId } = await createTask(url, { schedule: '@every 1s', callback: { url: `${sink.url}/replayed` } });
+    const { taskId } = await createTask(cluster.node(await cluster.leader()).url, {
+      schedule: '@every 1s',
+      callback: { url: `${sink.url}/replayed` },
+    });
+    const { leader: killed } = await waitForRecordedElection(cluster);
     await cluster.kill(killed, 'SIGKILL');
-    const next = await cluster.leader();
+    const { leader: next, atMs } = await waitForRecordedElection(cluster);
+    const voter = MEMBERS.find((node) => node !== killed && node !== next);
+    // The replay needs the trace of the new leader, and a node omits the trace of a peer that responds slowly.
+    const { url } = cluster.node(next);
     const { page, pageErrors } = await openPage(t, browser, `${url}/#/cluster`);
     await page
       .getByRole('link', { name: `Replay: ${next} became the leader` })
-      .first()
+      .and(page.locator(`[href="${replayUrl(atMs)}"]`))
       .click();
     const last = page.getByRole('listitem').last();
     await last.getByText(/^At this time/).waitFor();
-    const electionStep = page.getByText(
-      `${next} has a majority of the votes with the vote of ${next === viewer ? third : viewer}.`,
-    );
+    const electionStep = page.getByText(`${next} has a majority of the votes with the vote of ${voter}.`);
     const nextButton = page.getByRole('button', { name: 'Next step' });
     for (let steps = 0; (await electionStep.count()) === 0; steps += 1) {
       assert.ok(steps < 60 && (await nextButton.isEnabled()), 'the replay reaches the election');
       await nextButton.press('Enter');
     }
-    await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
     await assertAccessible(page, 'a replay');
     await page.setViewportSize({ width: 390, height: 844 });
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
     await page.getByText('Details: state machines').click();
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
+
+    // On a busy machine, further elections may follow, so this range ends with the first one. A new fragment loads no
+    // new document, so the old view remains for a moment.
+    await page.goto(page.url().replace(/&to=.*/, `&to=${new Date(atMs).toISOString()}`));
+    await electionStep.first().waitFor({ state: 'detached' });
     while (await nextButton.isEnabled()) await nextButton.press('Enter');
     await page.getByText(`At the end, ${next} is the leader.`).waitFor();
+    await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
     await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
     assert.equal(await page.locator('.arrow-lost').count(), 0);
+    await page.getByText('Details: state machines').click();
     await lane(page, killed).locator('.span-no-data').waitFor();
     assert.equal(await lane(page, killed).locator('.span-follower').count(), 0);
     await Promise.all([page.waitForResponse(/heartbeats=true/), page.getByLabel('Show heartbeats').check()]);
@@ -196,6 +236,8 @@ describe('the debugger on a three-node cluster', () => {
       () => 'run 1 has not succeeded',
     );
     await page.goto(`${url}/debug#task=${taskId}&run=1`);
+    // The old view has a filter too, but only the view of a run has no checkbox.
+    await page.getByLabel('Show heartbeats').waitFor({ state: 'detached' });
     await page.getByText('Show all').waitFor();
     assert.equal(await page.getByLabel('Task', { exact: true }).inputValue(), taskId);
     await page.locator('.row', { hasText: 'wrote' }).first().waitFor();
@@ -204,8 +246,8 @@ describe('the debugger on a three-node cluster', () => {
     await page.goto(`${url}/debug#from=2020-01-01T00:00:00Z&to=2020-01-01T00:01:00Z`);
     await page.getByText('No trace is retained for 2020-01-01').waitFor();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
-    await waitForRole(page, next, 'leader');
-    assert.equal(new URL(page.url()).hash, '#trace');
+    await page.locator('.lane .badge', { hasText: 'leader' }).first().waitFor();
+    await page.waitForURL(/#trace$/);
     assert.deepEqual(pageErrors, []);
   });
 
@@ -251,9 +293,11 @@ describe('the debugger on a three-node cluster', () => {
     const { page } = await openPage(t, browser, 'about:blank');
     const steps = lines.filter((line): line is StepRecord => line.what === 'step');
     let polls = 0;
-    let recordsPerPoll = 2_500;
+    let isFlooding = false;
     await page.route('**/v1/debug/trace**', (route) => {
       polls += 1;
+      // The trace stays at 20,000 lines until the test has seen that number.
+      const recordsPerPoll = isFlooding ? 10_000 : polls <= 8 ? 2_500 : 0;
       const items: TraceRecord[] = Array.from({ length: recordsPerPoll }, (_, at) => {
         const line = steps[(polls * recordsPerPoll + at) % steps.length] as StepRecord;
         return { ...line, atMs: polls * 250 + at / 10 };
@@ -267,10 +311,10 @@ describe('the debugger on a three-node cluster', () => {
       const frame = (now) => { longestMs = Math.max(longestMs, now - last); last = now; frames += 1; requestAnimationFrame(frame); };
       requestAnimationFrame(frame); }`);
     await page.getByLabel('Show heartbeats').check();
-    await page.getByText(/^2\d,\d{3} lines$/).waitFor();
+    await page.getByText('20,000 lines', { exact: true }).waitFor();
     const frameStats = await page.evaluate<{ frames: number; longestMs: number }>('({ frames, longestMs })');
     t.diagnostic(`${frameStats.frames} frames, the longest ${Math.round(frameStats.longestMs)} ms`);
-    recordsPerPoll = 10_000;
+    isFlooding = true;
     await page.getByText(/^Sampled trace: [\d,]+ lines were omitted$/).waitFor();
     await page.getByText(/oldest [\d,]+ lines were dropped/).waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
