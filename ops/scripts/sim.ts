@@ -1,7 +1,9 @@
 /** `npm run sim`: runs clusters in a deterministic simulation, and reports invariant violations. */
+
 import { createWriteStream } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { hashText, mix } from '../../src/sim/hash.ts';
+import { formatExemptions } from '../../test/sim/exemptions.ts';
 import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
 import { MUTANTS } from '../../test/sim/mutants.ts';
 import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.ts';
@@ -45,6 +47,7 @@ async function runOne(seed: number, flags: SimFlags): Promise<number> {
   console.log(formatRun(report));
   for (const [kind, count] of Object.entries(report.faults)) console.log(`  fault ${kind} ${count}`);
   for (const [what, count] of Object.entries(report.counts)) console.log(`  ${what} ${count}`);
+  console.log(formatExemptions(selectScenario(flags), [report.exemptions]));
   if (report.failure === null) return 0;
   console.log(report.failure.stack);
   if (faults === null) await shrinkAndPrint(report, flags);
@@ -75,6 +78,12 @@ async function runMany(flags: SimFlags): Promise<number> {
       `${Math.round((printedAtMs - startedAtMs) / 1_000)} s: ${runs.length} seeds, ${runs.filter(hasFailed).length} failed`,
     );
   });
+  console.log(
+    formatExemptions(
+      scenario,
+      runs.map(({ exemptions }) => exemptions),
+    ),
+  );
   printSummary(runs, performance.now() - startedAtMs);
   const failures = runs.filter(hasFailed).sort((a, b) => a.seed - b.seed);
   for (const run of failures.slice(0, SHRUNK_FAILURES_MAX)) await shrinkAndPrint(run, flags);
@@ -125,6 +134,7 @@ async function runEdits(flags: SimFlags): Promise<number> {
   }
   const years = ((seeds * SIMULATED_DAYS) / 365).toFixed(1);
   const counted = [...totals].map(([name, count]) => `${count} ${name}`).join(', ');
+  console.log(formatExemptions('edits', []));
   console.log(`${seeds} seeds, ${years} simulated years, ${counted}; ${failed} seeds failed`);
   return failed === 0 ? 0 : EXIT_FAILED;
 }
@@ -143,6 +153,7 @@ async function runOwners(flags: SimFlags): Promise<number> {
     console.log(`npm run sim -- --owners --seed ${drawn}\n  ${report.violations.join('\n  ')}`);
   }
   const tookMs = performance.now() - startedAtMs;
+  console.log(formatExemptions('owners', []));
   console.log(
     `${scenarios} lives with ${calls} callbacks in ${Math.round(tookMs / 1_000)} s; ${wrong} seeds are wrong`,
   );

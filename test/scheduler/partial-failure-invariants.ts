@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { ExemptionCounter } from '../sim/exemptions.ts';
 import type { SentRequest, SimulatedResponse } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 import {
@@ -25,16 +26,16 @@ import {
 const EXAMPLES_MAX = 3;
 
 /** Returns the first few violations of each invariant. */
-export function findViolations(scenario: FailureScenario): string[] {
+export function findViolations(scenario: FailureScenario, exemptions = new ExemptionCounter()): string[] {
   const all = simulateAll(scenario);
   const alone = simulateHealthy(scenario);
   const violations = {
-    ISOLATION: [...checkIsolation(scenario, all, alone)],
+    ISOLATION: [...checkIsolation(scenario, all, alone, exemptions)],
     'POLICY (requests)': [...checkRequests(scenario, all)],
     'POLICY (dead letters)': [...checkDeadLetters(all)],
     'POLICY (recurring)': [...checkRecurringFailures(scenario, all)],
     RECOVERY: [...checkRecovery(all)],
-    LOAD: [...checkLoad(scenario, all)],
+    LOAD: [...checkLoad(scenario, all, exemptions)],
   };
   return Object.entries(violations).flatMap(([name, found]) =>
     found.slice(0, EXAMPLES_MAX).map((text, at) => `seed ${scenario.seed}, ${name} ${at + 1}/${found.length}: ${text}`),
@@ -72,26 +73,34 @@ const AT_MOST_ONCE_PAUSE_MS_MAX = 5 * MINUTE_MS;
 const RATE_DELAY_MS_MAX = 2 * MINUTE_MS;
 
 function isComparable({ outages, elections }: FailureScenario, task: TaskPlan, dueMs: number): boolean {
-  const afterMs = RECOVERING_MS + (task.isAtMostOnce ? AT_MOST_ONCE_PAUSE_MS_MAX : 0);
   const isNear = (fromMs: number, toMs: number) => dueMs >= fromMs - QUEUED_MS_MAX && dueMs <= toMs;
   return (
-    !outages.some(({ prefix, fromMs, toMs }) => task.url.startsWith(prefix) && isNear(fromMs, toMs + afterMs)) &&
+    !outages.some(({ prefix, fromMs, toMs }) => task.url.startsWith(prefix) && isNear(fromMs, toMs + RECOVERING_MS)) &&
     !elections.some(({ fromMs, toMs }) => isNear(fromMs, toMs))
   );
 }
 
-/** The one exception: at_most_once runs pause after such a run of their namespace and route got a gateway error. */
-function isExempt({ tasks }: FailureScenario, task: TaskPlan): boolean {
+/** `at_most_once` runs pause after such a run of their namespace and route got a gateway error. */
+function mayBePaused({ tasks, outages }: FailureScenario, task: TaskPlan, dueMs: number): boolean {
   const pausesTask = ({ isAtMostOnce, response, route, namespace }: TaskPlan) =>
     isAtMostOnce &&
     typeof response === 'number' &&
     response >= 502 &&
     route === task.route &&
     namespace === task.namespace;
-  return task.isAtMostOnce && tasks.some(pausesTask);
+  const followsOutage = outages.some(
+    ({ prefix, toMs }) =>
+      task.url.startsWith(prefix) && dueMs > toMs && dueMs <= toMs + RECOVERING_MS + AT_MOST_ONCE_PAUSE_MS_MAX,
+  );
+  return task.isAtMostOnce && (tasks.some(pausesTask) || followsOutage);
 }
 
-function* checkIsolation(scenario: FailureScenario, all: Simulation, alone: Simulation): Iterable<string> {
+function* checkIsolation(
+  scenario: FailureScenario,
+  all: Simulation,
+  alone: Simulation,
+  exemptions: ExemptionCounter,
+): Iterable<string> {
   const deliveriesOf = (simulation: Simulation) =>
     Map.groupBy(
       simulation.world.sent.filter(({ response }) => response === 200),
@@ -99,7 +108,7 @@ function* checkIsolation(scenario: FailureScenario, all: Simulation, alone: Simu
     );
   const [actual, expected] = [deliveriesOf(all), deliveriesOf(alone)];
   for (const [taskId, task] of all.plans) {
-    if (task.isPoison || isExempt(scenario, task)) continue;
+    if (task.isPoison) continue;
     const byDueTime = (sent: readonly SentRequest[] = []) =>
       Map.groupBy(sent, ({ scheduledAtMs }) => scheduledAtMs - START_MS);
     const [got, wanted] = [byDueTime(actual.get(task)), byDueTime(expected.get(task))];
@@ -109,6 +118,7 @@ function* checkIsolation(scenario: FailureScenario, all: Simulation, alone: Simu
       const delayMs = (withPoison[0]?.atMs ?? 0) - (baseline[0]?.atMs ?? 0);
       const hasRate = task.limit === 'fast' || task.limit === 'scarce';
       if (withPoison.length === baseline.length && !(hasRate && delayMs > RATE_DELAY_MS_MAX)) continue;
+      if (exemptions.excuse('atMostOnceRunsPause', mayBePaused(scenario, task, dueMs))) continue;
       const when = (sent: readonly SentRequest[]) =>
         sent.map(({ atMs }) => `at ${formatTime(atMs)}`).join(' and ') || 'never';
       yield `${describe(taskId, task)}: the run due at ${formatTime(dueMs)} is delivered ${when(withPoison)}, but alone ${when(baseline)}`;
@@ -202,7 +212,7 @@ const LOAD_WINDOW_MS = 980;
 /** For this long after a success or the end of an outage, a retry may have been woken instead of driven by its timer. */
 const WAKING_MS = 2 * MINUTE_MS;
 
-function* checkLoad({ outages }: FailureScenario, all: Simulation): Iterable<string> {
+function* checkLoad(scenario: FailureScenario, all: Simulation, exemptions: ExemptionCounter): Iterable<string> {
   const { sent, state, events } = all.world;
   // The attempt after a withheld one is the same retry, so it keeps the planned time and the claim time.
   const plannedMs = new Map<string, number>();
@@ -232,10 +242,29 @@ function* checkLoad({ outages }: FailureScenario, all: Simulation): Iterable<str
     ...retry,
     atMs: claimedMs.get(`${retry.taskId}/${retry.run}/${retry.attempt}`) ?? retry.atMs,
   });
+  const listBursts = (measured: readonly SentRequest[], at: (retry: SentRequest) => SentRequest) => [
+    ...findBursts(scenario, all, measured.filter((retry) => !isWoken(retry)).map(at), measured),
+  ];
+  const bursts = listBursts(retries, atClaim);
+  const atTarget = listBursts(
+    runs.flatMap((requests) => requests.slice(1)),
+    (retry) => retry,
+  );
+  exemptions.record('retriesStartTogether', Math.max(0, atTarget.length - bursts.length));
+  yield* bursts;
+}
+
+/** Yields one violation for each route that gets too many `timed` retries in a second. */
+function* findBursts(
+  { outages }: FailureScenario,
+  all: Simulation,
+  timed: readonly SentRequest[],
+  retries: readonly SentRequest[],
+): Iterable<string> {
   const routeOf = ({ taskId }: SentRequest) => planOf(all, taskId).route;
-  const successes = sent.filter(({ response }) => response === 200);
+  const successes = all.world.sent.filter(({ response }) => response === 200);
   const recoveries = retries.filter(({ response }) => response === 200);
-  for (const [route, requests] of Map.groupBy(retries.filter((retry) => !isWoken(retry)).map(atClaim), routeOf)) {
+  for (const [route, requests] of Map.groupBy(timed, routeOf)) {
     if (requests.length <= RETRIES_PER_SECOND_MAX) continue;
     const origin = originOf({ url: route });
     const wakeTimes = [

@@ -144,10 +144,18 @@ export function runRandomScenario(seed: number): ScenarioResult {
   world.advance(recoveredAtMs);
   for (const taskId of tasks)
     if (world.change({ type: 'ResumeTask', taskId, version: null })) logAction(`${taskId}: resumed`);
-  // After a backward clock step, runs become due later.
-  world.advance(Math.round(recoveredAtMs * 0.1 + SETTLE_MS) + (hasClockStep ? 2 * 60 * MINUTE_MS : 0));
+  world.advance(Math.round(recoveredAtMs * 0.1 + SETTLE_MS));
+  // After a backward clock step, runs become due later: this simulator does not replan them.
+  if (hasClockStep) {
+    if (world.state.executions.values().some(({ state }) => state === 'waiting'))
+      world.exemptions.record('retriesFollowWallClock');
+    world.advance(2 * 60 * MINUTE_MS);
+  }
   // A retry that no success wakes may back off until the end of its 24 hours.
-  for (let hours = 0; hours < 25 && hasPacedRetries(world); hours += 1) world.advance(60 * MINUTE_MS);
+  for (let hours = 0; hours < 25 && hasPacedRetries(world); hours += 1) {
+    world.exemptions.record('pacedRetriesWait');
+    world.advance(60 * MINUTE_MS);
+  }
   return { world, faults, drafts, actions, gaps, hasClockStep, recoveredAtMs, targetStates };
 }
 

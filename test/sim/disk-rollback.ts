@@ -1,5 +1,6 @@
 import type { DiskPart } from '../../src/sim/disk.ts';
 import type { AnyHost, FaultyWorld } from '../../src/sim/faulty-world.ts';
+import type { ExemptionCounter } from './exemptions.ts';
 import type { Partition } from './partial-recovery.ts';
 
 /**
@@ -9,6 +10,7 @@ import type { Partition } from './partial-recovery.ts';
  */
 export interface RollbackFault {
   readonly world: FaultyWorld;
+  readonly exemptions: ExemptionCounter;
   readonly host: AnyHost;
   readonly part: DiskPart;
   readonly sinceMs: number;
@@ -38,12 +40,15 @@ export function injectRollback(fault: RollbackFault): void {
   });
 }
 
-function restartRolledBack({ world, host, part, forMs, after }: RollbackFault, restore: () => boolean): void {
+function restartRolledBack(
+  { world, exemptions, host, part, forMs, after }: RollbackFault,
+  restore: () => boolean,
+): void {
   world.stop(host);
   const isRolledBack = restore();
   if (isRolledBack) {
     host.impaired ||= part !== 'state';
-    host.isOutdated ||= part === 'directory';
+    if (exemptions.excuse('rollbackIsAlwaysDetected', part === 'directory')) host.isOutdated = true;
     world.note(host, `${part} went back`, 0, 0);
   }
   world.start(host);

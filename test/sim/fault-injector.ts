@@ -3,6 +3,7 @@ import type { AnyHost, FaultyWorld } from '../../src/sim/faulty-world.ts';
 import type { NetworkConditions } from '../../src/sim/network.ts';
 import { injectCpuStarvation } from './cpu-starvation.ts';
 import { injectRollback } from './disk-rollback.ts';
+import type { ExemptionCounter } from './exemptions.ts';
 import type { Fault, FaultKind, FaultTarget } from './fault.ts';
 import { injectPartialRecovery, type Partition } from './partial-recovery.ts';
 
@@ -20,6 +21,7 @@ const ROLLBACK_PARTS = {
 export class FaultInjector {
   readonly injectedByKind = new Map<FaultKind, number>();
   readonly #world: FaultyWorld;
+  readonly #exemptions: ExemptionCounter;
   readonly #baseline: NetworkConditions;
   /** True once the cluster is being healed. From then on, no fault starts or ends. */
   #stopped = false;
@@ -27,8 +29,9 @@ export class FaultInjector {
   /** The indexes of the faults that were injected. */
   readonly injected: number[] = [];
 
-  constructor(world: FaultyWorld, planned: readonly Fault[], enabled: readonly number[]) {
+  constructor(world: FaultyWorld, exemptions: ExemptionCounter, planned: readonly Fault[], enabled: readonly number[]) {
     this.#world = world;
+    this.#exemptions = exemptions;
     this.#baseline = world.network.conditions;
     for (const [number, fault] of planned.entries()) {
       if (enabled.includes(number)) world.queue.after(fault.atMs, () => this.#start(number, fault));
@@ -163,6 +166,7 @@ export class FaultInjector {
       case 'directory-goes-back':
         injectRollback({
           ...{ world, host, sinceMs: fault.sinceMs, forMs: fault.forMs, cutOff: fault.cutOff },
+          exemptions: this.#exemptions,
           part: ROLLBACK_PARTS[fault.kind],
           mayLoseData: (one) => this.mayLoseData(one),
           after: (delayMs, run) => this.#after(delayMs, run),

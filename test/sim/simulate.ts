@@ -3,6 +3,7 @@ import { createTraceFile } from '../../src/sim/trace-file.ts';
 import { World } from '../../src/sim/world.ts';
 import { SafetyBroken } from './checks/rule.ts';
 import { RaftSafetyChecker } from './checks/safety.ts';
+import { ExemptionCounter, type ExemptionCounts } from './exemptions.ts';
 import { planFaultsForSeed } from './fault.ts';
 import { FaultInjector } from './fault-injector.ts';
 import { healFaults } from './healing.ts';
@@ -29,6 +30,7 @@ export interface SimulationReport {
   /** The indexes of the planned faults that were injected. */
   readonly faultsBegun: readonly number[];
   readonly counts: Readonly<Record<string, number>>;
+  readonly exemptions: ExemptionCounts;
   readonly traceHash: string;
   readonly failure: SimulationFailure | null;
 }
@@ -50,7 +52,8 @@ export function simulate(options: SimulationOptions): SimulationReport {
   const checker = new RaftSafetyChecker();
   const world = new World({ seed, file, checker });
   const planned = planFaultsForSeed(seed, world.shape.nodes, FAULTS_UNTIL_MS);
-  const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  const exemptions = new ExemptionCounter();
+  const faults = new FaultInjector(world, exemptions, planned, keepFaults ?? planned.map((_, number) => number));
   const workload = new Workload(world, checker.history, seed);
   world.onApplied = (index, data) => workload.applied(index, data);
   let steps = 0;
@@ -89,6 +92,7 @@ export function simulate(options: SimulationOptions): SimulationReport {
     faults: Object.fromEntries([...faults.injectedByKind].sort()),
     faultsBegun: faults.injected,
     counts: { ...world.counts, ...workload.counts },
+    exemptions: exemptions.counts,
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,
   };

@@ -1,3 +1,4 @@
+import { ExemptionCounter } from '../../../test/sim/exemptions.ts';
 import type { ReceivedCallback } from '../sink.ts';
 
 /** Checks what a node with a wrong clock did with one task against the task's schedule. All times are true times. */
@@ -60,6 +61,7 @@ export function checkClockTask(
   task: ObservedTask,
   all: readonly ReceivedCallback[],
   time: ClockFaultTimeline,
+  exemptions = new ExemptionCounter(),
 ): ClockCheckResult {
   const { kind, dueMs, createdAtMs, isCreatedWhileWrong, creationMs, missed } = task;
   const { wrongMs, rightMs, downtimeMs, untilMs } = time;
@@ -92,7 +94,7 @@ export function checkClockTask(
   if (recoveryMs !== null && recoveryMs > RECOVERY_MS_MAX)
     broken.push(`it was back on time only after ${recoveryMs} ms`);
 
-  if (!isFrequent(task)) broken.push(...checkNextDueTime(task, callbacks, time));
+  if (!isFrequent(task)) broken.push(...checkNextDueTime(task, callbacks, time, exemptions));
   return {
     recoveryMs,
     sentWhileWrong: callbacks.filter((one) => one.receivedAtMs >= wrongMs).length - after.length,
@@ -108,21 +110,23 @@ function checkNextDueTime(
   task: ObservedTask,
   callbacks: readonly ReceivedCallback[],
   time: ClockFaultTimeline,
+  exemptions: ExemptionCounter,
 ): readonly string[] {
   const { dueMs, intervalMs, nextAtMs, isCreatedWhileWrong, creationMs } = task;
   const { byMs, rightMs, untilMs } = time;
   const next = `it is due next at ${iso(nextAtMs)}`;
   const sent = `it was sent ${callbacks.length} times`;
+  const times = dueTimes(task, untilMs, untilMs + 3 * (intervalMs ?? dueMs));
+  const rightNextMs = times.find((ms) => callbacks.every(({ scheduledAtMs }) => scheduledAtMs !== ms)) ?? null;
+  const isNext = rightNextMs === null ? nextAtMs === null : Math.abs((nextAtMs ?? 0) - rightNextMs) <= creationMs;
   if (isCreatedWhileWrong) {
     // An interval keeps the phase of the wrong clock, so its first run may come early.
     const isSoon = nextAtMs !== null && nextAtMs <= untilMs + (intervalMs ?? 0);
+    if (isSoon && !isNext) exemptions.record('intervalKeepsWrongPhase');
     return [...(callbacks.length > 1 ? [sent] : []), ...(isSoon ? [] : [next])];
   }
   // For an interval, the latest missed due time is sent, as is each one that is only slightly late.
   const isSent = byMs > 0 && dueMs <= rightMs + byMs;
-  const times = dueTimes(task, untilMs, untilMs + 3 * (intervalMs ?? dueMs));
-  const rightNextMs = times.find((ms) => callbacks.every(({ scheduledAtMs }) => scheduledAtMs !== ms)) ?? null;
-  const isNext = rightNextMs === null ? nextAtMs === null : Math.abs((nextAtMs ?? 0) - rightNextMs) <= creationMs;
   return [
     ...(callbacks.length > 0 === isSent ? [] : [sent]),
     ...(isNext ? [] : [`${next} instead of ${iso(rightNextMs)}`]),

@@ -1,3 +1,4 @@
+import { ExemptionCounter, formatExemptions } from '../../../test/sim/exemptions.ts';
 import { type ClockChangeTiming, clockCaseOfRound } from '../clocks/cases.ts';
 import { checkClockTask } from '../clocks/checker.ts';
 import { type ClockRound, formatClockTable } from '../clocks/table.ts';
@@ -26,6 +27,7 @@ export const wrongClockScenario: Scenario = {
     const warnings = createWarningCollector();
     const sink = await openSink(null);
     const rounds: ClockRound[] = [];
+    const exemptions = new ExemptionCounter();
     try {
       const outcome = await runRounds(context, async (round) => {
         const clockCase = clockCaseOfRound(round);
@@ -71,15 +73,10 @@ export const wrongClockScenario: Scenario = {
           await sleep(minuteMs + DUPLICATE_WINDOW_MS - Date.now());
           const untilMs = Date.now();
           const created = [...before, ...meanwhile];
+          const timeline = { byMs: clockCase.byMs, wrongMs, rightMs, downtimeMs, untilMs };
           const tasks = (await observeTasks(node.url, created)).map((task) => ({
             kind: task.kind,
-            result: checkClockTask(task, sink.callbacks, {
-              byMs: clockCase.byMs,
-              wrongMs,
-              rightMs,
-              downtimeMs,
-              untilMs,
-            }),
+            result: checkClockTask(task, sink.callbacks, timeline, exemptions),
           }));
           const afterCorrection = await collectDiagnostics(node, warnings, environment);
           const both = (where: 'readyz' | 'log' | 'doctor') => [...whileWrong[where], ...afterCorrection[where]];
@@ -104,6 +101,7 @@ export const wrongClockScenario: Scenario = {
         }
       });
       for (const line of formatClockTable(rounds)) context.log(line);
+      context.log(formatExemptions('faults', [exemptions.counts]));
       return outcome;
     } finally {
       await sink.close();

@@ -116,7 +116,8 @@ export class ClientWorkload {
   #act(): void {
     const host = this.#pickHost();
     if (host === null) return;
-    if (!this.#hasOneOwner && this.#others.chance(0.15)) this.#changeAsOtherClient();
+    if (this.#others.chance(0.15) && !this.#world.exemptions.excuse('oneClientDuringUpgrade', this.#hasOneOwner))
+      this.#changeAsOtherClient();
     const live = this.#tasks.filter(({ state }) => state !== 'cancelled');
     const [first] = live;
     if (first === undefined || (live.length < LIVE_TASKS_MAX && this.#random.chance(0.25))) {

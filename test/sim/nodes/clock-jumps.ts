@@ -24,7 +24,8 @@ export function scheduleClusterClockJumps(world: NodeWorld, random: Random, isSt
   const jump = (): void => {
     if (isStopped()) return;
     // The log cannot record a clock correction until every member supports that entry.
-    if (world.hosts.some(({ isReleased }) => isReleased)) {
+    const isUpgrading = world.hosts.some(({ isReleased }) => isReleased);
+    if (world.exemptions.excuse('noClockStepDuringUpgrade', isUpgrading)) {
       world.queue.after(random.between(INTERVAL_MS_MIN, INTERVAL_MS_MAX), jump);
       return;
     }

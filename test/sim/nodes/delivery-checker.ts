@@ -4,6 +4,7 @@ import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
+import type { ExemptionCounter } from '../exemptions.ts';
 import type { CommittedTasks } from './committed-tasks.ts';
 
 /**
@@ -13,6 +14,9 @@ import type { CommittedTasks } from './committed-tasks.ts';
 export class DeliveryChecker {
   count = 0;
   readonly #committed: CommittedTasks;
+  readonly #exemptions: ExemptionCounter;
+  /** The execution id and attempt of each request of a scheduled run. */
+  readonly #scheduledRequests = new Set<string>();
   /**
    * For each run, the attempts that reached the target and their status codes. Null means that the target never
    * responds.
@@ -26,8 +30,9 @@ export class DeliveryChecker {
   /** A task's schedule after an acknowledged update. It applies to due times after `afterMs`. */
   readonly #schedules = new Map<TaskId, { readonly schedule: Schedule; readonly afterMs: number }>();
 
-  constructor(committed: CommittedTasks) {
+  constructor(committed: CommittedTasks, exemptions: ExemptionCounter) {
     this.#committed = committed;
+    this.#exemptions = exemptions;
   }
 
   forbid(taskId: TaskId, reason: string): void {
@@ -104,6 +109,9 @@ export class DeliveryChecker {
     assertRule(sent.size === 0 || delivery !== 'at_most_once', 'At Most Once', () => `${label} is sent again`);
     sent.set(attempt, status);
     this.#attempts.set(key, sent);
+    if (execution.trigger !== 'schedule') return;
+    if (this.#scheduledRequests.has(`${executionId}/${attempt}`)) this.#exemptions.record('withdrawnPreclaimRepeats');
+    this.#scheduledRequests.add(`${executionId}/${attempt}`);
   }
 
   /** Records the status that the handler of a polling worker returned. */
@@ -114,6 +122,10 @@ export class DeliveryChecker {
 
   /** Checks a committed outcome: the recorded status must be the one that the target returned. */
   attach(event: TaskEvent): void {
+    if (event.type === 'ExecutionDoubted' && !this.#attempts.has(`${event.taskId}/${event.run}`)) {
+      const isPolled = this.#committed.execution(event.taskId, event.run)?.attempts.at(-1)?.isPolled === true;
+      if (!isPolled) this.#exemptions.record('unsentRunEndsUnknown');
+    }
     if (event.type !== 'ExecutionSucceeded' && event.type !== 'ExecutionFailed' && event.type !== 'AttemptFailed')
       return;
     const { completion } = this.#committed.task(event.taskId)?.definition ?? {};

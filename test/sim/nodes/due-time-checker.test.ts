@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import { formatScheduledExecutionId } from '../../../src/tasks/execution.ts';
 import { Scenario, START_MS } from '../../tasks/scenario.ts';
+import { ExemptionCounter } from '../exemptions.ts';
 import { DueTimeChecker } from './due-time-checker.ts';
 
 const MINUTE = 60_000;
@@ -15,7 +16,7 @@ const HOUR = 60 * MINUTE;
 function dueAgainAfterSkipBy(by: string): void {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * *' }).task;
   const dueAtMs = START_MS + MINUTE;
-  const due = new DueTimeChecker();
+  const due = new DueTimeChecker(new ExemptionCounter());
   const apply = (event: Parameters<DueTimeChecker['apply']>[0], decidedBy: string): void =>
     due.apply(event, decidedBy, START_MS, START_MS);
   apply({ type: 'TaskCreated', taskId, definition, nextAtMs: dueAtMs }, 'client');
@@ -38,7 +39,7 @@ const minute = (count: number): number => START_MS + count * MINUTE;
 /** The run of minute 1 is preclaimed, lost at `lostAtMs` and skipped. A clock correction then chooses `nextAtMs`. */
 function correctAfterLostPreclaim(lostAtMs: number, nextAtMs: number): void {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * *' }).task;
-  const checker = new DueTimeChecker();
+  const checker = new DueTimeChecker(new ExemptionCounter());
   const apply = (event: TaskEvent, atMs: number): void => checker.apply(event, 'schedule', atMs, minute(60));
   const dueAtMs = minute(1);
   const attempt = { taskId, run: 1, attempt: 1 };
@@ -62,12 +63,14 @@ test('after a clock correction, the due time checker expects a lost preclaim aga
 /** Feeds the checker the events of one task. All times are minutes after the start. */
 function createCheckedTask(schedule: string, first: number) {
   const { taskId, definition } = new Scenario().create({ schedule }).task;
-  const checker = new DueTimeChecker();
+  const exemptions = new ExemptionCounter();
+  const checker = new DueTimeChecker(exemptions);
   const apply = (event: TaskEvent): void => checker.apply(event, 'schedule', START_MS, START_MS + HOUR);
   const execution = (at: number) => ({ taskId, executionId: formatScheduledExecutionId(taskId, minute(at)) });
   let run = 0;
   apply({ type: 'TaskCreated', taskId, definition, nextAtMs: minute(first) });
   return {
+    exemptions,
     claim(at: number, next: number): void {
       run += 1;
       const times = { scheduledAtMs: minute(at), nextAtMs: minute(next) };
@@ -107,6 +110,7 @@ test('the due time checker lets a new schedule either omit or send due times in 
     const task = changedAfterCorrection();
     task.claim(2, 3);
     task.claim(3, next);
+    assert.deepEqual(task.exemptions.counts, next === 7 ? { newScheduleOmitsSentRange: 1 } : {});
   }
 });
 
@@ -137,7 +141,9 @@ function cancelledBackfill(when: 'before' | 'after') {
 }
 
 test('the due time checker lets a backfill’s due time go unsent only if the backfill was cancelled after the clock correction', () => {
-  cancelledBackfill('after').claim(1, 3);
+  const task = cancelledBackfill('after');
+  task.claim(1, 3);
+  assert.deepEqual(task.exemptions.counts, { cancelledBackfillStaysSkipped: 1 });
   assert.throws(() => cancelledBackfill('after').claim(1, 4), /No Due Time Lost/);
   assert.throws(() => cancelledBackfill('before').claim(1, 3), /No Due Time Lost/);
 });
@@ -145,7 +151,7 @@ test('the due time checker lets a backfill’s due time go unsent only if the ba
 test('the due time checker dates a schedule change by the log entry’s timestamp if that timestamp is ahead of the clock', () => {
   const { taskId, definition } = new Scenario().create({ schedule: '* * * * * *' }).task;
   const hourly = new Scenario().create({ schedule: '@hourly' }).task.definition;
-  const checker = new DueTimeChecker();
+  const checker = new DueTimeChecker(new ExemptionCounter());
   const created = { type: 'TaskCreated', taskId, definition: hourly, nextAtMs: START_MS + HOUR } as const;
   const updated = {
     type: 'TaskUpdated',

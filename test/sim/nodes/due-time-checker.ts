@@ -10,6 +10,7 @@ import type {
 import { formatScheduledExecutionId } from '../../../src/tasks/execution.ts';
 import type { DueSpan, TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
+import type { ExemptionCounter, ExemptionName } from '../exemptions.ts';
 
 /**
  * Checks, from committed events alone, that no due time of a task is lost: each one must be claimed once or recorded as
@@ -36,12 +37,16 @@ interface TrackedTask {
   /** The ranges that the last clock correction recorded as sent. They exempt nothing while the schedule is the same. */
   sentEarly: readonly DueSpan[];
   /**
-   * Due times that the task may omit, because of two limits in docs/known-issues.md: the ranges in `sentEarly` after a
-   * schedule change, and the time of a backfill run that was queued during a clock correction.
+   * Due times that the task may omit: the ranges in `sentEarly` after a schedule change, and the time of a backfill run
+   * that was queued during a clock correction.
    */
-  exempt: readonly DueSpan[];
+  exempt: readonly ExemptSpan[];
   state: 'scheduled' | 'paused' | 'cancelled';
   pausedAtMs: number;
+}
+
+interface ExemptSpan extends DueSpan {
+  readonly exemption: ExemptionName;
 }
 
 interface OpenExecution {
@@ -83,6 +88,11 @@ export class DueTimeChecker {
   readonly #open = new Map<string, OpenExecution>();
   /** The attempt counts of permanently failed runs, which may be retried manually. */
   readonly #failed = new Map<string, number>();
+  readonly #exemptions: ExemptionCounter;
+
+  constructor(exemptions: ExemptionCounter) {
+    this.#exemptions = exemptions;
+  }
 
   /**
    * Checks a committed event. `by` is the author of the decision, and `latestMs` is the latest time that any correct
@@ -249,7 +259,8 @@ export class DueTimeChecker {
     const task = this.#task(taskId);
     if (!isDeepStrictEqual(task.definition.schedule, definition.schedule)) {
       task.changed = { atMs, logTimeMs, nextAtMs: task.nextAtMs, isRecorded: changed !== undefined };
-      task.exempt = [...task.exempt, ...task.sentEarly];
+      const ranges = task.sentEarly.map((span): ExemptSpan => ({ ...span, exemption: 'newScheduleOmitsSentRange' }));
+      task.exempt = [...task.exempt, ...ranges];
       task.sentEarly = [];
     }
     // The task completed while it was paused.
@@ -264,7 +275,7 @@ export class DueTimeChecker {
       // The clock was behind when the task was updated. Only past due times may be omitted.
       const upcomingMs = this.#next(taskId, atMs) ?? Number.POSITIVE_INFINITY;
       assertRule(
-        nextAtMs !== null && nextAtMs <= upcomingMs,
+        nextAtMs !== null && this.#exemptions.excuse('forwardStepOmitsDueTimes', nextAtMs <= upcomingMs),
         'No Due Time Lost',
         () => `task ${taskId} advances to ${nextAtMs} after a clock was behind, and ${upcomingMs} is still to come`,
       );
@@ -312,9 +323,9 @@ export class DueTimeChecker {
   /** An exemption ends when a clock correction no longer records its range as sent. */
   #updateExemptions(taskId: TaskId, { sentEarly }: ClockCorrection): void {
     const task = this.#task(taskId);
-    const queued = [...this.#open.values()].flatMap(({ backfillAtMs, attempt, ...open }) =>
+    const queued = [...this.#open.values()].flatMap(({ backfillAtMs, attempt, ...open }): ExemptSpan[] =>
       open.taskId === taskId && attempt === 0 && backfillAtMs !== undefined
-        ? [{ fromMs: backfillAtMs, throughMs: backfillAtMs }]
+        ? [{ fromMs: backfillAtMs, throughMs: backfillAtMs, exemption: 'cancelledBackfillStaysSkipped' }]
         : [],
     );
     task.exempt = [...task.exempt, ...queued].filter(({ fromMs, throughMs }) =>
@@ -331,8 +342,10 @@ export class DueTimeChecker {
     const task = this.#task(taskId);
     for (const dueAtMs of task.skippedByPolicy) if (dueAtMs > takenThroughMs) task.skippedByPolicy.delete(dueAtMs);
     const { schedule } = task.definition;
-    if (schedule.kind === 'every' && anchorMs !== undefined)
+    if (schedule.kind === 'every' && anchorMs !== undefined) {
+      this.#exemptions.record('intervalKeepsWrongPhase');
       task.definition = { ...task.definition, schedule: { ...schedule, anchorMs } };
+    }
     return this.#next(taskId, takenThroughMs, chosenMs);
   }
 
@@ -347,6 +360,7 @@ export class DueTimeChecker {
       const dueAtMs = nextMs;
       const span = exempt.find(({ fromMs, throughMs }) => fromMs <= dueAtMs && dueAtMs <= throughMs);
       if (span === undefined) break;
+      if (chosenMs !== null) this.#exemptions.record(span.exemption);
       const beforeChosenMs = chosenMs !== null && chosenMs > dueAtMs ? chosenMs - 1 : Number.POSITIVE_INFINITY;
       nextMs = this.#nextUnsent(taskId, Math.min(span.throughMs, beforeChosenMs));
     }

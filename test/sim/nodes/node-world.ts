@@ -18,6 +18,7 @@ import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
 import { IGNORED_EVENTS } from '../../support/ignored-events.ts';
 import { assertRule, SafetyBroken } from '../checks/rule.ts';
+import { ExemptionCounter } from '../exemptions.ts';
 import { CommittedTasks } from './committed-tasks.ts';
 import { DeliveryChecker } from './delivery-checker.ts';
 import { DueTimeChecker } from './due-time-checker.ts';
@@ -56,7 +57,8 @@ export class NodeWorld implements FaultyWorld {
   readonly shape: ClusterShape;
   readonly target: SimulatedTarget;
   readonly committed: CommittedTasks;
-  readonly dueTimes = new DueTimeChecker();
+  readonly exemptions = new ExemptionCounter();
+  readonly dueTimes = new DueTimeChecker(this.exemptions);
   readonly executedOnce = new ExecutedOnceChecker();
   readonly deliveries: DeliveryChecker;
   readonly #waits: WaitChecker;
@@ -96,8 +98,8 @@ export class NodeWorld implements FaultyWorld {
       onDecision: (by) => this.executedOnce.recordCommit(by),
       onEvent: (event, atMs, by) => this.#onCommittedEvent(event, atMs, by),
     });
-    this.#waits = new WaitChecker(this.committed, 5_000);
-    this.deliveries = new DeliveryChecker(this.committed);
+    this.#waits = new WaitChecker(this.committed, this.exemptions, 5_000);
+    this.deliveries = new DeliveryChecker(this.committed, this.exemptions);
     this.target = new SimulatedTarget(createRandom(seed, 'target'), (nodeId, incarnation, request, status) =>
       this.#onRequestArrived(nodeId, incarnation, request, status),
     );
@@ -405,6 +407,9 @@ export class NodeWorld implements FaultyWorld {
   #onRequestArrived(nodeId: string, incarnation: number, request: CallbackRequest, status: number | null): void {
     const host = this.hosts.find((one) => one.nodeId === nodeId) ?? null;
     this.note(host, 'sent', request.attempt, hashText(request.executionId), () => request);
+    const correctedMs = this.aheadMs - Math.max(0, Math.min(...this.wallOffsetMs));
+    const isEarly = request.scheduledAtMs > this.latestMs - correctedMs;
+    if (isEarly && request.scheduledAtMs <= this.latestMs) this.exemptions.record('runSentEarlyAfterCorrection');
     this.check(() => this.deliveries.checkRequest(nodeId, incarnation, request, status, this.latestMs));
     this.onArrived(request, status);
   }

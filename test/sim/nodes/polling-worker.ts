@@ -183,7 +183,8 @@ export class PollingWorker {
     const tookMs = isHanging ? HANG_MS : random.between(0, random.chance(0.2) ? LONG_JOB_MS_MAX : 20);
     const status = random.chance(0.85) ? 204 : random.pick([422, 429, 500]);
     this.#after(tookMs, () => {
-      if (path === POISON_PATH && this.#handlers.has(lease)) return this.crash();
+      const isFatal = path === POISON_PATH && this.#handlers.has(lease);
+      if (world.exemptions.excuse('poisonJobSparesNode', isFatal)) return this.crash();
       this.#finish(lease, status);
       this.#pollIfNeeded();
     });

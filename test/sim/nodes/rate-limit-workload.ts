@@ -85,10 +85,12 @@ export class RateLimitWorkload {
     this.counts.sent += 1;
     this.#rates = this.#rates.filter(({ untilMs }) => untilMs > nowMs);
     const allowed = Math.max(...this.#rates.map(({ count }) => count));
+    const inWindow = this.#rates.filter(({ untilMs }) => untilMs - SEND_LEASE_EXPIRY_WAIT_MS > nowMs);
     this.#arrivalsMs = [...this.#arrivalsMs.filter((atMs) => nowMs - atMs < PER_MS), nowMs];
     const { length } = this.#arrivalsMs;
     assertRule(
-      length <= allowed,
+      inWindow.some(({ count }) => length <= count) ||
+        this.#world.exemptions.excuse('oldRateAfterChange', length <= allowed),
       'Never More Than The Rate',
       () =>
         `${request.key} is one of ${length} callbacks of ${this.#name} within ${PER_MS} ms, and ${allowed} may be sent`,

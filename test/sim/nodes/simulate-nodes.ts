@@ -1,5 +1,6 @@
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTraceFile } from '../../../src/sim/trace-file.ts';
+import type { ExemptionCounts } from '../exemptions.ts';
 import { type Fault, NODE_FAULT_KINDS, planFaultsForSeed } from '../fault.ts';
 import { FaultInjector } from '../fault-injector.ts';
 import {
@@ -46,7 +47,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
   const world = new NodeWorld({ seed, file });
   const untilMs = FAULTS_UNTIL_MS / TIME_SCALE;
   const planned = planNodeFaults(seed, world.shape.nodes);
-  const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));
   const clients = new ClientWorkload(world, seed);
   const applications = new KeyedTaskWorkload(world, seed);
   const manualRuns = new ManualRunWorkload(world, seed);
@@ -125,6 +126,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
       sent: world.deliveries.count,
       entries: world.committed.index,
     },
+    exemptions: countExemptions(world, faults),
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,
   };
@@ -132,6 +134,11 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
 
 /** Lets the nodes' pending promises run as far as they can before the next event. */
 export const flushPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+export function countExemptions({ exemptions }: NodeWorld, { injectedByKind }: FaultInjector): ExemptionCounts {
+  exemptions.record('boundedClockDrift', injectedByKind.get('clock-rate') ?? 0);
+  return exemptions.counts;
+}
 
 export const planNodeFaults = (seed: number, nodes: number): readonly Fault[] =>
   planFaultsForSeed(seed, nodes, FAULTS_UNTIL_MS / TIME_SCALE, NODE_FAULT_KINDS).map(scaleFault);

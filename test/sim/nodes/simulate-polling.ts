@@ -10,7 +10,7 @@ import { NodeWorld } from './node-world.ts';
 import { planOperations } from './operations.ts';
 import { SimulatedOperator } from './operator.ts';
 import { PollingWorkload } from './polling-workload.ts';
-import { flushPromises, planNodeFaults } from './simulate-nodes.ts';
+import { countExemptions, flushPromises, planNodeFaults } from './simulate-nodes.ts';
 
 /**
  * Runs production nodes with polling workers: first with faults, then until every run has finished, and finally without
@@ -31,7 +31,7 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   // The released version has no polling.
   for (const host of world.hosts) host.isReleased = false;
   const planned = hasNodeFaults(seed) ? planNodeFaults(seed, world.shape.nodes) : [];
-  const faults = new FaultInjector(world, planned, keepFaults ?? planned.map((_, number) => number));
+  const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));
   const operations = planOperations(createRandom(seed, 'operations'), world.shape.nodes, OPERATIONS_UNTIL_MS).filter(
     ({ kind }) => hasNodeFaults(seed) && kind !== 'remove',
   );
@@ -75,6 +75,7 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
     faults: Object.fromEntries([...faults.injectedByKind, ...operator.executedByKind].sort()),
     faultsBegun: [...faults.injected, ...operator.executed],
     counts: { ...world.counts, ...workload.counts, ...checker.counts },
+    exemptions: countExemptions(world, faults),
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,
   };

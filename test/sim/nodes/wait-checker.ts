@@ -4,6 +4,7 @@ import type { Execution } from '../../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { type StoredWait, totalWaitMs } from '../../../src/tasks/waits.ts';
 import { assertRule } from '../checks/rule.ts';
+import type { ExemptionCounter } from '../exemptions.ts';
 
 interface CommittedState {
   task(taskId: TaskId): Task | undefined;
@@ -22,6 +23,7 @@ interface Period {
  */
 export class WaitChecker {
   readonly #state: CommittedState;
+  readonly #exemptions: ExemptionCounter;
   /** The leader frees a slot when it applies a result, which is up to this long after the entry's timestamp. */
   readonly #commitLagMs: number;
   readonly #periods = new Map<string, Period[]>();
@@ -30,8 +32,9 @@ export class WaitChecker {
   readonly #targets = new Map<TaskId, Set<string>>();
   #hasClockStepped = false;
 
-  constructor(state: CommittedState, commitLagMs: number) {
+  constructor(state: CommittedState, exemptions: ExemptionCounter, commitLagMs: number) {
     this.#state = state;
+    this.#exemptions = exemptions;
     this.#commitLagMs = commitLagMs;
   }
 
@@ -52,7 +55,7 @@ export class WaitChecker {
     const [task, execution] = [this.#state.task(taskId), this.#state.execution(taskId, run)];
     if (task === undefined || execution === undefined) return;
     if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
-      if (event.waits !== undefined && !this.#hasClockStepped) this.#check(execution, attempt, event.waits, atMs);
+      if (event.waits !== undefined) this.#check(execution, attempt, event.waits, atMs);
       const { definition } = task;
       this.#begin(`${taskId}/${run}`, [`task ${taskId}`], atMs);
       this.#begin(
@@ -71,7 +74,8 @@ export class WaitChecker {
     const previous = attempts.find(({ number }) => number === attempt - 1);
     const fromMs = previous?.endedAtMs ?? (trigger === 'schedule' ? scheduledAtMs : createdAtMs);
     const describe = () => `${taskId}/${run}/${attempt} records ${JSON.stringify(waits)} from ${fromMs} to ${atMs}`;
-    assertRule(totalWaitMs(waits) <= atMs - fromMs, 'True Waits', describe);
+    const isExcused = (): boolean => this.#exemptions.excuse('wrongWaitsAfterClockStep', this.#hasClockStepped);
+    assertRule(totalWaitMs(waits) <= atMs - fromMs || isExcused(), 'True Waits', describe);
     const heldMs = (...facts: string[]): number => this.#heldMs(facts, fromMs, atMs);
     for (const [reason, ms, name = ''] of waits) {
       const isOwnTarget = this.#targets.get(taskId)?.has(name) === true;
@@ -93,7 +97,11 @@ export class WaitChecker {
         no_sender: () => true,
         no_leader: () => true,
       }[reason]();
-      assertRule(ms > 0 && isTrue, 'True Waits', () => `${describe()}, but ${reason} did not hold that long`);
+      assertRule(
+        (ms > 0 && isTrue) || isExcused(),
+        'True Waits',
+        () => `${describe()}, but ${reason} did not hold that long`,
+      );
     }
   }
 

@@ -1,0 +1,161 @@
+/**
+ * Every place where a checker excuses, or a workload avoids, a shortcoming of the product. A rule that states the
+ * documented contract is not an exemption, and neither is a tolerance for latency. When a shortcoming is fixed, delete
+ * its exemption and its row in docs/known-issues.md; the type checker then finds the code to delete.
+ */
+
+/** The modes of `npm run sim`, the randomized tests in test/scheduler, and `npm run faults`. */
+export type Harness = 'raft' | 'nodes' | 'polling' | 'edits' | 'owners' | 'scheduler' | 'faults';
+
+interface Exemption {
+  /** The first cell of its row in docs/known-issues.md. */
+  readonly symptom: string;
+  readonly harnesses: readonly Harness[];
+}
+
+export const EXEMPTIONS = {
+  // Polls and lost attempts
+
+  /** A poll that takes jobs gets its response while one of its results is not committed. */
+  resultAcknowledgedBeforeCommit: { symptom: 'After a failover, a quick job runs again', harnesses: ['polling'] },
+  /** An attempt whose handler has started does not count toward the retry policy. */
+  startedAttemptIsFree: {
+    symptom: 'A job that crashes an embedded application runs again after every restart',
+    harnesses: ['polling'],
+  },
+  /** A poison job kills its worker, but never a node. */
+  poisonJobSparesNode: {
+    symptom: 'A job that crashes an embedded application runs again after every restart',
+    harnesses: ['polling'],
+  },
+  /** `xcron-attempt` counts a claim that no node has put into a response. */
+  undeliveredClaimCounts: {
+    symptom: 'After a failover, a job waits for its `timeout` and starts as attempt 2',
+    harnesses: ['polling'],
+  },
+  /** `xcron-attempt` counts a job that was put into a response, but never started. */
+  unstartedJobCounts: { symptom: 'An attempt fails with `job_silent`, but no handler started', harnesses: ['polling'] },
+  unstartedJobEndsUnknown: {
+    symptom: 'An `at_most_once` job ends as `unknown`, but no handler started',
+    harnesses: ['polling'],
+  },
+  deadlineCountsFromClaim: {
+    symptom: 'After a failover, a job is stopped before its `deadline`',
+    harnesses: ['polling'],
+  },
+  /** With node or network faults, a poll that lists a cancelled job may end late, or without `stop`. */
+  cancelledJobStopsLate: { symptom: 'A cancelled job keeps running during a failover', harnesses: ['polling'] },
+  unsentRunEndsUnknown: { symptom: 'An unsent `at_most_once` run ends as `unknown`', harnesses: ['nodes', 'faults'] },
+
+  // Callbacks
+
+  /** Two runs of one due time may each send the same attempt. */
+  withdrawnPreclaimRepeats: {
+    symptom: 'After a schedule change, a callback arrives twice as the same attempt',
+    harnesses: ['nodes'],
+  },
+  oldRateAfterChange: { symptom: 'A lowered rate limit applies a few seconds late', harnesses: ['nodes'] },
+  /** A healthy task may lose runs because of a poison task on its route. */
+  atMostOnceRunsPause: { symptom: '`at_most_once` runs to a healthy URL are late', harnesses: ['scheduler'] },
+  /** The retry rate is measured at the claims, and without the last attempt of each run. */
+  retriesStartTogether: { symptom: 'A down route gets more than 10 retries in a second', harnesses: ['scheduler'] },
+  /** A scenario continues for another hour, because retries still wait although their targets are healthy. */
+  pacedRetriesWait: {
+    symptom: 'Runs arrive minutes after a target recovers, or over an hour after a long outage',
+    harnesses: ['scheduler'],
+  },
+
+  // Clocks
+
+  /** A scenario continues for two more hours after a clock step, while runs are waiting. */
+  retriesFollowWallClock: {
+    symptom: 'Waiting runs are late after the clock was set back during an outage',
+    harnesses: ['scheduler'],
+  },
+  /** After a forward step, a task may omit any past due time, without a record. */
+  forwardStepOmitsDueTimes: {
+    symptom: 'After a clock error, a run is duplicated, early or missing',
+    harnesses: ['nodes'],
+  },
+  /** An interval that was created under a wrong clock may have any phase. */
+  intervalKeepsWrongPhase: {
+    symptom: 'After a clock error, a run is duplicated, early or missing',
+    harnesses: ['nodes', 'faults'],
+  },
+  cancelledBackfillStaysSkipped: {
+    symptom: "After a clock error, a cancelled backfill's times are skipped",
+    harnesses: ['nodes'],
+  },
+  newScheduleOmitsSentRange: {
+    symptom: 'After the clock was set back, a new schedule omits due times',
+    harnesses: ['nodes'],
+  },
+  runSentEarlyAfterCorrection: {
+    symptom: 'After a fast clock was corrected, a callback still arrives early',
+    harnesses: ['nodes'],
+  },
+  wrongWaitsAfterClockStep: {
+    symptom: 'After a clock step, the `waits` of an attempt are wrong',
+    harnesses: ['nodes', 'scheduler'],
+  },
+  /** A fault that changes the rate of a monotonic clock is scaled down to a few percent. */
+  boundedClockDrift: {
+    symptom: 'A node sends duplicates after its machine was suspended',
+    harnesses: ['nodes', 'polling'],
+  },
+
+  // Clusters
+
+  /** A node whose directory was rolled back is silenced until it is fenced, however often it restarts. */
+  rollbackIsAlwaysDetected: {
+    symptom: "Committed writes are lost after a member's directory was rolled back",
+    harnesses: ['raft', 'nodes', 'polling'],
+  },
+  /** A step of all clocks is postponed while a node runs the released version. */
+  noClockStepDuringUpgrade: {
+    symptom: 'Tasks pause after the clock was set back during an upgrade',
+    harnesses: ['nodes'],
+  },
+  /** A second client leaves the tasks alone if any node starts with the released version. */
+  oneClientDuringUpgrade: {
+    symptom: "During an upgrade, the response to a change shows another client's later change",
+    harnesses: ['nodes'],
+  },
+} as const satisfies Record<string, Exemption>;
+
+export type ExemptionName = keyof typeof EXEMPTIONS;
+export type ExemptionCounts = Readonly<Partial<Record<ExemptionName, number>>>;
+
+const NAMES = Object.keys(EXEMPTIONS) as readonly ExemptionName[];
+
+/** Counts how often each exemption applies. */
+export class ExemptionCounter {
+  readonly #counts: Partial<Record<ExemptionName, number>> = {};
+
+  get counts(): ExemptionCounts {
+    return { ...this.#counts };
+  }
+
+  record(name: ExemptionName, times = 1): void {
+    this.#counts[name] = (this.#counts[name] ?? 0) + times;
+  }
+
+  /**
+   * Returns `applies`, and counts the exemption if it is true. Call it only when the strict rule has failed:
+   * `isCorrect || exemptions.excuse(name, applies)`.
+   */
+  excuse(name: ExemptionName, applies: boolean): boolean {
+    if (applies) this.record(name);
+    return applies;
+  }
+}
+
+/** Formats the total of each exemption of the harness over the runs, including zeros. */
+export function formatExemptions(harness: Harness, runs: readonly ExemptionCounts[]): string {
+  const lines = NAMES.flatMap((name) => {
+    const { symptom, harnesses }: Exemption = EXEMPTIONS[name];
+    const total = runs.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
+    return total > 0 || harnesses.includes(harness) ? [`  ${name} ${total}: ${symptom}`] : [];
+  });
+  return lines.length === 0 ? 'exemptions: none' : ['exemptions (docs/known-issues.md):', ...lines].join('\n');
+}
