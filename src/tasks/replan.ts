@@ -7,6 +7,7 @@ import { setIntervalAnchor } from './evolve.ts';
 import { closeExecution, isEnded } from './evolve-execution.ts';
 import { rewindOccurrences } from './evolve-occurrences.ts';
 import type { Execution } from './execution.ts';
+import { getJobDeadlineMs } from './job.ts';
 import {
   CLOCK_CORRECTION_TOLERANCE_MS,
   CLOCK_RESTART_TOLERANCE_MS,
@@ -66,18 +67,15 @@ export function replanAfterBackwardStep(
     : nextDueMs({ ...rewindOccurrences(anchored, takenThroughMs), sentEarly }, takenThroughMs, planner);
   const nextAtMs = isOnce && preclaimed.length > 0 ? schedule.atMs : (computedMs ?? task.nextAtMs);
   const runs = newest
-    .filter(({ createdAtMs, endedAtMs, attempts }) => {
+    .filter(({ state, createdAtMs, endedAtMs, revivedAtMs, nextAttemptAtMs, attempts }) => {
+      // An extension of a job's deadline stores no timestamp, but a correct deadline cannot be this far away.
+      if (state === 'running' && isLater((nextAttemptAtMs ?? 0) - getJobDeadlineMs(task.definition))) return true;
       const last = attempts.at(-1);
-      return [createdAtMs, endedAtMs, last?.endedAtMs, last?.startedAtMs, last?.word?.atMs].some(isLater);
+      return [createdAtMs, endedAtMs, revivedAtMs, last?.endedAtMs, last?.startedAtMs, last?.word?.atMs].some(isLater);
     })
     .map(({ run }) => run);
-  const timestamps = [
-    task.createdAtMs,
-    task.updatedAtMs,
-    task.finishedAtMs,
-    task.lastScheduledAtMs,
-    task.lastSuccessMs,
-  ];
+  const { createdAtMs, updatedAtMs, finishedAtMs, lastScheduledAtMs, lastSuccessMs } = task;
+  const timestamps = [createdAtMs, updatedAtMs, finishedAtMs, lastScheduledAtMs, lastSuccessMs];
   // A postponed task is always replanned: by the correct time, the excluded days may no longer apply.
   if (
     task.putOff === undefined &&

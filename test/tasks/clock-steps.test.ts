@@ -6,6 +6,7 @@ import { decideChange } from '../../src/tasks/decide.ts';
 import { nextDueMs, restrictToCurrentSchedule } from '../../src/tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
+import { decideDeadlineExtension } from '../../src/tasks/job.ts';
 import { isPreclaimed, isVisibleToClients } from '../../src/tasks/preclaim.ts';
 import { isAffectedByClockStep, replanAfterBackwardStep } from '../../src/tasks/replan.ts';
 import type { Task } from '../../src/tasks/task.ts';
@@ -124,6 +125,31 @@ describe('a clock that runs ahead and is then corrected', () => {
       const deadlineMs = scenario.run(1).nextAttemptAtMs ?? 0;
       assert.ok(deadlineMs > scenario.nowMs && deadlineMs <= scenario.nowMs + HOUR, new Date(deadlineMs).toISOString());
     });
+
+  for (const isExtended of [true, false])
+    test(`a job’s deadline that was ${isExtended ? 'extended while' : 'set before'} the clock was ahead is right afterwards`, () => {
+      const scenario = new Scenario().create({ completion: 'report', deadlineMs: HOUR });
+      scenario.at(START_MS + MINUTE).claim();
+      scenario.outcome(1, JOB_ACCEPTED);
+      stepClock(scenario, scenario.nowMs, scenario.nowMs + DAY);
+      if (isExtended)
+        scenario.apply(decideDeadlineExtension(scenario.task, scenario.run(1), scenario.nowMs, scenario.nowMs));
+      const deadlineMs = scenario.run(1).nextAttemptAtMs ?? 0;
+      stepClock(scenario, scenario.nowMs, START_MS + MINUTE);
+      correctTask(scenario);
+      assert.equal(scenario.run(1).nextAttemptAtMs, isExtended ? deadlineMs - DAY : deadlineMs);
+    });
+
+  test('a manual retry that was requested while the clock was ahead is due after the correction', () => {
+    const scenario = new Scenario().create({ schedule: '0 * * * *' });
+    scenario.at(START_MS + HOUR).claim();
+    scenario.outcome(1, responseOutcome(400));
+    stepClock(scenario, scenario.nowMs, scenario.nowMs + DAY);
+    assert.equal(scenario.when({ type: 'RetryRun', version: null, run: 1 }), null);
+    stepClock(scenario, scenario.nowMs, START_MS + HOUR + MINUTE);
+    correctTask(scenario);
+    assert.equal(scenario.run(1).nextAttemptAtMs, scenario.nowMs);
+  });
 
   test('a cron or interval task that was created while the clock was ahead follows the corrected time', () => {
     for (const schedule of ['* * * * *', '@every 1m']) {
