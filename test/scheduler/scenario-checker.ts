@@ -2,7 +2,7 @@ import type { TaskEvent } from '../../src/tasks/event.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY_POLICY, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import type { SchedulerSimulator, SentRequest } from '../support/scheduler-simulator.ts';
+import type { SentRequest } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 import { LIMITS, listDueTimes, requestKeyOf, type ScenarioResult } from './random-scenarios.ts';
 
@@ -13,10 +13,12 @@ export function findViolations(scenario: ScenarioResult): readonly string[] {
   const runs = Map.groupBy(world.state.executions.values(), ({ taskId }) => taskId);
   const sent = Map.groupBy(world.sent, ({ taskId }) => taskId);
   const events = Map.groupBy(world.events, ({ event }) => ('taskId' in event ? event.taskId : ('' as TaskId)));
+  const tripTimesMs = world.events.flatMap(({ event, atMs }) => ('isAway' in event ? [atMs] : []));
   for (const taskId of drafts.keys()) {
     const history: TaskHistory = {
       taskId,
       scenario,
+      tripTimesMs,
       runs: runs.get(taskId) ?? [],
       sent: sent.get(taskId) ?? [],
       events: events.get(taskId) ?? [],
@@ -29,6 +31,8 @@ export function findViolations(scenario: ScenarioResult): readonly string[] {
 interface TaskHistory {
   readonly taskId: TaskId;
   readonly scenario: ScenarioResult;
+  /** The times at which a request of any task found its target down. */
+  readonly tripTimesMs: readonly number[];
   readonly runs: readonly Execution[];
   readonly sent: readonly SentRequest[];
   readonly events: readonly { readonly event: TaskEvent; readonly atMs: number; readonly wallMs: number }[];
@@ -83,11 +87,12 @@ function* checkNoLostRuns({ taskId, scenario, runs, events }: TaskHistory) {
 /** No request is sent before its due time, or before the target's `Retry-After`. */
 function* checkNoEarlySends({ scenario: { world, hasClockStep }, sent, events }: TaskHistory) {
   if (hasClockStep) return;
+  const sentByRun = Map.groupBy(sent, ({ run }) => run);
   for (const one of sent) {
     const { run, attempt, scheduledAtMs, wallMs, atMs } = one;
     const trigger = world.state.execution(one.taskId, run)?.trigger;
     if (trigger === 'schedule' && wallMs < scheduledAtMs) yield `run ${run} is sent ${scheduledAtMs - wallMs} ms early`;
-    const before = sent.find((other) => other.run === run && other.attempt === attempt - 1);
+    const before = sentByRun.get(run)?.find((other) => other.attempt === attempt - 1);
     if (before === undefined || before.response === null || typeof before.response !== 'object') continue;
     const isManualRetry = events.some(
       ({ event, atMs: revivedAtMs }) =>
@@ -129,17 +134,21 @@ function* checkNoDuplicates({ scenario: { drafts, hasClockStep }, taskId, sent, 
 function* checkNoOverlap({ scenario: { drafts, world }, taskId, sent, events }: TaskHistory) {
   const { overlap, completion } = drafts.get(taskId) ?? {};
   if (overlap === 'allow' || completion === 'report') return;
+  const revived = listRevivedRuns(events);
   const isScheduledRun = ({ run }: SentRequest) =>
-    world.state.execution(taskId, run)?.trigger === 'schedule' &&
-    !events.some(({ event }) => event.type === 'ExecutionRevived' && event.run === run);
-  const own = sent.filter(isScheduledRun);
-  for (const [index, request] of own.entries())
-    for (const before of own.slice(0, index)) {
-      if (before.run === request.run || before.endedAtMs <= request.atMs) continue;
-      if (!wasWithdrawn(before, request.atMs, events))
+    world.state.execution(taskId, run)?.trigger === 'schedule' && !revived.has(run);
+  let open: readonly SentRequest[] = [];
+  for (const request of sent.filter(isScheduledRun)) {
+    open = open.filter(({ endedAtMs }) => endedAtMs > request.atMs);
+    for (const before of open)
+      if (before.run !== request.run && !wasWithdrawn(before, request.atMs, events))
         yield `runs ${before.run} and ${request.run} overlap at ${formatTime(request.wallMs)}`;
-    }
+    open = [...open, request];
+  }
 }
+
+const listRevivedRuns = (events: TaskHistory['events']): ReadonlySet<number> =>
+  new Set(events.flatMap(({ event }) => (event.type === 'ExecutionRevived' ? [event.run] : [])));
 
 const wasWithdrawn = ({ run }: SentRequest, byMs: number, events: TaskHistory['events']): boolean =>
   events.some(({ event, atMs }) => event.type === 'ExecutionsWithdrawn' && event.runs.includes(run) && atMs <= byMs);
@@ -164,8 +173,9 @@ function* checkFreeRetries({ scenario: { drafts, world }, taskId, events }: Task
 /** A run gets no more requests than its policy allows, unless its owner retries it. */
 function* checkRetryLimit({ scenario: { drafts }, taskId, sent, events }: TaskHistory) {
   const { retry = DEFAULT_RETRY_POLICY } = drafts.get(taskId) ?? {};
+  const revived = listRevivedRuns(events);
   for (const [run, requests] of Map.groupBy(sent, (one) => one.run)) {
-    if (events.some(({ event }) => event.type === 'ExecutionRevived' && event.run === run)) continue;
+    if (revived.has(run)) continue;
     const written = requests.filter(({ response }) => response !== 'refused');
     const counted = retry === DEFAULT_RETRY_POLICY ? written.filter(({ response }) => response !== 502) : written;
     if (counted.length > retry.attempts || written.length > DEFAULT_REQUESTS_MAX)
@@ -176,11 +186,11 @@ function* checkRetryLimit({ scenario: { drafts }, taskId, sent, events }: TaskHi
 const DEFAULT_REQUESTS_MAX = 48;
 
 /** Whether the target went down between the claim and the request. */
-const hasJustTripped = ({ events }: SchedulerSimulator, request: SentRequest): boolean =>
-  events.some(({ event, atMs }) => 'isAway' in event && atMs <= request.atMs && atMs > request.atMs - 10);
+const hasJustTripped = (tripTimesMs: readonly number[], request: SentRequest): boolean =>
+  tripTimesMs.some((atMs) => atMs <= request.atMs && atMs > request.atMs - 10);
 
 /** A run that waited for its target is not sent once a later run is due. */
-function* checkNoStaleSends({ scenario, taskId, sent, events }: TaskHistory) {
+function* checkNoStaleSends({ scenario, tripTimesMs, taskId, sent, events }: TaskHistory) {
   const { drafts, world, hasClockStep, targetStates } = scenario;
   const did = scenario.actions.filter((what) => what.includes(taskId)).join();
   const { misfire, overlap, limit, completion, retry, maxRuns } = drafts.get(taskId) ?? {};
@@ -192,11 +202,10 @@ function* checkNoStaleSends({ scenario, taskId, sent, events }: TaskHistory) {
     const { run, attempt, scheduledAtMs, wallMs } = request;
     const execution = world.state.execution(taskId, run);
     if (execution?.trigger !== 'schedule' || execution.revivedAtMs !== undefined) continue;
-    if (hasJustTripped(world, request)) continue;
     const { breaker, isRouteDown } = targetStates.get(requestKeyOf(request)) ?? {};
     if ((breaker === undefined && isRouteDown !== true) || wallMs - scheduledAtMs < MISFIRE_AFTER_MS + 1_000) continue;
     const before = execution.attempts.find(({ number }) => number === attempt - 1);
-    if (before !== undefined && before.isAway !== true) continue;
+    if ((before !== undefined && before.isAway !== true) || hasJustTripped(tripTimesMs, request)) continue;
     // `latest` sends the newest misfired run, and all runs after it.
     const keptMs = misfire === 'skip' ? 0 : MISFIRE_AFTER_MS;
     const next = listDueTimes(world, taskId, scheduledAtMs + 1, wallMs - keptMs - 1_000).find(

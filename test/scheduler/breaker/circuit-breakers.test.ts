@@ -323,8 +323,9 @@ for (const failure of FAILURES)
     const times = completionTimes(world, taskIds, FROM_MS + 8 * MINUTE_MS);
     const [tookMs, baselineMs] = [last(times) - (times[0] ?? 0), measureBaselineMs(changes)];
     assert.ok(tookMs <= (failure === 502 ? 1.3 : 1.2) * baselineMs, `it takes ${tookMs} ms instead of ${baselineMs}`);
-    for (const { atMs } of succeeded(world)) {
-      const inSecond = succeeded(world).filter((other) => other.atMs >= atMs && other.atMs < atMs + SECOND_MS);
+    const delivered = succeeded(world);
+    for (const { atMs } of delivered) {
+      const inSecond = delivered.filter((other) => other.atMs >= atMs && other.atMs < atMs + SECOND_MS);
       assert.ok(inSecond.length <= LIMIT.rate.count + 1, `${inSecond.length} in a second`);
     }
     assert.ok(succeeded(world).every(({ concurrency }) => concurrency <= LIMIT.concurrency));

@@ -11,9 +11,12 @@ interface CommittedState {
   execution(taskId: TaskId, run: number): Execution | undefined;
 }
 
+/** A time in which a fact held without a gap. The periods of one fact are in order, and do not overlap. */
 interface Period {
   readonly fromMs: number;
   toMs: number;
+  /** The number of runs or pauses that still make the fact hold. */
+  owners: number;
 }
 
 /**
@@ -114,21 +117,31 @@ export class WaitChecker {
   #begin(owner: string, facts: readonly string[], atMs: number): void {
     if (this.#open.has(owner)) return;
     const periods = facts.map((fact) => {
-      const period = { fromMs: atMs - this.#commitLagMs, toMs: Number.POSITIVE_INFINITY };
-      if (this.#periods.get(fact)?.push(period) === undefined) this.#periods.set(fact, [period]);
+      const fromMs = atMs - this.#commitLagMs;
+      const last = this.#periods.get(fact)?.at(-1);
+      const period = last !== undefined && last.toMs >= fromMs ? last : { fromMs, toMs: 0, owners: 0 };
+      if (period !== last && this.#periods.get(fact)?.push(period) === undefined) this.#periods.set(fact, [period]);
+      period.toMs = Number.POSITIVE_INFINITY;
+      period.owners += 1;
       return period;
     });
     this.#open.set(owner, periods);
   }
 
   #end(owner: string, atMs: number): void {
-    for (const period of this.#open.get(owner) ?? []) period.toMs = atMs + this.#commitLagMs;
+    for (const period of this.#open.get(owner) ?? []) {
+      period.owners -= 1;
+      if (period.owners === 0) period.toMs = atMs + this.#commitLagMs;
+    }
     this.#open.delete(owner);
   }
 
   /** Returns for how long within the interval any of the facts held. */
   #heldMs(facts: readonly string[], fromMs: number, toMs: number): number {
-    const periods = facts.flatMap((fact) => (this.#periods.get(fact) ?? []).filter((period) => period.toMs > fromMs));
+    const periods = facts.flatMap((fact) => {
+      const all = this.#periods.get(fact) ?? [];
+      return all.slice(all.findLastIndex((period) => period.toMs <= fromMs) + 1);
+    });
     let [heldMs, throughMs] = [0, fromMs];
     for (const period of periods.sort((a, b) => a.fromMs - b.fromMs)) {
       const endMs = Math.min(period.toMs, toMs);
