@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { parseDurationMs } from '../src/client/duration.ts';
 import { DURATION_PATTERN, parseDuration, serializeDuration } from '../src/duration.ts';
 import { parseSchedule } from '../src/schedule/parse.ts';
+import { randomizedTest } from './randomized.ts';
 
 const DAY_MS = 86_400_000;
 const VALID = {
@@ -40,7 +41,7 @@ test('a duration needs a lowercase unit after every number', () => {
     assert.deepEqual([parseDuration(text), parseInClient(text)], [null, null], text);
 });
 
-test('the parser, its copy in the client and the schema pattern agree on any text', () => {
+randomizedTest('the parser, its copy in the client and the schema pattern agree on any text', () => {
   const part = fc.constantFrom(...'1|30|1.5|.| |ms|s|sec|m|min|h|hours|d|w|M|x|2d|1m|0.4ms'.split('|'));
   const property = fc.property(fc.array(part, { maxLength: 5 }), (parts) => {
     const text = parts.join('');

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
 import { Heap } from '../src/heap-and-queue.ts';
+import { randomizedTest } from './randomized.ts';
 
-test('a heap pops in sorted order after filtering and further pushes', () => {
+randomizedTest('a heap pops in sorted order after filtering and further pushes', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(50)), fc.array(fc.nat(50)), fc.nat(50), (before, after, maximum) => {
       const heap = new Heap<number>((a, b) => a - b);

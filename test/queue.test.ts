@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
 import { Queue } from '../src/heap-and-queue.ts';
+import { randomizedTest } from './randomized.ts';
 
-test('a queue behaves like an array for any sequence of push and shift', () => {
+randomizedTest('a queue behaves like an array for any sequence of push and shift', () => {
   fc.assert(
     fc.property(fc.array(fc.option(fc.nat(), { nil: 'shift' as const }), { maxLength: 200 }), (steps) => {
       const queue = new Queue<number>();

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { createServerSentEventReader } from '../src/server-sent-events.ts';
+import { randomizedTest } from './randomized.ts';
 
 const STREAM =
   'retry: 1000\nid: a\n\n: hello\nid: b\nevent: made\ndata: {"x":1}\r\n\r\ndata:one\ndata: two\rid\r\revent: lost\n\nid: c\n\ndata\n\n';
 
-test('the SSE parser follows the standard wherever the stream is split into chunks', () => {
+randomizedTest('the SSE parser follows the standard wherever the stream is split into chunks', () => {
   const expected = [
     { lastId: 'b', event: 'made', data: '{"x":1}' },
     { lastId: '', event: 'message', data: 'one\ntwo' },

@@ -1,4 +1,2 @@
-import fc from 'fast-check';
-
-/** True in `npm run verify`, where randomized tests run more cases. */
-export const isThorough = fc.readConfigureGlobal().numRuns !== undefined;
+/** True in the `properties` check of `npm run verify`, where randomized tests run more cases. */
+export const isThorough = process.env.TEST_THOROUGH === '1';

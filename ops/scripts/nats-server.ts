@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { findProgram, NATS_SERVER } from './system-tools.ts';
+import { NATS_SERVER, programOf } from './system-tools.ts';
 
 /**
  * A nats-server for tests, benchmarks and `npm run cluster`. It listens on loopback, on a free port unless one is
@@ -28,7 +28,7 @@ const START_MS_MAX = 10_000;
 
 export async function startNatsServer(options: NatsServerOptions = {}): Promise<NatsServer> {
   const { port = ANY_PORT, flags = [], environment = {} } = options;
-  const program = process.env[NATS_SERVER.variable ?? ''] || (findProgram(NATS_SERVER.command) ?? NATS_SERVER.command);
+  const program = programOf(NATS_SERVER);
   // The server has its own process group, so that Ctrl-C reaches only its parent, which stops the server last.
   const child = spawn(program, ['-a', '127.0.0.1', '-p', String(port), ...flags], {
     stdio: ['ignore', 'pipe', 'pipe'],

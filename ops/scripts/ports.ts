@@ -13,10 +13,15 @@ const PORT_LIMIT = 32_768;
 const ATTEMPTS_MAX = 1_000;
 
 /** Reserves a TCP port on loopback for the lifetime of this process. */
-export async function reservePort(): Promise<number> {
+export const reservePort = (): Promise<number> => reservePortRange(1);
+
+/** Reserves consecutive ports, and returns the first. */
+export async function reservePortRange(count: number): Promise<number> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-    const port = randomInt(PORT_MIN, PORT_LIMIT);
-    if ((await tryLock(port)) && (await canListen(port))) return port;
+    const first = randomInt(PORT_MIN, PORT_LIMIT - count + 1);
+    const ports = Array.from({ length: count }, (_, at) => first + at);
+    const areFree = await Promise.all(ports.map(async (port) => (await tryLock(port)) && canListen(port)));
+    if (areFree.every(Boolean)) return first;
   }
   throw new Error(`found no free port between ${PORT_MIN} and ${PORT_LIMIT}`);
 }

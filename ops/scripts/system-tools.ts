@@ -5,6 +5,8 @@ import { runChild } from '../../src/cli/launch/child.mjs';
 /** A program that the tests run, and that npm cannot install. */
 export interface SystemTool {
   readonly command: string;
+  /** Another program that also serves, if it is already installed. */
+  readonly substitute?: string;
   readonly debianPackage: string;
   /** How to install the program on a machine without apt. */
   readonly installHint: string;
@@ -22,9 +24,11 @@ export const NATS_SERVER: SystemTool = {
   variable: 'XCRON_NATS_SERVER',
 };
 
+/** The headless shell is the same browser without its user interface, which costs CPU time for each new context. */
 export const CHROMIUM: SystemTool = {
-  command: 'chromium',
-  debianPackage: 'chromium',
+  command: 'chromium-headless-shell',
+  substitute: 'chromium',
+  debianPackage: 'chromium-headless-shell',
   installHint: 'install it ("brew install --cask chromium"), or name a Chromium or Chrome in XCRON_CHROMIUM',
   neededFor: 'the pages in a real browser',
   variable: 'XCRON_CHROMIUM',
@@ -94,8 +98,10 @@ export async function ensureSystemTools(
   machine: HostMachine,
   messagePrefix = 'the tests need',
 ): Promise<boolean> {
-  const isInstalled = ({ command, variable }: SystemTool): boolean =>
-    (variable !== undefined && (machine.environment[variable] ?? '') !== '') || machine.has(command);
+  const isInstalled = ({ command, substitute, variable }: SystemTool): boolean =>
+    (variable !== undefined && (machine.environment[variable] ?? '') !== '') ||
+    machine.has(command) ||
+    (substitute !== undefined && machine.has(substitute));
   const missing = tools.filter((tool) => !isInstalled(tool));
   if (missing.length === 0) return true;
   const names = missing.map((tool) => `${tool.command} (${tool.neededFor})`).join(', ');
@@ -128,6 +134,10 @@ export const localMachine: HostMachine = {
     runChild(command, args, { stdio: ['ignore', 2, 2], env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' } }),
   print: (line) => process.stderr.write(`xcron: ${line}\n`),
 };
+
+/** Returns the program to run for a tool. If it is missing, the result is its name, for the error message. */
+export const programOf = ({ command, substitute = command, variable = '' }: SystemTool): string =>
+  process.env[variable] || (findProgram(command) ?? findProgram(substitute) ?? command);
 
 /** Debian installs servers into folders that are only on root's PATH. */
 const SERVER_FOLDERS = ['/usr/local/sbin', '/usr/sbin'];

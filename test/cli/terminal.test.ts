@@ -11,8 +11,9 @@ import {
   truncateText,
 } from '../../src/cli/terminal.ts';
 import { anyCharacter } from '../any-character.ts';
+import { randomizedTest } from '../randomized.ts';
 
-test('escapeControlCharacters escapes terminal control characters and leaves plain text unchanged', () => {
+randomizedTest('escapeControlCharacters escapes terminal control characters and leaves plain text unchanged', () => {
   assert.equal(
     escapeControlCharacters('\u001b]0;x\u0007\n\u009b\u202e\u2028'),
     '\\u{1b}]0;x\\u{7}\\n\\u{9b}\\u{202e}\\u{2028}',

@@ -6,6 +6,7 @@ import type { MemberId } from '../../src/raft/types.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../src/rpc/limits.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import { until } from '../e2e/node-process.ts';
+import { createTestRandom } from '../seeds.ts';
 import { by, leaderOf, waitUntilClusterReady } from '../support/cluster-actions.ts';
 import { startMemoryCluster } from '../support/memory-cluster.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -58,7 +59,7 @@ test('a follower reports its in-flight limit to a new leader immediately and the
 
 test('the leader applies the followers’ in-flight limits, also after a failover', async (t) => {
   const [maxInFlight, tasks] = [4, 40];
-  const options = { random: Math.random, writesAfterSends: false, maxInFlight };
+  const options = { random: createTestRandom('limits').next, writesAfterSends: false, maxInFlight };
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], undefined, 0, undefined, undefined, options, () => 50);
   t.after(() => cluster.stop());
   await waitUntilClusterReady(cluster);

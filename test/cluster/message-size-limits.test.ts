@@ -28,6 +28,7 @@ import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/ent
 import type { TaskId } from '../../src/tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../src/transport/limits.ts';
 import { noopTransport, type PeerBatch } from '../../src/transport/transport.ts';
+import { randomizedTest } from '../randomized.ts';
 import { createTaskOn, withNode } from '../support/running-node.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 
@@ -93,7 +94,7 @@ const createRpcMessage = (text: string): RpcMessage => ({
 });
 const rpcMessage = heavyText.map((text) => createRpcMessage(text.slice(0, 40_000)));
 
-test('batching keeps every batch within the transport limit and loses no message', () => {
+randomizedTest('batching keeps every batch within the transport limit and loses no message', () => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 6 }), fc.array(rpcMessage, { maxLength: 6 }), (raft, notes) => {
       const batches = [...splitIntoBatches(raft, notes.map(toSizedRpcMessage), assert.fail)];

@@ -5,6 +5,7 @@ import { InvariantBroken } from '../../src/invariant.ts';
 import type { Configuration, Entry, EntryKind, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { type LogStore, StorageFailed } from '../../src/store/log/log-store.ts';
 import { anyCharacter } from '../any-character.ts';
+import { randomizedTest } from '../randomized.ts';
 
 /** The fixture for the log store contract tests. Each implementation runs them on its own disk. */
 export interface LogStoreUnderTest {
@@ -283,7 +284,7 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.deepEqual(store.read(1, EVERYTHING), logEntries(1, 5));
     });
 
-    test('any Unicode text round-trips through the log, however it is split into writes', () => {
+    randomizedTest('any Unicode text round-trips through the log, however it is split into writes', () => {
       fc.assert(
         fc.property(
           fc.array(fc.array(fc.string({ unit: anyCharacter, maxLength: 40 }), { maxLength: 6 }), { maxLength: 8 }),

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
-import { afterEach, beforeEach, describe, test } from 'node:test';
+import { afterEach, beforeEach, describe } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import type { Configuration } from '../../src/raft/types.ts';
 import { type LastIncluded, StorageRefused } from '../../src/store/log/log-store.ts';
 import type { Projection, ProjectionStart } from '../../src/store/state/projection.ts';
 import { applyEntry } from '../../src/tasks/entry.ts';
+import type { DeclareTest } from '../randomized.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
@@ -15,7 +16,11 @@ import { type ProjectionUnderTest, referenceHash, replayEntries } from './projec
 import { createReadOracle, queryEverything } from './projection-queries.ts';
 
 /** The contract tests for replacing the state of a projection with a snapshot (paper §7). */
-export function projectionReplacementContract(name: string, create: () => Promise<ProjectionUnderTest>): void {
+export function projectionReplacementContract(
+  name: string,
+  create: () => Promise<ProjectionUnderTest>,
+  declareTest: DeclareTest,
+): void {
   describe(`projection replacement contract: ${name}`, () => {
     let disk: ProjectionUnderTest;
     let projection: Projection & { readonly start: ProjectionStart };
@@ -32,7 +37,7 @@ export function projectionReplacementContract(name: string, create: () => Promis
       projection = await disk.open();
     };
 
-    test('a snapshot replaces the state, including unflushed changes and a running flush (§7)', async () => {
+    declareTest('a snapshot replaces the state, including unflushed changes and a running flush (§7)', async () => {
       const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
       const [localHistory, remoteHistory] = [historyOf(steps(11)), historyOf(steps(12))];
       const snapshotHistory = remoteHistory.slice(0, 60);
@@ -88,78 +93,84 @@ export function projectionReplacementContract(name: string, create: () => Promis
       assert.deepEqual(await queryEverything(projection, state), await queryEverything(createReadOracle(state), state));
     });
 
-    test('a flush requested while a snapshot replaces the state writes none of the old state into the new one (I4)', async () => {
-      const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
-      const localHistory = historyOf(steps(11)).slice(0, 20);
-      const snapshotHistory = historyOf(steps(12)).slice(0, 60);
-      const stateOf = async (entries: typeof localHistory) => ({
-        index: entries.length,
-        hash: await referenceHash(entries),
-      });
-      const after = await stateOf(snapshotHistory);
-      const file = await disk.receive(snapshotHistory);
-      for (const [count, isInvalid] of [
-        [10, true],
-        [20, false],
-      ] as const) {
-        await replayEntries(projection, localHistory.slice(0, count));
-        const before = await stateOf(localHistory.slice(0, count));
-        let isDone = false;
-        const replaced = projection.replaceWith(isInvalid ? `${file}-not` : file).finally(() => {
-          isDone = true;
+    declareTest(
+      'a flush requested while a snapshot replaces the state writes none of the old state into the new one (I4)',
+      async () => {
+        const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
+        const localHistory = historyOf(steps(11)).slice(0, 20);
+        const snapshotHistory = historyOf(steps(12)).slice(0, 60);
+        const stateOf = async (entries: typeof localHistory) => ({
+          index: entries.length,
+          hash: await referenceHash(entries),
         });
-        const outcome = isInvalid ? assert.rejects(replaced, StorageRefused) : replaced;
-        const pendingHashes: ReturnType<Projection['stateHash']>[] = [];
-        while (!isDone) {
-          await nextTurn();
-          pendingHashes.push(projection.stateHash());
+        const after = await stateOf(snapshotHistory);
+        const file = await disk.receive(snapshotHistory);
+        for (const [count, isInvalid] of [
+          [10, true],
+          [20, false],
+        ] as const) {
+          await replayEntries(projection, localHistory.slice(0, count));
+          const before = await stateOf(localHistory.slice(0, count));
+          let isDone = false;
+          const replaced = projection.replaceWith(isInvalid ? `${file}-not` : file).finally(() => {
+            isDone = true;
+          });
+          const outcome = isInvalid ? assert.rejects(replaced, StorageRefused) : replaced;
+          const pendingHashes: ReturnType<Projection['stateHash']>[] = [];
+          while (!isDone) {
+            await nextTurn();
+            pendingHashes.push(projection.stateHash());
+          }
+          await outcome;
+          for (const found of await Promise.all(pendingHashes))
+            assert.deepEqual(found, found.index === count ? before : after);
+          assert.deepEqual(await projection.stateHash(), isInvalid ? before : after);
         }
-        await outcome;
-        for (const found of await Promise.all(pendingHashes))
-          assert.deepEqual(found, found.index === count ? before : after);
-        assert.deepEqual(await projection.stateHash(), isInvalid ? before : after);
-      }
-      await reopen(true);
-      assert.deepEqual(await projection.stateHash(), after);
-    });
+        await reopen(true);
+        assert.deepEqual(await projection.stateHash(), after);
+      },
+    );
 
     const lastIncluded = (): LastIncluded | null => projection.lastIncluded;
 
-    test('each flush of the projection records its last included log entry, and a copy of the file keeps that record', async () => {
-      const given = new Scenario().create();
-      await replayEntries(projection, given.entries);
-      await projection.flush();
-      assert.equal(lastIncluded(), null, 'no log was named');
-      const members = (count: number): Configuration => ({ members: [], featureLevel: count });
-      const log = openMemoryLogStore(createMemoryLogDisk());
-      const configured = (index: number) => logEntry(index, 1, JSON.stringify(members(index)), 'configuration');
-      const written = [configured(1), logEntry(2, 1), logEntry(3, 2), configured(4)];
-      log.persist({ hardState: { term: 2, votedFor: null }, entries: written.map((one) => ({ ...one, term: 2 })) });
-      projection.attachLog(log);
-      given.when({ type: 'PauseTask', version: null });
-      given.when({ type: 'ResumeTask', version: null });
-      await replayEntries(projection, given.entries);
-      assert.equal(lastIncluded(), null, 'not flushed');
-      await projection.flush();
-      const end: LastIncluded = { index: 3, term: 2, configuration: members(1) };
-      for (const again of [false, true]) {
-        if (again) await reopen(false);
-        assert.deepEqual(lastIncluded(), end);
-      }
-      log.resetTo({ index: 4, term: 2, configuration: members(4) });
-      projection.attachLog(log);
-      given.when({ type: 'PauseTask', version: null });
-      await replayEntries(projection, given.entries);
-      await projection.flush();
-      assert.deepEqual(lastIncluded(), { index: 4, term: 2, configuration: members(4) }, 'at the very base');
-      const file = await disk.receive(given.entries.slice(0, 1), end.configuration);
-      await projection.replaceWith(file);
-      assert.deepEqual(lastIncluded(), { index: 1, term: 0, configuration: end.configuration });
-      await reopen(false);
-      assert.deepEqual(lastIncluded()?.configuration, end.configuration);
-    });
+    declareTest(
+      'each flush of the projection records its last included log entry, and a copy of the file keeps that record',
+      async () => {
+        const given = new Scenario().create();
+        await replayEntries(projection, given.entries);
+        await projection.flush();
+        assert.equal(lastIncluded(), null, 'no log was named');
+        const members = (count: number): Configuration => ({ members: [], featureLevel: count });
+        const log = openMemoryLogStore(createMemoryLogDisk());
+        const configured = (index: number) => logEntry(index, 1, JSON.stringify(members(index)), 'configuration');
+        const written = [configured(1), logEntry(2, 1), logEntry(3, 2), configured(4)];
+        log.persist({ hardState: { term: 2, votedFor: null }, entries: written.map((one) => ({ ...one, term: 2 })) });
+        projection.attachLog(log);
+        given.when({ type: 'PauseTask', version: null });
+        given.when({ type: 'ResumeTask', version: null });
+        await replayEntries(projection, given.entries);
+        assert.equal(lastIncluded(), null, 'not flushed');
+        await projection.flush();
+        const end: LastIncluded = { index: 3, term: 2, configuration: members(1) };
+        for (const again of [false, true]) {
+          if (again) await reopen(false);
+          assert.deepEqual(lastIncluded(), end);
+        }
+        log.resetTo({ index: 4, term: 2, configuration: members(4) });
+        projection.attachLog(log);
+        given.when({ type: 'PauseTask', version: null });
+        await replayEntries(projection, given.entries);
+        await projection.flush();
+        assert.deepEqual(lastIncluded(), { index: 4, term: 2, configuration: members(4) }, 'at the very base');
+        const file = await disk.receive(given.entries.slice(0, 1), end.configuration);
+        await projection.replaceWith(file);
+        assert.deepEqual(lastIncluded(), { index: 1, term: 0, configuration: end.configuration });
+        await reopen(false);
+        assert.deepEqual(lastIncluded()?.configuration, end.configuration);
+      },
+    );
 
-    test('replacing the state with an invalid file is rejected and changes nothing', async () => {
+    declareTest('replacing the state with an invalid file is rejected and changes nothing', async () => {
       const given = new Scenario().create();
       await replayEntries(projection, given.entries);
       await projection.flush();
@@ -172,17 +183,20 @@ export function projectionReplacementContract(name: string, create: () => Promis
       assert.equal((await projection.readTask(given.taskId))?.state, 'paused');
     });
 
-    test('a disk failure while a snapshot replaces the state is reported once and stops the projection', async () => {
-      const given = new Scenario().create();
-      await replayEntries(projection, given.entries);
-      await projection.flush();
-      const file = await disk.receive([]);
-      const failures: Error[] = [];
-      projection.onFailure((error) => failures.push(error));
-      disk.failReplacements();
-      await assert.rejects(projection.replaceWith(file));
-      await assert.rejects(projection.flush());
-      assert.equal(failures.length, 1);
-    });
+    declareTest(
+      'a disk failure while a snapshot replaces the state is reported once and stops the projection',
+      async () => {
+        const given = new Scenario().create();
+        await replayEntries(projection, given.entries);
+        await projection.flush();
+        const file = await disk.receive([]);
+        const failures: Error[] = [];
+        projection.onFailure((error) => failures.push(error));
+        disk.failReplacements();
+        await assert.rejects(projection.replaceWith(file));
+        await assert.rejects(projection.flush());
+        assert.equal(failures.length, 1);
+      },
+    );
   });
 }

@@ -21,6 +21,7 @@ import {
 import { encodeEntry } from '../../src/tasks/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { type DeclareTest, randomizedTest } from '../randomized.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { type HistoryStep, historyOf, historySteps } from '../store/projection-history.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
@@ -81,9 +82,9 @@ interface InterruptedStep {
 
 /**
  * The contract tests for a projection. `runs` is the number of random histories, and `npm run verify` runs ten times as
- * many. Without `isFullSuite`, little more than those histories is tested.
+ * many. `declareTest` declares most of the other tests.
  */
-export function projectionContract(name: string, runs: number, create: Create, isFullSuite = true): void {
+export function projectionContract(name: string, runs: number, create: Create, declareTest: DeclareTest): void {
   describe(`projection contract: ${name}`, () => {
     let disk: ProjectionUnderTest;
     let projection: Projection & { readonly start: ProjectionStart };
@@ -134,183 +135,206 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.deepEqual(projection.rejectedDecisions.at(2), []);
     });
 
-    test('projection queries and state hash match a reference model for any sequence of flushes, reopens and crashes (I4)', async () => {
-      const interruptedSteps = fc.array(
-        fc.record<InterruptedStep>({
-          step: historySteps(1).map(([only]) => only as HistoryStep),
-          afterwards: fc.constantFrom<Interruption>(
-            ...(['none', 'none', 'none', 'none', 'none', 'none', 'none'] as const),
-            ...(['flush', 'flush', 'begin-flush', 'begin-flush', 'ask', 'reopen', 'crash'] as const),
-          ),
-        }),
-        // fast-check prefers short histories, but bugs need several steps to appear.
-        { maxLength: 80, size: 'max' },
-      );
-      await fc.assert(
-        fc.asyncProperty(
-          interruptedSteps.map((all) => all.filter(({ step }) => step !== undefined)),
-          async (all) => {
-            await projection.close({ flush: false });
-            await disk.remove();
-            disk = await create();
-            projection = await disk.open();
-            const entries = historyOf(all.map(({ step }) => step));
-            const state = new InMemoryEntities();
-            for (const [at, content] of entries.entries()) {
-              applyEntry(state, content);
-              await applyToProjection(projection, at + 1, content);
-              const afterwards = all[at]?.afterwards ?? 'none';
-              if (afterwards === 'flush') await projection.flush();
-              else if (afterwards === 'begin-flush') projection.flush().catch(() => undefined);
-              else if (afterwards === 'ask')
-                assert.deepEqual(
-                  await queryEverything(projection, state),
-                  await queryEverything(createReadOracle(state), state),
-                );
-              else if (afterwards === 'reopen' || afterwards === 'crash') {
-                await reopen(afterwards === 'reopen');
-                const { appliedIndex } = projection.start;
-                assert.ok(appliedIndex <= at + 1);
-                if (afterwards === 'reopen') assert.equal(appliedIndex, at + 1);
-                // The state is exactly that of some earlier index. The rest is replayed from the log.
-                assert.equal((await projection.stateHash()).hash, await referenceHash(entries.slice(0, appliedIndex)));
-                await replayEntries(projection, entries.slice(0, at + 1));
-              }
-            }
-            assert.deepEqual(
-              await queryEverything(projection, state),
-              await queryEverything(createReadOracle(state), state),
-            );
-            const { index, hash } = await projection.stateHash();
-            assert.equal(index, entries.length);
-            assert.equal(hash, await referenceHash(entries));
-            assert.deepEqual(
-              await queryEverything(projection, state),
-              await queryEverything(createReadOracle(state), state),
-            );
-            const tasks = [...state.tasks.values()];
-            for (const kind of ['scheduled', 'paused', 'completed', 'cancelled'] as const)
-              assert.equal(projection.counts.tasks[kind], tasks.filter((task) => task.state === kind).length, kind);
-            assert.equal(projection.counts.executions, state.executions.size);
-          },
-        ),
-        // Every step writes to a disk, so shrinking a failed case would take minutes. Its seed is printed instead.
-        { numRuns: isThorough ? 10 * runs : runs, endOnFailure: true },
-      );
-    });
-    if (!isFullSuite) return;
-
-    test('pausing a task removes its waiting executions from the due list, and resuming restores them', async () => {
-      const given = new Scenario().create();
-      given.when({ type: 'RunTask', version: null });
-      const [task, run] = [`${given.taskId}/0`, `${given.taskId}/1`];
-      await applyNewEntries(given);
-      assert.deepEqual(await dueNow(), [run, task]);
-      given.when({ type: 'PauseTask', version: null });
-      await applyNewEntries(given);
-      assert.deepEqual(await dueNow(), [], 'while nothing is flushed');
-      await projection.flush();
-      assert.deepEqual(await dueNow(), [], 'from the file');
-      await reopen(true);
-      given.when({ type: 'ResumeTask', version: null });
-      await applyNewEntries(given);
-      assert.deepEqual(await dueNow(), [run, task], 'resumed in memory, the execution is in the file');
-      const flushing = projection.flush();
-      assert.deepEqual(await dueNow(), [run, task], 'while it is being flushed');
-      await flushing;
-      assert.deepEqual(await dueNow(), [run, task]);
-      await reopen(true);
-      assert.deepEqual(await dueNow(), [run, task]);
-    });
-
-    test('thousands of tasks due at one instant are paged in id order, from memory and from the file', async () => {
-      const count = 2_500;
-      const ids = await createTasksDueAt(projection, count, START_MS + 60_000);
-      await projection.flush();
-      // Every third task gets a manual run, which is due before its schedule.
-      const pairs = ids
-        .filter((_, at) => at % 3 === 0)
-        .map(
-          (taskId): LogDecision => ({
-            requires: [{ type: 'task-exists', taskId }],
-            events: [{ type: 'ExecutionRequested', taskId, run: 1, executionId: `${taskId}-run-1` as never }],
-            by: 'test',
+    randomizedTest(
+      'projection queries and state hash match a reference model for any sequence of flushes, reopens and crashes (I4)',
+      async () => {
+        const interruptedSteps = fc.array(
+          fc.record<InterruptedStep>({
+            step: historySteps(1).map(([only]) => only as HistoryStep),
+            afterwards: fc.constantFrom<Interruption>(
+              ...(['none', 'none', 'none', 'none', 'none', 'none', 'none'] as const),
+              ...(['flush', 'flush', 'begin-flush', 'begin-flush', 'ask', 'reopen', 'crash'] as const),
+            ),
           }),
+          // fast-check prefers short histories, but bugs need several steps to appear.
+          { maxLength: 80, size: 'max' },
         );
-      await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs: START_MS + 1, pairs });
-      const expected = [
-        ...ids.filter((_, at) => at % 3 === 0).map((taskId) => ({ dueAtMs: START_MS + 1, taskId, run: 1 })),
-        ...ids.map((taskId) => ({ dueAtMs: START_MS + 60_000, taskId, run: 0 })),
-      ];
-      const page = (after: DuePosition | null) => projection.dueAfter(after, START_MS + 60_000, 777);
-      assert.deepEqual(await readAllPages<DuePosition, DuePosition>(page, (position) => position), expected);
-      const flushing = projection.flush();
-      assert.deepEqual(
-        await readAllPages<DuePosition, DuePosition>(page, (position) => position),
-        expected,
-        'meanwhile',
-      );
-      await flushing;
-      assert.deepEqual(
-        await readAllPages<DuePosition, DuePosition>(page, (position) => position),
-        expected,
-        'afterwards',
-      );
-      assert.deepEqual(await projection.dueAfter(null, START_MS, 10), []);
-    });
+        await fc.assert(
+          fc.asyncProperty(
+            interruptedSteps.map((all) => all.filter(({ step }) => step !== undefined)),
+            async (all) => {
+              await projection.close({ flush: false });
+              await disk.remove();
+              disk = await create();
+              projection = await disk.open();
+              const entries = historyOf(all.map(({ step }) => step));
+              const state = new InMemoryEntities();
+              for (const [at, content] of entries.entries()) {
+                applyEntry(state, content);
+                await applyToProjection(projection, at + 1, content);
+                const afterwards = all[at]?.afterwards ?? 'none';
+                if (afterwards === 'flush') await projection.flush();
+                else if (afterwards === 'begin-flush') projection.flush().catch(() => undefined);
+                else if (afterwards === 'ask')
+                  assert.deepEqual(
+                    await queryEverything(projection, state),
+                    await queryEverything(createReadOracle(state), state),
+                  );
+                else if (afterwards === 'reopen' || afterwards === 'crash') {
+                  await reopen(afterwards === 'reopen');
+                  const { appliedIndex } = projection.start;
+                  assert.ok(appliedIndex <= at + 1);
+                  if (afterwards === 'reopen') assert.equal(appliedIndex, at + 1);
+                  // The state is exactly that of some earlier index. The rest is replayed from the log.
+                  assert.equal(
+                    (await projection.stateHash()).hash,
+                    await referenceHash(entries.slice(0, appliedIndex)),
+                  );
+                  await replayEntries(projection, entries.slice(0, at + 1));
+                }
+              }
+              assert.deepEqual(
+                await queryEverything(projection, state),
+                await queryEverything(createReadOracle(state), state),
+              );
+              const { index, hash } = await projection.stateHash();
+              assert.equal(index, entries.length);
+              assert.equal(hash, await referenceHash(entries));
+              assert.deepEqual(
+                await queryEverything(projection, state),
+                await queryEverything(createReadOracle(state), state),
+              );
+              const tasks = [...state.tasks.values()];
+              for (const kind of ['scheduled', 'paused', 'completed', 'cancelled'] as const)
+                assert.equal(projection.counts.tasks[kind], tasks.filter((task) => task.state === kind).length, kind);
+              assert.equal(projection.counts.executions, state.executions.size);
+            },
+          ),
+          // Every step writes to a disk, so shrinking a failed case would take minutes. Its seed is printed instead.
+          { numRuns: isThorough ? 10 * runs : runs, endOnFailure: true },
+        );
+      },
+    );
 
-    test('scanDue returns each run’s queue routing fields from memory and from the file, without loading its task', async () => {
-      const callback = { url: 'https://a.example/x?"\\', method: 'POST', headers: {}, body: null } as const;
-      const routing = { namespace: 'shop', overlap: 'skip', delivery: 'at_most_once', completion: 'report' } as const;
-      const given = new Scenario().create({ ...routing, callback });
-      given.when({ type: 'RunTask', version: null });
-      await applyNewEntries(given);
-      const scan = async () =>
-        (await projection.scanDue(null, FAR_FUTURE_MS, 10)).map(({ run, routing: found }) => {
-          const { namespace, overlap, delivery, completion, limit } = found ?? assert.fail('no routing');
-          return { run, url: found.callback.url, namespace, overlap, delivery, completion, limit };
+    declareTest(
+      'pausing a task removes its waiting executions from the due list, and resuming restores them',
+      async () => {
+        const given = new Scenario().create();
+        given.when({ type: 'RunTask', version: null });
+        const [task, run] = [`${given.taskId}/0`, `${given.taskId}/1`];
+        await applyNewEntries(given);
+        assert.deepEqual(await dueNow(), [run, task]);
+        given.when({ type: 'PauseTask', version: null });
+        await applyNewEntries(given);
+        assert.deepEqual(await dueNow(), [], 'while nothing is flushed');
+        await projection.flush();
+        assert.deepEqual(await dueNow(), [], 'from the file');
+        await reopen(true);
+        given.when({ type: 'ResumeTask', version: null });
+        await applyNewEntries(given);
+        assert.deepEqual(await dueNow(), [run, task], 'resumed in memory, the execution is in the file');
+        const flushing = projection.flush();
+        assert.deepEqual(await dueNow(), [run, task], 'while it is being flushed');
+        await flushing;
+        assert.deepEqual(await dueNow(), [run, task]);
+        await reopen(true);
+        assert.deepEqual(await dueNow(), [run, task]);
+      },
+    );
+
+    declareTest(
+      'thousands of tasks due at one instant are paged in id order, from memory and from the file',
+      async () => {
+        const count = 2_500;
+        const ids = await createTasksDueAt(projection, count, START_MS + 60_000);
+        await projection.flush();
+        // Every third task gets a manual run, which is due before its schedule.
+        const pairs = ids
+          .filter((_, at) => at % 3 === 0)
+          .map(
+            (taskId): LogDecision => ({
+              requires: [{ type: 'task-exists', taskId }],
+              events: [{ type: 'ExecutionRequested', taskId, run: 1, executionId: `${taskId}-run-1` as never }],
+              by: 'test',
+            }),
+          );
+        await applyToProjection(projection, projection.appliedIndex + 1, {
+          v: ENTRY_VERSION,
+          atMs: START_MS + 1,
+          pairs,
         });
-      const { url } = given.task.definition.callback;
-      const expected = [1, 0].map((run) => ({ run, url, ...routing, limit: undefined }));
-      assert.deepEqual(await scan(), expected);
-      await reopen(true);
-      assert.deepEqual(await scan(), expected);
-      assert.equal(projection.findMissing([{ kind: 'task', taskId: given.taskId }]).length, 1);
-    });
-
-    test('scanDue in runs-only mode returns due runs but not due tasks, across pages, from memory and from the file', async () => {
-      const ids = await createTasksDueAt(projection, 30, START_MS + 60_000);
-      // The runs are due before, at and after the due time of all tasks.
-      const expected = [1, 60_000, 90_000].flatMap((afterMs, group) =>
-        ids.slice(5 * group, 5 * group + 5).map((taskId) => ({ dueAtMs: START_MS + afterMs, taskId, run: 1 })),
-      );
-      const request = async (runs: readonly DuePosition[]): Promise<void> => {
-        for (const { dueAtMs: atMs, taskId, run } of runs) {
-          const events = [
-            { type: 'ExecutionRequested', taskId, run, executionId: `${taskId}-run-1` as never },
-          ] as const;
-          const pairs: LogDecision[] = [{ requires: [{ type: 'task-exists', taskId }], events, by: 'test' }];
-          await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs, pairs });
-        }
-      };
-      const scan = (untilMs = FAR_FUTURE_MS) =>
-        readAllPages<DuePosition, DuePosition>(
-          async (after) =>
-            (await projection.scanDue(after, untilMs, 2, 'runs')).map(({ routing: _routing, ...position }) => position),
-          (position) => position,
+        const expected = [
+          ...ids.filter((_, at) => at % 3 === 0).map((taskId) => ({ dueAtMs: START_MS + 1, taskId, run: 1 })),
+          ...ids.map((taskId) => ({ dueAtMs: START_MS + 60_000, taskId, run: 0 })),
+        ];
+        const page = (after: DuePosition | null) => projection.dueAfter(after, START_MS + 60_000, 777);
+        assert.deepEqual(await readAllPages<DuePosition, DuePosition>(page, (position) => position), expected);
+        const flushing = projection.flush();
+        assert.deepEqual(
+          await readAllPages<DuePosition, DuePosition>(page, (position) => position),
+          expected,
+          'meanwhile',
         );
-      assert.deepEqual(await scan(), []);
-      await request(expected.slice(0, 7));
-      assert.deepEqual(await scan(), expected.slice(0, 7), 'from memory');
-      await projection.flush();
-      await request(expected.slice(7));
-      assert.deepEqual(await scan(), expected, 'from both');
-      await reopen(true);
-      assert.deepEqual(await scan(), expected, 'from the file');
-      assert.deepEqual(await scan(START_MS + 60_000), expected.slice(0, 10));
-    });
+        await flushing;
+        assert.deepEqual(
+          await readAllPages<DuePosition, DuePosition>(page, (position) => position),
+          expected,
+          'afterwards',
+        );
+        assert.deepEqual(await projection.dueAfter(null, START_MS, 10), []);
+      },
+    );
 
-    test('dueAfter loads the due tasks and runs into memory for the leader', async () => {
+    declareTest(
+      'scanDue returns each run’s queue routing fields from memory and from the file, without loading its task',
+      async () => {
+        const callback = { url: 'https://a.example/x?"\\', method: 'POST', headers: {}, body: null } as const;
+        const routing = { namespace: 'shop', overlap: 'skip', delivery: 'at_most_once', completion: 'report' } as const;
+        const given = new Scenario().create({ ...routing, callback });
+        given.when({ type: 'RunTask', version: null });
+        await applyNewEntries(given);
+        const scan = async () =>
+          (await projection.scanDue(null, FAR_FUTURE_MS, 10)).map(({ run, routing: found }) => {
+            const { namespace, overlap, delivery, completion, limit } = found ?? assert.fail('no routing');
+            return { run, url: found.callback.url, namespace, overlap, delivery, completion, limit };
+          });
+        const { url } = given.task.definition.callback;
+        const expected = [1, 0].map((run) => ({ run, url, ...routing, limit: undefined }));
+        assert.deepEqual(await scan(), expected);
+        await reopen(true);
+        assert.deepEqual(await scan(), expected);
+        assert.equal(projection.findMissing([{ kind: 'task', taskId: given.taskId }]).length, 1);
+      },
+    );
+
+    declareTest(
+      'scanDue in runs-only mode returns due runs but not due tasks, across pages, from memory and from the file',
+      async () => {
+        const ids = await createTasksDueAt(projection, 30, START_MS + 60_000);
+        // The runs are due before, at and after the due time of all tasks.
+        const expected = [1, 60_000, 90_000].flatMap((afterMs, group) =>
+          ids.slice(5 * group, 5 * group + 5).map((taskId) => ({ dueAtMs: START_MS + afterMs, taskId, run: 1 })),
+        );
+        const request = async (runs: readonly DuePosition[]): Promise<void> => {
+          for (const { dueAtMs: atMs, taskId, run } of runs) {
+            const events = [
+              { type: 'ExecutionRequested', taskId, run, executionId: `${taskId}-run-1` as never },
+            ] as const;
+            const pairs: LogDecision[] = [{ requires: [{ type: 'task-exists', taskId }], events, by: 'test' }];
+            await applyToProjection(projection, projection.appliedIndex + 1, { v: ENTRY_VERSION, atMs, pairs });
+          }
+        };
+        const scan = (untilMs = FAR_FUTURE_MS) =>
+          readAllPages<DuePosition, DuePosition>(
+            async (after) =>
+              (await projection.scanDue(after, untilMs, 2, 'runs')).map(
+                ({ routing: _routing, ...position }) => position,
+              ),
+            (position) => position,
+          );
+        assert.deepEqual(await scan(), []);
+        await request(expected.slice(0, 7));
+        assert.deepEqual(await scan(), expected.slice(0, 7), 'from memory');
+        await projection.flush();
+        await request(expected.slice(7));
+        assert.deepEqual(await scan(), expected, 'from both');
+        await reopen(true);
+        assert.deepEqual(await scan(), expected, 'from the file');
+        assert.deepEqual(await scan(START_MS + 60_000), expected.slice(0, 10));
+      },
+    );
+
+    declareTest('dueAfter loads the due tasks and runs into memory for the leader', async () => {
       const given = new Scenario().create();
       given.when({ type: 'RunTask', version: null });
       await applyNewEntries(given);
@@ -325,7 +349,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       return (await projection.listPrunable({ ...defaults, ...criteria }, null, 5)).rows;
     }
 
-    test('listPrunable prefers each of a task’s own limits to the default, and follows updates', async () => {
+    declareTest('listPrunable prefers each of a task’s own limits to the default, and follows updates', async () => {
       const given = new Scenario().create({ schedule: '* * * * * *', history: { runs: 1 } });
       for (let run = 1; run <= 70; run += 1) {
         given.after(1_000).claim();
@@ -345,7 +369,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(await countPrunable(null, { runs: 1_000, ageMs: 29_500 }), 40);
     });
 
-    test('listPrunable measures age from the end of a run, and excludes forward clock steps', async () => {
+    declareTest('listPrunable measures age from the end of a run, and excludes forward clock steps', async () => {
       const given = new Scenario().create({ schedule: '* * * * * *', history: { ageMs: 60_000 } });
       for (let run = 1; run <= 3; run += 1) given.after(1_000).claim();
       for (const run of [1, 3]) given.outcome(run, responseOutcome(200));
@@ -356,34 +380,37 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.deepEqual(await listPrunable({ nowMs, leaps: [{ fromMs: nowMs - 50_000, toMs: nowMs }] }), []);
     });
 
-    test('listPrunable returns finished runs beyond the retention limit, except dead letters, and stops its cursor at an unfinished run', async () => {
-      const given = new Scenario().create({
-        schedule: '* * * * * *',
-        retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 },
-      });
-      for (let run = 1; run <= 70; run += 1) {
-        given.after(1_000).claim();
-        if (run !== 20) given.outcome(run, responseOutcome(run % 10 === 0 ? 500 : 200));
-      }
-      await applyNewEntries(given);
-      const ended = Array.from({ length: 70 }, (_, at) => at + 1).filter((run) => run % 10 !== 0);
-      for (const retained of [50, 5]) {
-        const [found, ...others] = await listPrunable({ runs: retained });
-        assert.deepEqual(others, []);
-        assert.deepEqual(found, {
-          taskId: given.taskId,
-          runs: ended.slice(0, ended.length - retained),
-          throughRun: retained === 50 ? 14 : 19,
+    declareTest(
+      'listPrunable returns finished runs beyond the retention limit, except dead letters, and stops its cursor at an unfinished run',
+      async () => {
+        const given = new Scenario().create({
+          schedule: '* * * * * *',
+          retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 },
         });
-      }
-      assert.deepEqual(await listPrunable({ runs: 60 }), []);
-      assert.deepEqual(
-        (await projection.deadLettersBefore(FAR_FUTURE_MS, 3)).map(({ run }) => run),
-        [10, 30, 40],
-      );
-    });
+        for (let run = 1; run <= 70; run += 1) {
+          given.after(1_000).claim();
+          if (run !== 20) given.outcome(run, responseOutcome(run % 10 === 0 ? 500 : 200));
+        }
+        await applyNewEntries(given);
+        const ended = Array.from({ length: 70 }, (_, at) => at + 1).filter((run) => run % 10 !== 0);
+        for (const retained of [50, 5]) {
+          const [found, ...others] = await listPrunable({ runs: retained });
+          assert.deepEqual(others, []);
+          assert.deepEqual(found, {
+            taskId: given.taskId,
+            runs: ended.slice(0, ended.length - retained),
+            throughRun: retained === 50 ? 14 : 19,
+          });
+        }
+        assert.deepEqual(await listPrunable({ runs: 60 }), []);
+        assert.deepEqual(
+          (await projection.deadLettersBefore(FAR_FUTURE_MS, 3)).map(({ run }) => run),
+          [10, 30, 40],
+        );
+      },
+    );
 
-    test('dead letters are paged newest first, including those that ended at the same instant', async () => {
+    declareTest('dead letters are paged newest first, including those that ended at the same instant', async () => {
       const given = new Scenario();
       const retry = { attempts: 1, backoffMs: 1, backoffMaxMs: 1 };
       for (let task = 0; task < 3; task += 1) {
@@ -410,7 +437,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.deepEqual(await paged(projection), expected);
     });
 
-    test('finishedTasksBefore returns a finished task with a bounded number of its runs', async () => {
+    declareTest('finishedTasksBefore returns a finished task with a bounded number of its runs', async () => {
       const given = new Scenario().create({ schedule: '* * * * * *' });
       for (let run = 1; run <= 1_002; run += 1) {
         given.after(1_000).claim();
@@ -433,7 +460,7 @@ export function projectionContract(name: string, runs: number, create: Create, i
       ]);
     });
 
-    test('reading a task or run that was not loaded into the projection’s memory throws (I4)', async () => {
+    declareTest('reading a task or run that was not loaded into the projection’s memory throws (I4)', async () => {
       const given = new Scenario().create();
       await applyNewEntries(given);
       await reopen(true);
@@ -454,47 +481,56 @@ export function projectionContract(name: string, runs: number, create: Create, i
       assert.equal(projection.entities.key('k'), undefined);
     });
 
-    test('loading an "open-executions" reference into the projection loads the task and all of its unfinished runs', async () => {
-      const given = new Scenario().create();
-      for (let run = 1; run <= 3; run += 1) given.when({ type: 'RunTask', version: null });
-      await applyNewEntries(given);
-      await reopen(true);
-      const refs = [{ kind: 'open-executions', taskId: given.taskId }] as const;
-      assert.deepEqual(projection.findMissing(refs), refs);
-      await projection.load(refs);
-      for (const run of [1, 2, 3]) assert.equal(projection.entities.execution(given.taskId, run)?.run, run);
-      given.when({ type: 'CancelTask', version: null });
-      await applyNewEntries(given);
-      assert.equal((await projection.readExecution(given.taskId, 2))?.state, 'cancelled');
-    });
+    declareTest(
+      'loading an "open-executions" reference into the projection loads the task and all of its unfinished runs',
+      async () => {
+        const given = new Scenario().create();
+        for (let run = 1; run <= 3; run += 1) given.when({ type: 'RunTask', version: null });
+        await applyNewEntries(given);
+        await reopen(true);
+        const refs = [{ kind: 'open-executions', taskId: given.taskId }] as const;
+        assert.deepEqual(projection.findMissing(refs), refs);
+        await projection.load(refs);
+        for (const run of [1, 2, 3]) assert.equal(projection.entities.execution(given.taskId, run)?.run, run);
+        given.when({ type: 'CancelTask', version: null });
+        await applyNewEntries(given);
+        assert.equal((await projection.readExecution(given.taskId, 2))?.state, 'cancelled');
+      },
+    );
 
-    test('applying a log index twice, or flushing a partly applied entry, throws an invariant error (I4)', async () => {
-      const given = new Scenario().create();
-      await applyNewEntries(given);
-      assert.throws(() => projection.markApplied(1), InvariantBroken);
-      projection.entities.putTask({ ...given.task, version: 9 });
-      await assert.rejects(projection.flush(), InvariantBroken);
-    });
+    declareTest(
+      'applying a log index twice, or flushing a partly applied entry, throws an invariant error (I4)',
+      async () => {
+        const given = new Scenario().create();
+        await applyNewEntries(given);
+        assert.throws(() => projection.markApplied(1), InvariantBroken);
+        projection.entities.putTask({ ...given.task, version: 9 });
+        await assert.rejects(projection.flush(), InvariantBroken);
+      },
+    );
 
-    test('after a failed write, the projection reports it once, still serves reads and writes nothing more', async () => {
-      const given = new Scenario().create();
-      await applyNewEntries(given);
-      await projection.flush();
-      const failures: Error[] = [];
-      projection.onFailure((error) => failures.push(error));
-      await disk.failWrites();
-      given.when({ type: 'PauseTask', version: null });
-      await applyNewEntries(given);
-      await assert.rejects(projection.flush());
-      await assert.rejects(projection.flush());
-      await assert.rejects(projection.stateHash());
-      await assert.rejects(projection.waitForCapacity());
-      assert.equal(failures.length, 1);
-      assert.equal(projection.durableIndex, 1);
-      assert.equal((await projection.readTask(given.taskId))?.state, 'paused');
-      assert.equal((await projection.listTasks({ state: 'paused' }, null, 10)).length, 1);
-      assert.deepEqual(await dueNow(), []);
-    });
+    declareTest(
+      'after a failed write, the projection reports it once, still serves reads and writes nothing more',
+      async () => {
+        const given = new Scenario().create();
+        await applyNewEntries(given);
+        await projection.flush();
+        const failures: Error[] = [];
+        projection.onFailure((error) => failures.push(error));
+        await disk.failWrites();
+        given.when({ type: 'PauseTask', version: null });
+        await applyNewEntries(given);
+        await assert.rejects(projection.flush());
+        await assert.rejects(projection.flush());
+        await assert.rejects(projection.stateHash());
+        await assert.rejects(projection.waitForCapacity());
+        assert.equal(failures.length, 1);
+        assert.equal(projection.durableIndex, 1);
+        assert.equal((await projection.readTask(given.taskId))?.state, 'paused');
+        assert.equal((await projection.listTasks({ state: 'paused' }, null, 10)).length, 1);
+        assert.deepEqual(await dueNow(), []);
+      },
+    );
   });
 }
 

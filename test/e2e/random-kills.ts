@@ -5,8 +5,11 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
+import { createTestRandom } from '../seeds.ts';
 import { type NodeProcess, startNodeProcess, until } from './node-process.ts';
 import { openSink, runIdentityOf } from './sink.ts';
+
+const random = createTestRandom('kills');
 
 const CLIENTS = 4;
 const LIFE_MS_MAX = 600;
@@ -29,7 +32,7 @@ async function create(
   serial: number,
   everySecond: boolean,
 ): Promise<Acknowledged | null> {
-  const dueAtMs = everySecond ? 0 : Date.now() + Math.floor(Math.random() * 1_500);
+  const dueAtMs = everySecond ? 0 : Date.now() + Math.floor(random.next() * 1_500);
   const key = serial % 3 === 0 ? `key-${serial}` : null;
   try {
     const response = await fetch(`${node.url}/v1/tasks`, {
@@ -89,8 +92,8 @@ async function describePendingWork(node: NodeProcess): Promise<string> {
 export async function killAtRandom(t: TestContext, rounds: number): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-kill-'));
   const sink = await openSink(({ attempt }) => ({
-    status: attempt === 1 && Math.random() < 0.1 ? 503 : 200,
-    delayMs: Math.random() < 0.3 ? Math.floor(Math.random() * 150) : 0,
+    status: attempt === 1 && random.next() < 0.1 ? 503 : 200,
+    delayMs: random.next() < 0.3 ? Math.floor(random.next() * 150) : 0,
   }));
   const acknowledged: Acknowledged[] = [];
   let serial = 0;
@@ -123,7 +126,7 @@ export async function killAtRandom(t: TestContext, rounds: number): Promise<void
           () => acknowledged.length > before,
           () => `no creation was acknowledged:\n${current.output()}`,
         );
-      await new Promise((resolve) => setTimeout(resolve, Math.random() * LIFE_MS_MAX));
+      await new Promise((resolve) => setTimeout(resolve, random.next() * LIFE_MS_MAX));
       await current.kill('SIGKILL');
       alive = false;
       await Promise.all(clients);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { parseCalendar } from '../../src/http/calendar/parse-calendar.ts';
+import { randomizedTest } from '../randomized.ts';
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse('2026-12-22T12:00:00Z');
@@ -299,7 +300,7 @@ describe('expanding recurring events', () => {
     assert.match(String(await read(calendar(...old))), /too many recurring events/);
   });
 
-  test('expansion of random rules matches a brute-force reference implementation', async () => {
+  randomizedTest('expansion of random rules matches a brute-force reference implementation', async () => {
     const some = <T>(values: readonly T[], maxLength = 3) =>
       fc.uniqueArray(fc.constantFrom(...values), { minLength: 1, maxLength });
     const numbers = (through: number) => some([...Array(through).keys()].flatMap((index) => [index + 1, -index - 1]));

@@ -6,6 +6,7 @@ import { clusterStatusSchema } from '../../src/admin/read-operations.ts';
 import { parseDuration, serializeDuration } from '../../src/duration.ts';
 import { healthSchema, previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { randomizedTest } from '../randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 test('/livez returns 200 in any node state, and /readyz reports whether the node is ready', async () => {
@@ -142,7 +143,7 @@ test('a schedule preview rejects invalid parameters and names the field', async 
   }
 });
 
-test('durations have one canonical format and round-trip through the parser', () => {
+randomizedTest('durations have one canonical format and round-trip through the parser', () => {
   for (const [ms, text] of [
     [0, '0s'],
     [250, '250ms'],

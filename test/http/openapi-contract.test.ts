@@ -4,6 +4,8 @@ import fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
+import { randomizedTest } from '../randomized.ts';
+import { SEED_OFFSET } from '../seeds.ts';
 import { isThorough } from '../thorough.ts';
 import { createManualClock } from './manual-clock.ts';
 import { mostlyValidValues, type RequestSchema } from './schema-arbitraries.ts';
@@ -207,7 +209,7 @@ interface Problem {
 /** Whether the server rejected the request as invalid, rather than because of the current state. */
 const isInvalidRequest = ({ status }: Rejection): boolean => status === 400 || status === 413 || status === 422;
 
-test('the server accepts requests that /openapi.json allows and rejects the others', async () => {
+randomizedTest('the server accepts requests that /openapi.json allows and rejects the others', async () => {
   // No task finishes here, so each request with `wait` would take its full duration.
   const clock = createManualClock();
   const server = createTestServer({
@@ -221,7 +223,7 @@ test('the server accepts requests that /openapi.json allows and rejects the othe
     const bodyCheck = Compile((requestBody?.content['application/json'].schema ?? {}) as TSchema);
     const described = JSON.stringify(one);
     const numRuns = parameters.length === 0 && requestBody === undefined ? 1 : REQUESTS;
-    for (const request of fc.sample(requestsTo(one), { numRuns, seed: REQUESTS + requestCount })) {
+    for (const request of fc.sample(requestsTo(one), { numRuns, seed: SEED_OFFSET + REQUESTS + requestCount })) {
       const { values, body } = request;
       const invalidParameters = parameters.filter(
         (_, at) => values[at] !== undefined && !checks[at]?.Check(values[at]),

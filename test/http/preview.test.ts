@@ -5,6 +5,7 @@ import { Compile } from 'typebox/compile';
 import { parseDuration } from '../../src/duration.ts';
 import { previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { randomizedTest } from '../randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 
 interface Preview {
@@ -77,7 +78,7 @@ const timing = fc.record(
   { requiredKeys: ['schedule'] },
 );
 
-test('a preview matches the actual runs of the created task for random policies', async () => {
+randomizedTest('a preview matches the actual runs of the created task for random policies', async () => {
   let accepted = 0;
   const server = createTestServer();
   await fc.assert(
@@ -205,38 +206,49 @@ test('previewing a schedule change returns the same fire times as previewing the
   assertProblem(runOut, 'schedule_refused', '/max_runs');
 });
 
-test('for random schedules, previewing a change gives the same times as a preview after applying it', async () => {
-  await fc.assert(
-    fc.asyncProperty(timing, timing, fc.nat(3), fc.nat(9 * DAY_MS), async (before, after, runs, laterMs) => {
-      // Use a fresh clock for each case. A shared clock would soon pass all generated times.
-      const server = createTestServer();
-      const response = await server.inject('POST', '/v1/tasks', { json: { ...before, callback: CALLBACK } });
-      // Discard cases that the server rejects.
-      fc.pre(response.status === 201);
-      const path = `/v1/tasks/${jsonBodyOf(response).id}`;
-      await runsOf(server, path, runs);
-      const { next_at: next, state } = jsonBodyOf(await server.inject('GET', path));
-      fc.pre(state === 'scheduled');
-      server.clock.advance(Math.min(laterMs, Math.max(0, Date.parse(String(next)) - server.clock.nowMs() - 1)));
-      const { schedule, except = [], misfire: _, overlap: __, ...texts } = after;
-      const query = new URLSearchParams({ ...texts, max_runs: String(after.max_runs ?? ''), format: schedule });
-      if (after.max_runs === undefined) query.delete('max_runs');
-      for (const days of except) query.append('except', days);
-      const shown = await server.inject('GET', `${path}/preview?${query}`);
-      const none = { timezone: null, dst: null, max_runs: null, starts_at: null, ends_at: null, except, jitter: null };
-      const { misfire: ___, overlap: ____, ...fields } = { ...none, ...after };
-      const done = await server.inject('PATCH', path, { json: fields });
-      if (done.status !== 200) {
-        const isPast = shown.status === 200 && read(shown).next.length === 0 && read(shown).note !== undefined;
-        // Compare only the codes: with two errors, each response may report a different one.
-        assert.ok(isPast || jsonBodyOf(shown).code === jsonBodyOf(done).code, `${shown.text} ${done.text}`);
-      }
-      fc.pre(done.status === 200);
-      assert.deepEqual(read(shown), read(await server.inject('GET', `${path}/preview`)));
-    }),
-    { numRuns: 5 },
-  );
-});
+randomizedTest(
+  'for random schedules, previewing a change gives the same times as a preview after applying it',
+  async () => {
+    await fc.assert(
+      fc.asyncProperty(timing, timing, fc.nat(3), fc.nat(9 * DAY_MS), async (before, after, runs, laterMs) => {
+        // Use a fresh clock for each case. A shared clock would soon pass all generated times.
+        const server = createTestServer();
+        const response = await server.inject('POST', '/v1/tasks', { json: { ...before, callback: CALLBACK } });
+        // Discard cases that the server rejects.
+        fc.pre(response.status === 201);
+        const path = `/v1/tasks/${jsonBodyOf(response).id}`;
+        await runsOf(server, path, runs);
+        const { next_at: next, state } = jsonBodyOf(await server.inject('GET', path));
+        fc.pre(state === 'scheduled');
+        server.clock.advance(Math.min(laterMs, Math.max(0, Date.parse(String(next)) - server.clock.nowMs() - 1)));
+        const { schedule, except = [], misfire: _, overlap: __, ...texts } = after;
+        const query = new URLSearchParams({ ...texts, max_runs: String(after.max_runs ?? ''), format: schedule });
+        if (after.max_runs === undefined) query.delete('max_runs');
+        for (const days of except) query.append('except', days);
+        const shown = await server.inject('GET', `${path}/preview?${query}`);
+        const none = {
+          timezone: null,
+          dst: null,
+          max_runs: null,
+          starts_at: null,
+          ends_at: null,
+          except,
+          jitter: null,
+        };
+        const { misfire: ___, overlap: ____, ...fields } = { ...none, ...after };
+        const done = await server.inject('PATCH', path, { json: fields });
+        if (done.status !== 200) {
+          const isPast = shown.status === 200 && read(shown).next.length === 0 && read(shown).note !== undefined;
+          // Compare only the codes: with two errors, each response may report a different one.
+          assert.ok(isPast || jsonBodyOf(shown).code === jsonBodyOf(done).code, `${shown.text} ${done.text}`);
+        }
+        fc.pre(done.status === 200);
+        assert.deepEqual(read(shown), read(await server.inject('GET', `${path}/preview`)));
+      }),
+      { numRuns: 5 },
+    );
+  },
+);
 
 test('a preview does not report a manually skipped run as an excluded day', async () => {
   const server = createTestServer();

@@ -40,6 +40,9 @@ const FORBIDDEN_IN_TESTS: readonly (readonly [RegExp, string])[] = [
   [/\b(?:skip|only|todo)\s*:\s*(?:true|!|[a-z])/, 'a test is neither skipped nor alone'],
 ];
 
+/** This file marks the randomized tests with `only`, so that the `properties` check can run them alone. */
+const TEST_SELECTOR = 'test/randomized.ts';
+
 /** Patterns that make the outcome of a test depend on the speed of the machine. */
 const FORBIDDEN_TIMING: readonly (readonly [RegExp, string])[] = [
   [
@@ -47,6 +50,12 @@ const FORBIDDEN_TIMING: readonly (readonly [RegExp, string])[] = [
     'a test sets no limit on real time: count the work, use virtual time, or measure it in ops/bench',
   ],
 ];
+
+const UNSEEDED_RANDOM = [/\bMath\.random\b/, 'a test has a fixed seed: use createTestRandom in test/seeds.ts'] as const;
+const UNSEEDED_PROPERTY = [
+  /\bisThorough \?|\bfc\.(?:assert|check)\b|\bfc\.sample\b(?!.*\bseed\b)/,
+  'a test has a fixed seed and a thorough run: declare it with randomizedTest in test/randomized.ts',
+] as const;
 
 export function findForbiddenPatterns(path: string, source: string): string[] {
   const problems: string[] = [];
@@ -63,8 +72,10 @@ export function findForbiddenPatterns(path: string, source: string): string[] {
   const code = maskSource(source, 'comments-and-strings');
   check(code, FORBIDDEN_IN_CODE);
   check(source, FORBIDDEN_IN_SOURCE);
-  if (path.startsWith('test/')) check(code, FORBIDDEN_IN_TESTS);
-  if (/^(?:test|ops\/checks)\//.test(path)) check(code, FORBIDDEN_TIMING);
+  if (path.startsWith('test/') && path !== TEST_SELECTOR) check(code, FORBIDDEN_IN_TESTS);
+  if (!/^(?:test|ops\/checks)\//.test(path)) return problems;
+  check(code, [...FORBIDDEN_TIMING, UNSEEDED_RANDOM]);
+  if (!source.includes("/randomized.ts'")) check(code, [UNSEEDED_PROPERTY]);
   return problems;
 }
 

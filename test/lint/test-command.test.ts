@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -10,15 +10,28 @@ import { ROOT } from './project-files.ts';
 
 const IMPORT_TEST = "import { test } from 'node:test';\n";
 
-/** Runs `npm test` in a temporary directory with these files in its `test/`. */
-function start(t: TestContext, files: Readonly<Record<string, string>>, args: readonly string[] = []): ChildProcess {
+const IMPORT_RANDOMIZED = `${IMPORT_TEST}
+import fc from '${import.meta.resolve('fast-check')}';
+import { randomizedTest } from '${import.meta.resolve('../randomized.ts')}';
+`;
+
+/** Creates a temporary directory with these files in its `test/`. */
+function createProject(t: TestContext, files: Readonly<Record<string, string>>): string {
   const root = mkdtempSync(join(tmpdir(), 'xcron-test-command-'));
   t.after(() => removeOwn(root));
   mkdirSync(join(root, 'test'));
   for (const [name, content] of Object.entries(files)) writeFileSync(join(root, 'test', name), content);
+  return root;
+}
+
+const start = (t: TestContext, files: Readonly<Record<string, string>>, args: readonly string[] = []): ChildProcess =>
+  startIn(t, createProject(t, files), args);
+
+/** Runs `npm test` in a project. */
+function startIn(t: TestContext, root: string, args: readonly string[]): ChildProcess {
   // With this variable set, the inner test runner would consider itself a test file of the outer one, and run nothing.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const child = spawn(process.execPath, [join(ROOT, 'ops/scripts/test.ts'), ...args], {
+  const child = spawn(process.execPath, [join(ROOT, 'ops/test-runner/main.ts'), ...args], {
     cwd: root,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -70,6 +83,58 @@ describe('npm test', () => {
     const { code, output } = await waitForExit(start(t, { 'a.test.ts': '' }, ['test/other/**']));
     assert.equal(code, 2);
     assert.match(output, /no \*\.test\.ts under test\/other\/\*\*/);
+  });
+
+  test('--failed reruns only the files that failed or whose process crashed, until they pass', async (t) => {
+    const root = createProject(t, {
+      'a.test.ts': `${IMPORT_TEST}test('green', () => {});`,
+      'b.test.ts': `${IMPORT_TEST}test('red', () => { throw new Error('red'); });`,
+      'c.test.ts': `${IMPORT_TEST}test('crash', () => process.kill(process.pid, 'SIGKILL'));`,
+    });
+    const run = (...args: string[]) => waitForExit(startIn(t, root, args));
+    assert.match((await run('--failed')).output, /needs an earlier run/);
+    assert.equal((await run()).code, 1);
+    for (const name of ['b', 'c'])
+      writeFileSync(join(root, 'test', `${name}.test.ts`), `${IMPORT_TEST}test('fixed', () => {});`);
+    const { code, output } = await run('--failed');
+    assert.equal(code, 0, output);
+    assert.deepEqual(output.match(/(?<=✔ test\/)\w/g), ['b', 'c']);
+    assert.deepEqual(await run('--failed'), { code: 0, output: 'xcron: no test file failed in the last run\n' });
+  });
+
+  test('--record stores the durations of the slow files', async (t) => {
+    const root = createProject(t, {
+      'a.test.ts': `${IMPORT_TEST}test('waits', () => new Promise((resolve) => setTimeout(resolve, 1_500)));`,
+    });
+    assert.equal((await waitForExit(startIn(t, root, ['--record']))).code, 0);
+    assert.match(readFileSync(join(root, 'test/durations.tsv'), 'utf8'), /^[\d.]+\t[\d.]+\ttest\/a\.test\.ts\n$/);
+  });
+
+  test('the seeds are fixed unless they are fresh, and --thorough runs only randomized tests, with more cases', async (t) => {
+    const root = createProject(t, {
+      'a.test.ts': `${IMPORT_RANDOMIZED}test('plain', () => {});
+        randomizedTest('random', () => {
+          const drawn = [];
+          fc.assert(fc.property(fc.integer(), (one) => void drawn.push(one)));
+          console.log(\`drew \${drawn.length}: \${drawn.slice(0, 50).join()}\`);
+        });`,
+    });
+    const run = async (...args: string[]) => (await waitForExit(startIn(t, root, args))).output;
+    const drawnIn = (output: string) => /drew .*/.exec(output)?.[0] ?? assert.fail(output);
+    const fixed = drawnIn(await run());
+    assert.match(fixed, /^drew 100: /);
+    assert.equal(drawnIn(await run('test/a*')), fixed);
+    const fresh = await run('--fresh-seeds');
+    assert.notEqual(drawnIn(fresh), fixed);
+    assert.equal(drawnIn(await run('--seed', /--seed (\d+)/.exec(fresh)?.[1] ?? '')), drawnIn(fresh));
+    assert.match(await run('--thorough'), /drew 1000: .*ℹ tests 1\n/s);
+  });
+
+  test('a property outside randomizedTest fails, because the thorough run would omit it', async (t) => {
+    const plain = `${IMPORT_RANDOMIZED}test('plain', () => fc.assert(fc.property(fc.nat(), () => {})));`;
+    const { code, output } = await waitForExit(start(t, { 'a.test.ts': plain }));
+    assert.equal(code, 1);
+    assert.match(output, /declare this test with `randomizedTest`/);
   });
 
   test('SIGTERM to npm test also stops the test processes', async (t) => {

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import { createRoleSnapshot, type RaftRole, type RoleSnapshot, roleOf, transitionRole } from '../../src/raft/role.ts';
+import { randomizedTest } from '../randomized.ts';
 
 const snapshotIn = (role: RaftRole, term = 3, votedFor: string | null = null): RoleSnapshot =>
   createRoleSnapshot(role, { self: 'a/1', term, votedFor, leader: null });
@@ -149,7 +150,7 @@ test('a leader emits stepDown and clears its leader field on every transition ou
   assert.equal(removed.snapshot.context.leader, null);
 });
 
-test('I8: for any event sequence, the term never decreases and the vote never changes within a term', () => {
+randomizedTest('I8: for any event sequence, the term never decreases and the vote never changes within a term', () => {
   const member = fc.constantFrom('a/1', 'b/1', 'c/1');
   const event: fc.Arbitrary<RaftRoleEvent> = fc.oneof(
     fc.constantFrom<RaftRoleEvent>(

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { reservePortRange } from '../../ops/scripts/ports.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { readJson } from '../e2e/client.ts';
 import { captureChildOutput, until } from '../e2e/node-process.ts';
@@ -26,14 +27,6 @@ const isFree = (port: number): Promise<boolean> =>
     server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
   });
 
-async function findFourFreePorts(): Promise<number> {
-  for (;;) {
-    const first = 20_000 + Math.floor(Math.random() * 10_000);
-    const free = await Promise.all([0, 1, 2, 3].map((at) => isFree(first + at)));
-    if (free.every(Boolean)) return first;
-  }
-}
-
 const isRunning = (pid: number): boolean => {
   try {
     return process.kill(pid, 0);
@@ -45,7 +38,7 @@ const isRunning = (pid: number): boolean => {
 test('the dev cluster runs the documented commands, stops on Ctrl-C, and keeps its tasks across a restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-dev-cluster-'));
   const sink = await openSink();
-  const first = await findFourFreePorts();
+  const first = await reservePortRange(4);
   const args = ['--first-port', String(first), '--nats-port', String(first + 3), '--data-dir', directory];
   const start = () =>
     captureChildOutput(spawn(process.execPath, [script, ...args], { stdio: ['ignore', 'pipe', 'pipe'] }));

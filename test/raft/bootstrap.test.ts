@@ -13,6 +13,7 @@ import {
 } from '../../src/raft/bootstrap.ts';
 import type { ClusterId, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
+import { randomizedTest } from '../randomized.ts';
 
 const names = ['a', 'b', 'c'].map((name) => name as NodeId);
 const digest = (text: string): string => `of ${text.replaceAll('\n', ' ')}`;
@@ -115,72 +116,76 @@ test('known bug 32: the leader admits a wiped voter as a learner with a new inst
   assert.equal(memberToAdmit(configuration, createDiscoveryRequest(joining))?.kind, 'worker');
 });
 
-test('bootstrap never produces two clusters that each have a quorum, despite lost or late messages and wiped data directories', () => {
-  const rarely = (chances: number) => fc.nat(chances - 1).map((chance) => chance === 0);
-  const step = fc.record({
-    speaker: fc.nat(2),
-    listeners: fc.subarray([0, 1, 2]),
-    // Old messages may arrive late.
-    old: fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.nat(20) }),
-    wiped: rarely(12),
-  });
-  let bootstraps = 0;
-  let rivals = 0;
-  let majorities = 0;
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), (steps) => {
-      const sent: DiscoveryMessage[][] = [[], [], []];
-      const bootstrapped = new Map<MemberId, ClusterId>();
-      const foundersOf = new Map<ClusterId, readonly MemberId[]>();
-      let instances = 1;
-      const nodes = names.map((name) => emptyNode(name, '1'));
-      for (const { speaker, listeners, old, wiped } of steps) {
-        const node = nodes[speaker] as BootstrapState;
-        const clusterOfNode = bootstrapped.get(memberId(node.nodeId, node.instance));
-        if (wiped && clusterOfNode === undefined) {
-          instances += 1;
-          nodes[speaker] = emptyNode(node.nodeId, String(instances));
-          continue;
+randomizedTest(
+  'bootstrap never produces two clusters that each have a quorum, despite lost or late messages and wiped data directories',
+  () => {
+    const rarely = (chances: number) => fc.nat(chances - 1).map((chance) => chance === 0);
+    const step = fc.record({
+      speaker: fc.nat(2),
+      listeners: fc.subarray([0, 1, 2]),
+      // Old messages may arrive late.
+      old: fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.nat(20) }),
+      wiped: rarely(12),
+    });
+    let bootstraps = 0;
+    let rivals = 0;
+    let majorities = 0;
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), (steps) => {
+        const sent: DiscoveryMessage[][] = [[], [], []];
+        const bootstrapped = new Map<MemberId, ClusterId>();
+        const foundersOf = new Map<ClusterId, readonly MemberId[]>();
+        let instances = 1;
+        const nodes = names.map((name) => emptyNode(name, '1'));
+        for (const { speaker, listeners, old, wiped } of steps) {
+          const node = nodes[speaker] as BootstrapState;
+          const clusterOfNode = bootstrapped.get(memberId(node.nodeId, node.instance));
+          if (wiped && clusterOfNode === undefined) {
+            instances += 1;
+            nodes[speaker] = emptyNode(node.nodeId, String(instances));
+            continue;
+          }
+          const { nodeId, instance } = node;
+          sent[speaker]?.push(
+            clusterOfNode === undefined
+              ? createDiscoveryRequest(node)
+              : { state: 'member', nodeId, instance, clusterId: clusterOfNode },
+          );
+          const delivered = sent[speaker]?.at(-1 - old) ?? createDiscoveryRequest(node);
+          for (const listener of listeners) {
+            const receiver = nodes[listener] as BootstrapState;
+            const receiverId = memberId(receiver.nodeId, receiver.instance);
+            if (bootstrapped.has(receiverId)) continue;
+            onDiscoveryMessage(receiver, delivered);
+            const outcome = decideBootstrap(receiver, digest);
+            if (outcome.kind !== 'found') continue;
+            const founders = outcome.configuration.members.map((member) => memberId(member.nodeId, member.instance));
+            bootstrapped.set(receiverId, outcome.clusterId);
+            foundersOf.set(outcome.clusterId, founders);
+          }
         }
-        const { nodeId, instance } = node;
-        sent[speaker]?.push(
-          clusterOfNode === undefined
-            ? createDiscoveryRequest(node)
-            : { state: 'member', nodeId, instance, clusterId: clusterOfNode },
-        );
-        const delivered = sent[speaker]?.at(-1 - old) ?? createDiscoveryRequest(node);
-        for (const listener of listeners) {
-          const receiver = nodes[listener] as BootstrapState;
-          const receiverId = memberId(receiver.nodeId, receiver.instance);
-          if (bootstrapped.has(receiverId)) continue;
-          onDiscoveryMessage(receiver, delivered);
-          const outcome = decideBootstrap(receiver, digest);
-          if (outcome.kind !== 'found') continue;
-          const founders = outcome.configuration.members.map((member) => memberId(member.nodeId, member.instance));
-          bootstrapped.set(receiverId, outcome.clusterId);
-          foundersOf.set(outcome.clusterId, founders);
+        if (bootstrapped.size > 0) bootstraps += 1;
+        if (foundersOf.size > 1) rivals += 1;
+        // The cluster that each live node bootstrapped or wants to join. A wiped instance has none.
+        const clusterByMember = new Map<MemberId, string>();
+        for (const node of nodes) {
+          const self = memberId(node.nodeId, node.instance);
+          const outcome = decideBootstrap(node, digest);
+          const joined = outcome.kind === 'join' ? outcome.clusterId : undefined;
+          clusterByMember.set(self, bootstrapped.get(self) ?? joined ?? 'nobody');
         }
-      }
-      if (bootstrapped.size > 0) bootstraps += 1;
-      if (foundersOf.size > 1) rivals += 1;
-      // The cluster that each live node bootstrapped or wants to join. A wiped instance has none.
-      const clusterByMember = new Map<MemberId, string>();
-      for (const node of nodes) {
-        const self = memberId(node.nodeId, node.instance);
-        const outcome = decideBootstrap(node, digest);
-        const joined = outcome.kind === 'join' ? outcome.clusterId : undefined;
-        clusterByMember.set(self, bootstrapped.get(self) ?? joined ?? 'nobody');
-      }
-      const withMajority = [...foundersOf].filter(([clusterId, founders]) => {
-        const present = founders.filter((founder) => clusterByMember.get(founder) === clusterId);
-        return present.length * 2 > founders.length;
-      });
-      if (withMajority.length === 1) majorities += 1;
-      assert.ok(withMajority.length <= 1, withMajority.map(([clusterId]) => clusterId).join(' and '));
-    }),
-    { numRuns: 4_000, seed: 7 },
-  );
-  assert.ok(bootstraps > 1_000, `only ${bootstraps} histories bootstrapped a cluster`);
-  assert.ok(majorities > 500, `only ${majorities} had a majority`);
-  assert.ok(rivals > 0, 'no history had two clusters at all');
-});
+        const withMajority = [...foundersOf].filter(([clusterId, founders]) => {
+          const present = founders.filter((founder) => clusterByMember.get(founder) === clusterId);
+          return present.length * 2 > founders.length;
+        });
+        if (withMajority.length === 1) majorities += 1;
+        assert.ok(withMajority.length <= 1, withMajority.map(([clusterId]) => clusterId).join(' and '));
+      }),
+      // Few histories have two clusters. This seed draws one, so it stays with `--fresh-seeds`.
+      { numRuns: 4_000, seed: 7 },
+    );
+    assert.ok(bootstraps > 1_000, `only ${bootstraps} histories bootstrapped a cluster`);
+    assert.ok(majorities > 500, `only ${majorities} had a majority`);
+    assert.ok(rivals > 0, 'no history had two clusters at all');
+  },
+);

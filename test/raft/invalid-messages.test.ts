@@ -5,6 +5,7 @@ import { READS_WAITING_MAX, TERM_JUMP_MAX } from '../../src/raft/limits.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import { roleOf } from '../../src/raft/role.ts';
 import type { MemberId } from '../../src/raft/types.ts';
+import { randomizedTest } from '../randomized.ts';
 import {
   createCluster,
   currentRole,
@@ -175,33 +176,36 @@ function checkInvariants(node: TestNode): void {
 
 describe('invalid Raft messages', () => {
   for (const role of ROLES) {
-    test(`random messages never crash a ${role} or break its invariants, and dropped ones change nothing`, () => {
-      fc.assert(
-        fc.property(fc.array(message, { minLength: 1, maxLength: 6 }), (messages) => {
-          const { cluster, node } = setUpInRole(role);
-          for (const one of messages) {
-            const before = stateOf(node);
-            cluster.events = [];
-            const { from, term } = one;
-            stepNode(cluster, node, { type: 'receive', messages: [one] });
-            const after = stateOf(node);
-            checkInvariants(node);
-            assert.ok(after.term >= before.term && after.commitIndex >= before.commitIndex);
-            assert.ok(after.term === before.term || after.term === term || roleOf(coreOf(node).role) === 'candidate');
-            for (const { from: sender, cause } of effectsOf(cluster, 'n1', 'dropped')) {
-              assert.equal(sender, from);
-              assert.match(cause, /\w/);
-              const { leader: _, ...kept } = before;
-              const { leader: _new, ...now } = after;
-              // The node still adopts a higher term from the message (paper §5.1).
-              if (after.term === before.term && after.role === before.role) assert.deepEqual(now, kept);
+    randomizedTest(
+      `random messages never crash a ${role} or break its invariants, and dropped ones change nothing`,
+      () => {
+        fc.assert(
+          fc.property(fc.array(message, { minLength: 1, maxLength: 6 }), (messages) => {
+            const { cluster, node } = setUpInRole(role);
+            for (const one of messages) {
+              const before = stateOf(node);
+              cluster.events = [];
+              const { from, term } = one;
+              stepNode(cluster, node, { type: 'receive', messages: [one] });
+              const after = stateOf(node);
+              checkInvariants(node);
+              assert.ok(after.term >= before.term && after.commitIndex >= before.commitIndex);
+              assert.ok(after.term === before.term || after.term === term || roleOf(coreOf(node).role) === 'candidate');
+              for (const { from: sender, cause } of effectsOf(cluster, 'n1', 'dropped')) {
+                assert.equal(sender, from);
+                assert.match(cause, /\w/);
+                const { leader: _, ...kept } = before;
+                const { leader: _new, ...now } = after;
+                // The node still adopts a higher term from the message (paper §5.1).
+                if (after.term === before.term && after.role === before.role) assert.deepEqual(now, kept);
+              }
+              while (flushDisk(cluster, node));
+              checkInvariants(node);
             }
-            while (flushDisk(cluster, node));
-            checkInvariants(node);
-          }
-        }),
-      );
-    });
+          }),
+        );
+      },
+    );
   }
 
   const rejection = { type: 'append-refused', prevIndex: 3, lastIndex: 2, hintIndex: 2, hintTerm: 1 } as const;

@@ -11,6 +11,7 @@ import {
 import type { MembershipChange } from '../../src/raft/ports.ts';
 import { isQuorum, memberIdOf, voterSetsOf } from '../../src/raft/quorum.ts';
 import type { Configuration, InstanceId, Member, MemberId, NodeId } from '../../src/raft/types.ts';
+import { randomizedTest } from '../randomized.ts';
 import { votersNamed } from './cluster/cluster.ts';
 import { addMember, promoteMember, removeMember } from './cluster/membership-changes.ts';
 
@@ -48,7 +49,7 @@ function history(changes: readonly MembershipChange[]): Configuration[] {
 
 const changes = fc.array(change, { maxLength: 25, size: 'max' });
 
-test('no membership change yields zero voters, too many voters or a duplicate member', () => {
+randomizedTest('no membership change yields zero voters, too many voters or a duplicate member', () => {
   fc.assert(
     fc.property(changes, (requested) => {
       for (const configuration of history(requested)) {
@@ -63,7 +64,7 @@ test('no membership change yields zero voters, too many voters or a duplicate me
   );
 });
 
-test('a change uses a joint configuration exactly when it changes the voters', () => {
+randomizedTest('a change uses a joint configuration exactly when it changes the voters', () => {
   fc.assert(
     fc.property(changes, change, (requested, last) => {
       const before = history(requested).at(-1) ?? votersNamed('n1');
@@ -82,7 +83,7 @@ test('a change uses a joint configuration exactly when it changes the voters', (
   );
 });
 
-test('quorums of consecutive configurations always overlap', () => {
+randomizedTest('quorums of consecutive configurations always overlap', () => {
   /** Whether the two configurations have disjoint quorums. */
   const haveDisjointQuorums = (one: Configuration, other: Configuration): boolean => {
     const all = [...new Set([...allMemberIds(one), ...allMemberIds(other)])];

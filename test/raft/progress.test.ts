@@ -11,6 +11,7 @@ import {
   recordLogLoss,
   recordSent,
 } from '../../src/raft/progress.ts';
+import { randomizedTest } from '../randomized.ts';
 
 /** Property tests for a leader's replication progress. Its invariants must hold for any order of events. */
 
@@ -102,7 +103,7 @@ function checkInvariants({ progress, lastIndex, highestSent }: Fixture): void {
   if (inFlight.length > 0 || progress.probing) assert.notEqual(progress.waitingSinceMs, null);
 }
 
-test('replication progress keeps its invariants for any order of sends and acknowledgements', () => {
+randomizedTest('replication progress keeps its invariants for any order of sends and acknowledgements', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 150, size: 'max' }), (commands) => {
       const fixture: Fixture = { progress: createProgress(5, 0), lastIndex: 4, highestSent: 0, nowMs: 0 };

@@ -14,6 +14,7 @@ import {
   truncateFrom,
 } from '../../src/raft/raft-log.ts';
 import type { Entry } from '../../src/raft/types.ts';
+import { randomizedTest } from '../randomized.ts';
 
 /**
  * Model-based test: compares the Raft log, which caches only its tail, with a plain array of all entries. Appends and
@@ -146,7 +147,7 @@ function checkReads(model: Model, log: RaftLog, bytesMax: number, countMax: numb
   }
 }
 
-test('the Raft log matches an array model, whichever entries are cached or on disk', () => {
+randomizedTest('the Raft log matches an array model, whichever entries are cached or on disk', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 40, size: 'max' }), fc.constantFrom(1, 3, 100), (commands, countMax) => {
       const { model, log } = createModelAndLog();

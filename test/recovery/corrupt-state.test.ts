@@ -22,6 +22,7 @@ import { groupPaths } from '../../src/store/store-layout.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { openSink, type Sink } from '../e2e/sink.ts';
+import { randomizedTest } from '../randomized.ts';
 import { by, createTaskOn, startReadyNode } from '../support/running-node.ts';
 import { isThorough } from '../thorough.ts';
 
@@ -97,7 +98,7 @@ describe('startup with one corrupt byte in the state', () => {
   ];
 
   for (const name of ['whole', 'compacted'] as const)
-    test(`every task is sent despite a corrupt byte in state.db, with the log ${name}`, async () => {
+    randomizedTest(`every task is sent despite a corrupt byte in state.db, with the log ${name}`, async () => {
       const { length } = readFileSync(groupPaths(directories[name]).state);
       // `npm run verify` corrupts each of these offsets. With a complete log, all corruption is repaired in the same
       // way, so fewer offsets are enough.

@@ -7,6 +7,7 @@ import {
   expandCronField,
 } from '../../src/schedule/cron-fields.ts';
 import { nextFireMs } from '../../src/schedule/next-fire.ts';
+import { randomizedTest } from '../randomized.ts';
 import { isThorough } from '../thorough.ts';
 
 /** Enumerates the values from `first` to `last`. Sunday is always 0. */
@@ -16,7 +17,7 @@ function enumerateValues(rule: CronFieldRule, first: number, last: number, step:
   return [...new Set(values)];
 }
 
-test('every cron field item expands to the same values as a simple enumeration', () => {
+randomizedTest('every cron field item expands to the same values as a simple enumeration', () => {
   for (const rule of CRON_FIELD_RULES) {
     const check = (item: string, first: number, last: number, step: number): void =>
       assert.deepEqual(expandCronField(rule, item), enumerateValues(rule, first, last, step), `${rule.name} ${item}`);

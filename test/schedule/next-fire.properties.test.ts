@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe } from 'node:test';
 import fc from 'fast-check';
 import { compileZonedCron, computeNextFireMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
+import { randomizedTest } from '../randomized.ts';
 import { mustParseSchedule } from './schedule-fixtures.ts';
 import {
   clockChangeDays,
@@ -12,7 +13,6 @@ import {
   walkFires,
 } from './wall-clock-oracle.ts';
 
-const SEED = 20270314;
 const DAY_MS = 86_400_000;
 
 /**
@@ -107,7 +107,7 @@ function createUncachedNext(schedule: CronSchedule): (afterMs: number) => number
 }
 
 describe('next fire properties', () => {
-  test('next fires match a minute-by-minute walk of the wall clock around every kind of clock change', () => {
+  randomizedTest('next fires match a minute-by-minute walk of the wall clock around every kind of clock change', () => {
     let compared = 0;
     fc.assert(
       fc.property(lines, moments, (line, [timezone, fromMs]) => {
@@ -136,46 +136,47 @@ describe('next fire properties', () => {
           assert.equal(uncachedNextMs(afterMs), next, `${formatOracleCron(line)} ${timezone} after ${afterMs}`);
         }
       }),
-      { seed: SEED },
     );
     assert.ok(compared > 500, `${compared} fires were compared`);
   });
 
-  test('next fires are strictly increasing, and an uncached search from any instant agrees with iteration', () => {
-    fc.assert(
-      fc.property(
-        lines,
-        moments,
-        fc.array(fc.nat({ max: 999_999 }), { maxLength: 5 }),
-        (line, [timezone, fromMs], parts) => {
-          const schedule = cronOf(formatOracleCron(line), timezone);
-          if (schedule === null) return;
-          const uncachedNextMs = createUncachedNext(schedule);
-          const fires = [fromMs];
-          for (let count = 0; count < 12; count += 1) {
-            const previousMs = fires.at(-1) ?? 0;
-            const nextMs = nextFireMs(schedule, previousMs);
-            if (nextMs === null) break;
-            assert.ok(nextMs > previousMs);
-            assert.equal(nextMs % 1_000, 0);
-            fires.push(nextMs);
-          }
-          const lastMs = fires.at(-1) ?? 0;
-          const instants = [
-            ...fires,
-            ...parts.map((part) => fromMs + Math.floor(((lastMs - fromMs) * part) / 1_000_000)),
-          ];
-          for (const afterMs of instants) {
-            const expected = fires.slice(1).find((atMs) => atMs > afterMs);
-            if (expected !== undefined) assert.equal(uncachedNextMs(afterMs), expected);
-          }
-        },
-      ),
-      { seed: SEED },
-    );
-  });
+  randomizedTest(
+    'next fires are strictly increasing, and an uncached search from any instant agrees with iteration',
+    () => {
+      fc.assert(
+        fc.property(
+          lines,
+          moments,
+          fc.array(fc.nat({ max: 999_999 }), { maxLength: 5 }),
+          (line, [timezone, fromMs], parts) => {
+            const schedule = cronOf(formatOracleCron(line), timezone);
+            if (schedule === null) return;
+            const uncachedNextMs = createUncachedNext(schedule);
+            const fires = [fromMs];
+            for (let count = 0; count < 12; count += 1) {
+              const previousMs = fires.at(-1) ?? 0;
+              const nextMs = nextFireMs(schedule, previousMs);
+              if (nextMs === null) break;
+              assert.ok(nextMs > previousMs);
+              assert.equal(nextMs % 1_000, 0);
+              fires.push(nextMs);
+            }
+            const lastMs = fires.at(-1) ?? 0;
+            const instants = [
+              ...fires,
+              ...parts.map((part) => fromMs + Math.floor(((lastMs - fromMs) * part) / 1_000_000)),
+            ];
+            for (const afterMs of instants) {
+              const expected = fires.slice(1).find((atMs) => atMs > afterMs);
+              if (expected !== undefined) assert.equal(uncachedNextMs(afterMs), expected);
+            }
+          },
+        ),
+      );
+    },
+  );
 
-  test('the next-fire search finds a rare fire time when it starts weeks earlier', () => {
+  randomizedTest('the next-fire search finds a rare fire time when it starts weeks earlier', () => {
     fc.assert(
       fc.property(
         fc.record({ ...sparse, minute: field(0, 59), hour: field(0, 23) }),
@@ -191,11 +192,10 @@ describe('next fire properties', () => {
           assert.equal(atMs, fireMs, `${formatOracleCron(line)} ${timezone} after ${fireMs - waitedMs}`);
         },
       ),
-      { seed: SEED },
     );
   });
 
-  test('a later start time never makes nextFireMs return an earlier fire time', () => {
+  randomizedTest('a later start time never makes nextFireMs return an earlier fire time', () => {
     fc.assert(
       fc.property(
         lines,
@@ -211,11 +211,10 @@ describe('next fire properties', () => {
           assert.ok(earlier !== null && later !== null && earlier <= later);
         },
       ),
-      { seed: SEED },
     );
   });
 
-  test('latestFireMs returns the last fire that iteration finds', () => {
+  randomizedTest('latestFireMs returns the last fire that iteration finds', () => {
     fc.assert(
       fc.property(lines, moments, fc.nat({ max: 2 * DAY_MS }), (line, [timezone, fromMs], lengthMs) => {
         const schedule = cronOf(formatOracleCron(line), timezone);
@@ -232,7 +231,6 @@ describe('next fire properties', () => {
         }
         assert.equal(latestFireMs(schedule, knownMs, knownMs + lengthMs), expected);
       }),
-      { seed: SEED },
     );
   });
 });

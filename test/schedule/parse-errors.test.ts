@@ -5,6 +5,7 @@ import { SCHEDULE_CHARS_MAX } from '../../src/schedule/limits.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { ScheduleRefusalCode } from '../../src/schedule/types.ts';
 import { anyCharacter } from '../any-character.ts';
+import { randomizedTest } from '../randomized.ts';
 import { countOffsetLookups, PATHOLOGICAL_INPUTS } from './expensive-schedules.ts';
 import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
 
@@ -184,7 +185,7 @@ describe('pathological input', () => {
     assert.equal(parsed.value.fields, '0 0,1,2,3,4,5,6,7,8,9 * * * *');
   });
 
-  test('any text either parses or is rejected with a position inside the text', () => {
+  randomizedTest('any text either parses or is rejected with a position inside the text', () => {
     const characters = fc.constantFrom(...'*/-,?LH#W()@0123456789 \tabcMONJANevrysmhTZ=:.+٣é');
     const texts = fc.oneof(
       fc.string({ maxLength: 40 }),
@@ -202,7 +203,6 @@ describe('pathological input', () => {
         assert.ok(position !== null && position >= 0 && position <= format.length, message);
         assert.match(message, /\.$/);
       }),
-      { seed: 20270314 },
     );
   });
 });

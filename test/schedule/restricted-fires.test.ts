@@ -5,6 +5,7 @@ import { mergeDaySpans } from '../../src/schedule/days-off.ts';
 import { latestFireMs, nextFireMs, plannedFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { Schedule, ScheduleRestrictionsInput } from '../../src/schedule/types.ts';
+import { randomizedTest } from '../randomized.ts';
 import { createScheduleContext, listFires } from './schedule-fixtures.ts';
 
 const DAY_MS = 86_400_000;
@@ -71,31 +72,34 @@ describe('schedule restrictions', () => {
 describe('jitter', () => {
   const fromMs = Date.parse('2027-01-01T00:00:00Z');
 
-  test('jitter delays each fire deterministically, by at most the maximum and never past the next fire', () => {
-    const lines = ['*/5 * * * *', '0 * * * *', '* * * * * *', '0 0 * * *'];
-    const property = fc.property(
-      fc.constantFrom(...lines),
-      fc.integer({ min: 1, max: 86_400 }),
-      fc.integer({ min: 0, max: 40 * 86_400 }),
-      (line, jitterSec, afterSec) => {
-        const unjittered = parseRestricted(line, {});
-        const schedule = parseRestricted(line, { jitterMs: jitterSec * 1_000 });
-        const afterMs = fromMs + afterSec * 1_000;
-        const atMs = nextFireMs(schedule, afterMs) ?? 0;
-        assert.ok(atMs > afterMs);
-        // The nominal time is the last unjittered fire up to this instant, and the delay is within the maximum.
-        const nominalMs = latestFireMs(unjittered, fromMs, atMs);
-        assert.ok(atMs - nominalMs <= jitterSec * 1_000, `${atMs - nominalMs}`);
-        assert.equal(plannedFireMs(schedule, atMs), nominalMs);
-        // No fire is skipped: a search from just before this fire finds it.
-        assert.equal(nextFireMs(schedule, atMs - 1), atMs);
-        const followingMs = nextFireMs(schedule, atMs) ?? 0;
-        assert.equal(latestFireMs(unjittered, fromMs, followingMs), nextFireMs(unjittered, nominalMs));
-        assert.equal(latestFireMs(schedule, atMs, followingMs), followingMs);
-      },
-    );
-    fc.assert(property, { numRuns: 200 });
-  });
+  randomizedTest(
+    'jitter delays each fire deterministically, by at most the maximum and never past the next fire',
+    () => {
+      const lines = ['*/5 * * * *', '0 * * * *', '* * * * * *', '0 0 * * *'];
+      const property = fc.property(
+        fc.constantFrom(...lines),
+        fc.integer({ min: 1, max: 86_400 }),
+        fc.integer({ min: 0, max: 40 * 86_400 }),
+        (line, jitterSec, afterSec) => {
+          const unjittered = parseRestricted(line, {});
+          const schedule = parseRestricted(line, { jitterMs: jitterSec * 1_000 });
+          const afterMs = fromMs + afterSec * 1_000;
+          const atMs = nextFireMs(schedule, afterMs) ?? 0;
+          assert.ok(atMs > afterMs);
+          // The nominal time is the last unjittered fire up to this instant, and the delay is within the maximum.
+          const nominalMs = latestFireMs(unjittered, fromMs, atMs);
+          assert.ok(atMs - nominalMs <= jitterSec * 1_000, `${atMs - nominalMs}`);
+          assert.equal(plannedFireMs(schedule, atMs), nominalMs);
+          // No fire is skipped: a search from just before this fire finds it.
+          assert.equal(nextFireMs(schedule, atMs - 1), atMs);
+          const followingMs = nextFireMs(schedule, atMs) ?? 0;
+          assert.equal(latestFireMs(unjittered, fromMs, followingMs), nextFireMs(unjittered, nominalMs));
+          assert.equal(latestFireMs(schedule, atMs, followingMs), followingMs);
+        },
+      );
+      fc.assert(property, { numRuns: 200 });
+    },
+  );
 
   test('jitter spreads different tasks over different times', () => {
     const first = (seed: string) => {
@@ -126,7 +130,7 @@ describe('jitter', () => {
     }
   });
 
-  test('latestFireMs and nextFireMs agree for a schedule with jitter', () => {
+  randomizedTest('latestFireMs and nextFireMs agree for a schedule with jitter', () => {
     const property = fc.property(
       fc.constantFrom('*/5 * * * *', '0 * * * *', '* * * * * *'),
       fc.integer({ min: 1, max: 7_200 }),

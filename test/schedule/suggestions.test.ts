@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseSchedule } from '../../src/schedule/parse.ts';
+import { randomizedTest } from '../randomized.ts';
 import { type NaiveCron, parseNaiveCron } from './naive-cron.ts';
 import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
 
@@ -66,7 +67,7 @@ const lines = fc
     `${second} ${times.join(' ')} ${date} ${month} ${weekday}`.trim().concat(second === '' ? rest : ''),
   );
 
-test('every suggested cron expression is valid and means what the user wrote', () => {
+randomizedTest('every suggested cron expression is valid and means what the user wrote', () => {
   let checked = 0;
   fc.assert(
     fc.property(lines, (line) => {
@@ -80,7 +81,7 @@ test('every suggested cron expression is valid and means what the user wrote', (
         checked += 1;
       }
     }),
-    { seed: 20270314, numRuns: 300 },
+    { numRuns: 300 },
   );
   assert.ok(checked > 50, `${checked} suggestions were checked against the input`);
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
+import { randomizedTest } from '../randomized.ts';
 import { LONG_TICK_MS, SchedulerSimulator } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 import { isThorough } from '../thorough.ts';
@@ -63,7 +64,7 @@ for (const [hasHealthCheck, lostMax] of [
  * seed is close to the goal. When a retry has to detect the recovery, single seeds take several times as long.
  */
 for (const row of RECOVERY_ROWS)
-  test(`waiting runs are delivered promptly after an outage, and none is lost: ${row.name}`, () => {
+  randomizedTest(`waiting runs are delivered promptly after an outage, and none is lost: ${row.name}`, () => {
     const isProbed = row.response === 'refused' || row.hasHealthCheck === true;
     for (const [column, runs] of RUN_COUNTS.entries()) {
       if (runs > 20 && row.durationMs > HOUR_MS && !isThorough) continue;

@@ -13,6 +13,7 @@ import { encodeDecision } from '../../src/tasks/entry-codec.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { describeWait, sumWaits, toWait } from '../../src/tasks/waits.ts';
+import { randomizedTest } from '../randomized.ts';
 import { SchedulerSimulator, type SchedulerSimulatorOptions } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 
@@ -136,7 +137,7 @@ test('a run behind an open circuit breaker records the target', () => {
   assert.ok(Number(seconds) >= 40, `${seconds} s`);
 });
 
-test('a timeline is bounded, never overstates a cause, and is exact from its start', () => {
+randomizedTest('a timeline is bounded, never overstates a cause, and is exact from its start', () => {
   const steps = fc.array(fc.tuple(fc.constantFrom('rate_limit', 'overlap', null), fc.integer({ min: 0, max: 20 })), {
     maxLength: 100,
     size: 'max',

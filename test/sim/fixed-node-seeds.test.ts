@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isThorough } from '../thorough.ts';
+import { thoroughTest } from '../randomized.ts';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
 
 /**
@@ -15,8 +15,8 @@ const PINNED: readonly (readonly [seed: number, steps: number, found: string])[]
 ];
 
 // One run takes as long as starting ten nodes, so only `npm run verify` runs these seeds.
-for (const [seed, steps, found] of isThorough ? PINNED : [])
-  test(`node simulation, seed ${seed}: ${found}`, async () => {
+for (const [seed, steps, found] of PINNED)
+  thoroughTest(`node simulation, seed ${seed}: ${found}`, async () => {
     const { failure } = await simulateNodes({ seed, steps });
     assert.equal(failure, null, `npm run sim -- --nodes --seed ${seed} --steps ${steps}: ${failure?.message}`);
   });

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { randomizedTest } from '../randomized.ts';
+import { firstSeeds } from '../seeds.ts';
 import { isThorough } from '../thorough.ts';
 import { simulatePolling } from './nodes/simulate-polling.ts';
 
 const STEPS = 12_000;
 /** With seed 86, the timer of a deadline fires before the wall clock has reached it. */
-const SEEDS = [...Array.from({ length: isThorough ? 12 : 3 }, (_, at) => at + 1), 86];
+const SEEDS = [...firstSeeds(isThorough ? 12 : 3), 86];
 
 for (const seed of SEEDS)
-  test(`polling workers, seed ${seed}`, async () => {
+  randomizedTest(`polling workers, seed ${seed}`, async () => {
     const { failure, counts } = await simulatePolling({ seed, steps: STEPS });
     assert.equal(failure, null, `npm run sim -- --polling --seed ${seed} --steps ${STEPS}: ${failure?.message}`);
     assert.notEqual(counts.jobs, 0);

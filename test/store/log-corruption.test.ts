@@ -7,13 +7,15 @@ import { inspectLog } from '../../src/store/log/log-inspection.ts';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { logEntry } from '../contract/log-store.ts';
+import { randomizedTest } from '../randomized.ts';
+import { SEED_OFFSET } from '../seeds.ts';
 import { isThorough } from '../thorough.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 import { copyImage, createCrashImage, createSeededRandom, flipBit } from './log-image.ts';
 
 const SMALL_WAL = { walPreallocatedBytes: 64 * 1024 };
 const FLIPS_PER_FILE = isThorough ? 200 : 20;
-const SEED = 20261122;
+const SEED = SEED_OFFSET + 20261122;
 const WAL_HEADER_BYTES = 32;
 const FRAME_BYTES = 24 + 4096;
 
@@ -106,43 +108,49 @@ describe('a corrupt log is rejected and never silently truncated', () => {
   });
 
   for (const file of ['wal', 'log', 'guard'] as const)
-    test(`a flipped bit in ${file} is detected or harmless (${FLIPS_PER_FILE} offsets, seed ${SEED})`, (t) => {
-      const random = createSeededRandom(SEED + file.length);
-      const counts: Record<Outcome, number> = { refused: 0, 'refused when read': 0, whole: 0 };
+    randomizedTest(
+      `a flipped bit in ${file} is detected or harmless (${FLIPS_PER_FILE} offsets, seed ${SEED})`,
+      (t) => {
+        const random = createSeededRandom(SEED + file.length);
+        const counts: Record<Outcome, number> = { refused: 0, 'refused when read': 0, whole: 0 };
+        for (let round = 0; round < FLIPS_PER_FILE; round += 1)
+          withCopy((copy) => {
+            const target = groupPaths(copy)[file];
+            const bit = random(statSync(target).size * 8);
+            flipBit(target, bit);
+            try {
+              counts[outcomeOf(copy, acknowledged)] += 1;
+            } catch (error) {
+              throw new Error(`bit ${bit} of ${file}`, { cause: error });
+            }
+          });
+        t.diagnostic(JSON.stringify(counts));
+        if (file !== 'guard') assert.ok(counts.refused + counts['refused when read'] > FLIPS_PER_FILE / 4);
+        else assert.equal(counts.refused, 0, 'the other slot is intact');
+      },
+    );
+
+  randomizedTest(
+    'if the guard file is out of date, the WAL scan still detects corruption that precedes the last two commits',
+    () => {
+      const { wal } = groupPaths(images.killed);
+      const frames = Math.floor((statSync(wal).size - WAL_HEADER_BYTES) / FRAME_BYTES);
+      const content = readFileSync(wal);
+      const commits = Array.from({ length: frames }, (_, frame) => frame).filter(
+        (frame) => content.readUInt32BE(WAL_HEADER_BYTES + frame * FRAME_BYTES + 4) !== 0,
+      );
+      const safeBytes = WAL_HEADER_BYTES + ((commits.at(-3) ?? 0) + 1) * FRAME_BYTES;
+      const random = createSeededRandom(SEED);
       for (let round = 0; round < FLIPS_PER_FILE; round += 1)
         withCopy((copy) => {
-          const target = groupPaths(copy)[file];
-          const bit = random(statSync(target).size * 8);
-          flipBit(target, bit);
-          try {
-            counts[outcomeOf(copy, acknowledged)] += 1;
-          } catch (error) {
-            throw new Error(`bit ${bit} of ${file}`, { cause: error });
-          }
+          // Restores the guard file from the start of the second process, 150 writes earlier.
+          writeFileSync(groupPaths(copy).guard, images.oldGuard);
+          const bit = random(safeBytes * 8);
+          flipBit(groupPaths(copy).wal, bit);
+          assert.equal(outcomeOf(copy, acknowledged), 'refused', `bit ${bit}`);
         });
-      t.diagnostic(JSON.stringify(counts));
-      if (file !== 'guard') assert.ok(counts.refused + counts['refused when read'] > FLIPS_PER_FILE / 4);
-      else assert.equal(counts.refused, 0, 'the other slot is intact');
-    });
-
-  test('if the guard file is out of date, the WAL scan still detects corruption that precedes the last two commits', () => {
-    const { wal } = groupPaths(images.killed);
-    const frames = Math.floor((statSync(wal).size - WAL_HEADER_BYTES) / FRAME_BYTES);
-    const content = readFileSync(wal);
-    const commits = Array.from({ length: frames }, (_, frame) => frame).filter(
-      (frame) => content.readUInt32BE(WAL_HEADER_BYTES + frame * FRAME_BYTES + 4) !== 0,
-    );
-    const safeBytes = WAL_HEADER_BYTES + ((commits.at(-3) ?? 0) + 1) * FRAME_BYTES;
-    const random = createSeededRandom(SEED);
-    for (let round = 0; round < FLIPS_PER_FILE; round += 1)
-      withCopy((copy) => {
-        // Restores the guard file from the start of the second process, 150 writes earlier.
-        writeFileSync(groupPaths(copy).guard, images.oldGuard);
-        const bit = random(safeBytes * 8);
-        flipBit(groupPaths(copy).wal, bit);
-        assert.equal(outcomeOf(copy, acknowledged), 'refused', `bit ${bit}`);
-      });
-  });
+    },
+  );
 
   test('the guard file detects a truncated or missing WAL', () => {
     const { size } = statSync(groupPaths(images.killed).wal);

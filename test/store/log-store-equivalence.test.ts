@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Configuration, Entry, EntryKind, MemberId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
 import { logEntry } from '../contract/log-store.ts';
+import { randomizedTest } from '../randomized.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { type OpenedLog, openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 
@@ -99,7 +99,7 @@ function observableState(store: LogStore): unknown {
   };
 }
 
-test('the SQLite and in-memory log stores agree after any sequence of operations', () => {
+randomizedTest('the SQLite and in-memory log stores agree after any sequence of operations', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 25 }), (steps) => {
       const directory = temporaryDirectory();

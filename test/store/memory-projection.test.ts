@@ -1,12 +1,13 @@
+import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createLogStub, type ProjectionUnderTest, projectionContract, replayEntries } from '../contract/projection.ts';
 import { projectionReplacementContract } from '../contract/projection-replacement.ts';
+import { thoroughTest } from '../randomized.ts';
 import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
-import { isThorough } from '../thorough.ts';
 
-for (const [name, isFullSuite, delay] of [
-  ['memory', true, async () => undefined],
-  ['memory, with asynchronous responses', isThorough, () => nextTurn()],
+for (const [name, declareTest, delay] of [
+  ['memory', test, async () => undefined],
+  ['memory, with asynchronous responses', thoroughTest, () => nextTurn()],
 ] as const) {
   const create = async (): Promise<ProjectionUnderTest> => {
     const disk = createMemoryStateDisk();
@@ -31,6 +32,6 @@ for (const [name, isFullSuite, delay] of [
       remove: async () => undefined,
     };
   };
-  projectionContract(name, 20, create, isFullSuite);
-  if (isFullSuite) projectionReplacementContract(name, create);
+  projectionContract(name, 20, create, declareTest);
+  projectionReplacementContract(name, create, declareTest);
 }

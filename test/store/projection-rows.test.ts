@@ -20,6 +20,7 @@ import type { StateMeta } from '../../src/tasks/entities.ts';
 import { applyEntry } from '../../src/tasks/entry.ts';
 import type { Execution, ExecutionId } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { randomizedTest } from '../randomized.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { historyOf, historySteps } from './projection-history.ts';
 
@@ -121,7 +122,7 @@ test('state metadata with every optional field survives an encode/decode round t
   assert.equal(encodeMeta(reverseKeys(meta)), encodeMeta(meta));
 });
 
-test('entity encoding is independent of key order and round-trips (I4)', () => {
+randomizedTest('entity encoding is independent of key order and round-trips (I4)', () => {
   fc.assert(
     fc.property(historySteps(60), (steps) => {
       const state = new InMemoryEntities();
@@ -159,26 +160,29 @@ test('entity encoding is independent of key order and round-trips (I4)', () => {
   );
 });
 
-test('the state hash is independent of row order, and returns to its previous value when an added row is removed', () => {
-  fc.assert(
-    fc.property(fc.uniqueArray(fc.string(), { maxLength: 20 }), fc.string(), (keys, extra) => {
-      const rowHashes = keys.map((key) => hashRow('key', key, '{}'));
-      const sum = rowHashes.reduce(sumHashes, 0n);
-      assert.equal(rowHashes.toReversed().reduce(sumHashes, 0n), sum);
-      const extraHash = hashRow('task', extra, '{}');
-      assert.equal(sumHashes(sumHashes(sum, extraHash), -extraHash), sum);
-      assert.match(formatHash(sum), /^[0-9a-f]{16}$/);
-    }),
-  );
-  const kinds = ['task', 'definition', 'execution', 'key', 'meta'] as const;
-  assert.equal(new Set(kinds.map((kind) => hashRow(kind, 'a', 'b'))).size, kinds.length);
-});
+randomizedTest(
+  'the state hash is independent of row order, and returns to its previous value when an added row is removed',
+  () => {
+    fc.assert(
+      fc.property(fc.uniqueArray(fc.string(), { maxLength: 20 }), fc.string(), (keys, extra) => {
+        const rowHashes = keys.map((key) => hashRow('key', key, '{}'));
+        const sum = rowHashes.reduce(sumHashes, 0n);
+        assert.equal(rowHashes.toReversed().reduce(sumHashes, 0n), sum);
+        const extraHash = hashRow('task', extra, '{}');
+        assert.equal(sumHashes(sumHashes(sum, extraHash), -extraHash), sum);
+        assert.match(formatHash(sum), /^[0-9a-f]{16}$/);
+      }),
+    );
+    const kinds = ['task', 'definition', 'execution', 'key', 'meta'] as const;
+    assert.equal(new Set(kinds.map((kind) => hashRow(kind, 'a', 'b'))).size, kinds.length);
+  },
+);
 
 test('the hash of a fixed sample row never changes, because existing state files store these hashes', () => {
   assert.equal(formatHash(hashRow('key', 'k', '{}')), 'bfaf1671b03689a4');
 });
 
-test('task ids compare numerically, and strings compare by code point as in SQLite', () => {
+randomizedTest('task ids compare numerically, and strings compare by code point as in SQLite', () => {
   const id = fc.bigInt({ min: 1n, max: 2n ** 63n - 1n });
   fc.assert(
     fc.property(id, id, (a, b) => {

@@ -21,6 +21,7 @@ import type { Projection } from '../../src/store/state/projection.ts';
 import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import type { Transport } from '../../src/transport/transport.ts';
+import { createTestRandom } from '../seeds.ts';
 import { createMemoryLogDisk, type MemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { createMemoryStateDisk, type MemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import {
@@ -107,7 +108,7 @@ export function startMemoryCluster(
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
   { random, writesAfterSends, deliver, maxInFlight }: DeterminismOptions & { readonly maxInFlight?: number } = {
-    random: Math.random,
+    random: createTestRandom('memory cluster').next,
     writesAfterSends: false,
   },
   latencyMs: (request: CallbackRequest) => number = () => 0,

@@ -11,6 +11,7 @@ import type { ClaimHolder } from '../../src/tasks/event.ts';
 import type { ExecutionId } from '../../src/tasks/execution.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { randomizedTest } from '../randomized.ts';
 import { draft, Scenario, START_MS } from './scenario.ts';
 
 const TASK_ID = '127434563994517504' as TaskId;
@@ -109,7 +110,7 @@ const drafts: fc.Arbitrary<Partial<TaskDraft>> = fc.record(
   PLAIN,
 );
 
-test('any task creation round-trips through the codec, in the current version and in version 7', () => {
+randomizedTest('any task creation round-trips through the codec, in the current version and in version 7', () => {
   const keys = fc.constantFrom(null, { key: 'k', fingerprint: 'f' });
   fc.assert(
     fc.property(drafts, keys, fc.constantFrom(FEATURE_LEVELS.runs - 1, ENTRY_VERSION), (changes, idempotency, v) => {
@@ -146,21 +147,24 @@ test('the compact log encoding of a successful run omits fields that can be deri
   );
 });
 
-test('any run’s log events round-trip through the codec, in the current entry version and in version 7', () => {
-  const holders = fc.constantFrom<ClaimHolder>(
-    { nodeId: 'n1', incarnation: 1 },
-    { nodeId: 'n1', incarnation: 2, instance: 'i1' },
-  );
-  const statuses = fc.constantFrom(200, 204, 299, 410, 500);
-  const versions = fc.constantFrom(FEATURE_LEVELS.compactExcerpts - 1, ENTRY_VERSION);
-  fc.assert(
-    fc.property(holders, statuses, fc.constantFrom(null, '', 'why'), versions, (holder, status, excerpt, v) => {
-      const content = { v, atMs: START_MS, pairs: decideFire(holder, status, excerpt) };
-      const text = encodeEntry(content);
-      assert.deepEqual(decodeEntry(text), { ok: true, value: content });
-    }),
-  );
-});
+randomizedTest(
+  'any run’s log events round-trip through the codec, in the current entry version and in version 7',
+  () => {
+    const holders = fc.constantFrom<ClaimHolder>(
+      { nodeId: 'n1', incarnation: 1 },
+      { nodeId: 'n1', incarnation: 2, instance: 'i1' },
+    );
+    const statuses = fc.constantFrom(200, 204, 299, 410, 500);
+    const versions = fc.constantFrom(FEATURE_LEVELS.compactExcerpts - 1, ENTRY_VERSION);
+    fc.assert(
+      fc.property(holders, statuses, fc.constantFrom(null, '', 'why'), versions, (holder, status, excerpt, v) => {
+        const content = { v, atMs: START_MS, pairs: decideFire(holder, status, excerpt) };
+        const text = encodeEntry(content);
+        assert.deepEqual(decodeEntry(text), { ok: true, value: content });
+      }),
+    );
+  },
+);
 
 test('a success with a response excerpt is encoded compactly, but in full for version 7 members', () => {
   const pairs = decideFire({ nodeId: 'n1', incarnation: 1 }, 200, 'done').slice(1);

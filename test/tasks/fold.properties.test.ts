@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
 import { applyEntry, type LogDecision } from '../../src/tasks/entry.ts';
 import { isEnded } from '../../src/tasks/evolve-execution.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type TaskId } from '../../src/tasks/task.ts';
+import { randomizedTest } from '../randomized.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
@@ -102,7 +102,7 @@ const contents = (state: InMemoryEntities) => ({
   meta: state.meta(),
 });
 
-test('I4: replaying the log of any history rebuilds the same state', () => {
+randomizedTest('I4: replaying the log of any history rebuilds the same state', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (history) => {
       const scenario = play(history);
@@ -113,7 +113,7 @@ test('I4: replaying the log of any history rebuilds the same state', () => {
   );
 });
 
-test('I7: after every log prefix, open runs match their task and ended runs have an end time', () => {
+randomizedTest('I7: after every log prefix, open runs match their task and ended runs have an end time', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (history) => {
       const { entries } = play(history);
@@ -153,7 +153,7 @@ test('I7: after every log prefix, open runs match their task and ended runs have
 const isProgressReport = ({ requires, events }: LogDecision): boolean =>
   requires.some(({ type }) => type === 'job-open') && events.every(({ type }) => type === 'JobAwaited');
 
-test('I5: applying the same conditional write a second time fails its preconditions', () => {
+randomizedTest('I5: applying the same conditional write a second time fails its preconditions', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (history) => {
       const scenario = play(history);
@@ -178,7 +178,7 @@ test('I5: applying the same conditional write a second time fails its preconditi
   );
 });
 
-test('task ids increase regardless of clock steps, and fit in 63 bits', () => {
+randomizedTest('task ids increase regardless of clock steps, and fit in 63 bits', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -5_000, max: 5_000 }), { maxLength: 200 }), (steps) => {
       let nowMs = START_MS;

@@ -7,6 +7,7 @@ import { classifyTargetFailure } from '../../src/tasks/outage.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retry-policy.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
+import { randomizedTest } from '../randomized.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
@@ -83,20 +84,23 @@ const ALL_FAILURES: readonly Failure[] = [...TARGET_FAILURES, 429, 500];
 const isUnavailable = ({ failure }: Step): boolean => UNAVAILABLE.some((status) => status === failure);
 
 describe('the default retry policy', () => {
-  test('the default retry policy makes at most 48 requests, of which at most 16 fail for reasons other than unavailability', () =>
-    fc.assert(
-      fc.property(
-        fc.constantFrom(DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY),
-        createSteps(ALL_FAILURES),
-        (retry, steps) => {
-          const given = createRun({ retry });
-          const requests = failToTheEnd(given, steps);
-          assert.ok(requests.length <= 48, `${requests.length} requests`);
-          assert.ok(requests.filter((request) => !isUnavailable(request)).length <= 16);
-          assert.equal(given.run(1).state, 'failed');
-        },
+  randomizedTest(
+    'the default retry policy makes at most 48 requests, of which at most 16 fail for reasons other than unavailability',
+    () =>
+      fc.assert(
+        fc.property(
+          fc.constantFrom(DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY),
+          createSteps(ALL_FAILURES),
+          (retry, steps) => {
+            const given = createRun({ retry });
+            const requests = failToTheEnd(given, steps);
+            assert.ok(requests.length <= 48, `${requests.length} requests`);
+            assert.ok(requests.filter((request) => !isUnavailable(request)).length <= 16);
+            assert.equal(given.run(1).state, 'failed');
+          },
+        ),
       ),
-    ));
+  );
 
   test('the default retry policy allows 48 attempts for 502s while the application is unreachable, and about 16 for other failures', () => {
     const count = (step: Step): number => failToTheEnd(createRun(), [step]).length;
@@ -106,14 +110,17 @@ describe('the default retry policy', () => {
     for (const failure of [...NO_RESPONSE, 500]) assert.equal(count({ failure }), 16, String(failure));
   });
 
-  test('a run with the default retry policy survives a day of target failures, however often its retries are sent early', () =>
-    fc.assert(
-      fc.property(createSteps(TARGET_FAILURES), (steps) => {
-        const given = createRun();
-        failToTheEnd(given, steps);
-        assert.ok(given.nowMs - START_MS >= DAY_MS, `failed after ${given.nowMs - START_MS} ms`);
-      }),
-    ));
+  randomizedTest(
+    'a run with the default retry policy survives a day of target failures, however often its retries are sent early',
+    () =>
+      fc.assert(
+        fc.property(createSteps(TARGET_FAILURES), (steps) => {
+          const given = createRun();
+          failToTheEnd(given, steps);
+          assert.ok(given.nowMs - START_MS >= DAY_MS, `failed after ${given.nowMs - START_MS} ms`);
+        }),
+      ),
+  );
 
   test('the default policy makes its last attempt before `give_up_after`', () => {
     const requests = failToTheEnd(createRun({ giveUpAfterMs: 10 * MINUTE_MS }), [{ failure: 504 }]);
@@ -129,15 +136,16 @@ describe('an explicit retry policy', () => {
     backoffMaxMs: fc.constantFrom(10 * MINUTE_MS, 60 * MINUTE_MS),
   });
 
-  test('a run with an explicit retry policy never makes more requests than its attempt limit', () =>
+  randomizedTest('a run with an explicit retry policy never makes more requests than its attempt limit', () =>
     fc.assert(
       fc.property(policies, createSteps(ALL_FAILURES), (retry, steps) => {
         const { length } = failToTheEnd(createRun({ retry }), steps);
         assert.ok(length <= retry.attempts, `${length} requests`);
       }),
-    ));
+    ),
+  );
 
-  test('an explicit backoff is never shortened by another request’s success or by an operator', () =>
+  randomizedTest('an explicit backoff is never shortened by another request’s success or by an operator', () =>
     fc.assert(
       fc.property(policies, createSteps(ALL_FAILURES), (retry, steps) => {
         const requests = failToTheEnd(createRun({ retry }), steps);
@@ -147,7 +155,8 @@ describe('an explicit retry policy', () => {
           assert.ok(gapMs >= backoffMs, `${gapMs} ms after request ${index + 1}, instead of ${backoffMs}`);
         }
       }),
-    ));
+    ),
+  );
 
   test('an explicit retry policy counts an attempt for every request that may have reached the application', () => {
     const retry = { ...DEFAULT_RETRY_POLICY, attempts: 3 };

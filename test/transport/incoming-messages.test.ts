@@ -7,6 +7,7 @@ import { fragmentFrame } from '../../src/transport/fragments.ts';
 import type { IncomingMessage } from '../../src/transport/incoming-messages.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
 import { batchOf, SAMPLE_MESSAGES } from '../contract/transport.ts';
+import { randomizedTest } from '../randomized.ts';
 import { buildFrame, buildFrameWithHeader, createValidatorForN2, type FrameFields, SECRET, SUBJECT } from './frames.ts';
 
 const withEnvelope = (body: MessageBody) => ({
@@ -109,7 +110,7 @@ describe('validation of incoming frames', () => {
     });
   }
 
-  test('random bytes and randomly truncated, extended or modified frames are dropped as garbled', () => {
+  randomizedTest('random bytes and randomly truncated, extended or modified frames are dropped as garbled', () => {
     const genuine = buildFrame(BATCH);
     const changed = fc
       .tuple(fc.nat(genuine.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }))
@@ -122,7 +123,7 @@ describe('validation of incoming frames', () => {
     );
   });
 
-  test('a Raft message with a field of the wrong type is dropped as garbled', () => {
+  randomizedTest('a Raft message with a field of the wrong type is dropped as garbled', () => {
     const field = fc.constantFrom(
       'prevIndex',
       'matchIndex',

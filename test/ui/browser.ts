@@ -1,7 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import type { TestContext } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
-import { CHROMIUM } from '../../ops/scripts/system-tools.ts';
+import { CHROMIUM, programOf } from '../../ops/scripts/system-tools.ts';
 import { ensureBuilt, PAGES } from '../../src/cli/launch/build.mjs';
 import { ROOT } from '../lint/project-files.ts';
 
@@ -11,15 +10,11 @@ if (!(await ensureBuilt(ROOT, console.error, [PAGES]))) throw new Error('the das
 /** Launches a real Chromium that cannot reach any other machine. */
 export async function openBrowser(): Promise<Browser> {
   return chromium.launch({
-    executablePath: process.env[CHROMIUM.variable ?? ''] || findExecutable(CHROMIUM.command),
+    executablePath: programOf(CHROMIUM),
     // Chromium cannot use its sandbox as root, which is acceptable because it opens only our own pages. Name resolution
     // is disabled for everything but loopback.
     args: ['--no-sandbox', '--disable-dev-shm-usage', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
   });
-}
-
-function findExecutable(command: string): string {
-  return spawnSync('which', [command], { encoding: 'utf8' }).stdout.trim();
 }
 
 export interface WatchedPage {

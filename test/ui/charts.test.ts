@@ -3,8 +3,9 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { computeValueTicks, formatValueTick, snapRange, stackSeries } from '../../src/ui/charts/chart-data.ts';
 import { bucketForecast, findPeakMinutes } from '../../src/ui/now/forecast-buckets.ts';
+import { randomizedTest } from '../randomized.ts';
 
-test('value ticks are whole numbers in their unit, start at zero and cover the largest value', () => {
+randomizedTest('value ticks are whole numbers in their unit, start at zero and cover the largest value', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 30 }), fc.integer({ min: 0, max: 30 }), (value, shift) => {
       const max = value / 2 ** shift;

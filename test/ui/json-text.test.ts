@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { extractJsonMemberText, prettyPrintJson } from '../../src/ui/api/json-text.ts';
+import { randomizedTest } from '../randomized.ts';
 
 describe('token-level JSON functions', () => {
   test('extractJsonMemberText returns the exact source text of a nested member', () => {
@@ -28,7 +29,7 @@ describe('token-level JSON functions', () => {
     assert.equal(prettyPrintJson('"a, {b}: c"'), '"a, {b}: c"');
   });
 
-  test('prettyPrintJson matches JSON.stringify on canonical JSON', () => {
+  randomizedTest('prettyPrintJson matches JSON.stringify on canonical JSON', () => {
     fc.assert(
       fc.property(fc.json(), (text) => {
         const value = JSON.parse(text);

@@ -1,16 +1,17 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
 import { decodeEntry } from '../../src/tasks/entry-codec.ts';
 import type { TaskEvent } from '../../src/tasks/event.ts';
 import type { NoteRecord, TracedEntry, TraceRecord } from '../../src/trace/format.ts';
 import { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
+import { randomizedTest } from '../randomized.ts';
+import { firstSeeds } from '../seeds.ts';
 import { isThorough } from '../thorough.ts';
 
 /** Checks the delivery guarantee of the sandbox against its Raft trace, over random sequences of user actions. */
 
-const SEEDS = isThorough ? 300 : 60;
+const SEEDS = firstSeeds(isThorough ? 300 : 60);
 const MOVES = 120;
 const STEPS_MAX = 2_000;
 const FAULTS: readonly SandboxActionKind[] = ['stop', 'stop', 'cut', 'cut', 'slow'];
@@ -81,9 +82,9 @@ function assertClaimed(log: CommittedLog, { node, atMs, says }: NoteRecord, wher
   assert.equal(says?.webhookId, first.executionId, `${where}: all attempts have the same webhook-id`);
 }
 
-test('sandbox nodes send only committed claims, and deliver every task once a majority is available', (t) => {
+randomizedTest('sandbox nodes send only committed claims, and deliver every task once a majority is available', (t) => {
   const totals = { delivered: 0, duplicated: 0, released: 0, timedOut: 0 };
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
+  for (const seed of SEEDS) {
     const sandbox = playRandomScenario(seed);
     const where = encodeScenarioLink(sandbox.scenario, 'test');
     const log = new CommittedLog();

@@ -8,6 +8,8 @@ import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
 import { ScenarioPlayer } from '../../src/ui/sandbox/scenario-player.ts';
 import { TARGET_LANE } from '../../src/ui/sandbox/simulated-target.ts';
+import { randomizedTest } from '../randomized.ts';
+import { firstSeeds } from '../seeds.ts';
 import { isThorough } from '../thorough.ts';
 
 /** Tests the sandbox without a browser: scenarios, links and narration. */
@@ -23,7 +25,7 @@ const ACTION_KINDS: readonly SandboxActionKind[] = [
   'task',
   'schedule',
 ];
-const SEEDS = isThorough ? 200 : 12;
+const SEEDS = firstSeeds(isThorough ? 200 : 12);
 const MOVES = 70;
 
 function playRandomScenario(seed: number): ScenarioPlayer {
@@ -45,16 +47,19 @@ function playToEnd(hash: string): Sandbox {
 const narrationOf = ({ moments }: Sandbox): string => moments.map(({ sentence }) => sentence).join('\n');
 
 describe('sandbox scenarios', () => {
-  test('a sandbox scenario link reproduces the same trace, regardless of how the scenario was originally played back', () => {
-    for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const { sandbox, link } = playRandomScenario(seed);
-      const replayed = new ScenarioPlayer(link, VERSION);
-      assert.equal(replayed.problem, null);
-      while (replayed.sandbox.lines.length < sandbox.lines.length) replayed.next();
-      const repeated = replayed.sandbox.lines.slice(0, sandbox.lines.length);
-      assert.deepEqual(repeated, sandbox.lines, `seed ${seed}: ${link}`);
-    }
-  });
+  randomizedTest(
+    'a sandbox scenario link reproduces the same trace, regardless of how the scenario was originally played back',
+    () => {
+      for (const seed of SEEDS) {
+        const { sandbox, link } = playRandomScenario(seed);
+        const replayed = new ScenarioPlayer(link, VERSION);
+        assert.equal(replayed.problem, null);
+        while (replayed.sandbox.lines.length < sandbox.lines.length) replayed.next();
+        const repeated = replayed.sandbox.lines.slice(0, sandbox.lines.length);
+        assert.deepEqual(repeated, sandbox.lines, `seed ${seed}: ${link}`);
+      }
+    },
+  );
 
   test('a sandbox scenario produces a different trace if its seed or the time of an action changes', () => {
     const linesOf = (seed: number, atUs: number) =>
@@ -64,8 +69,8 @@ describe('sandbox scenarios', () => {
     assert.notDeepEqual(linesOf(1, 200_000), linesOf(2, 200_000));
   });
 
-  test('the narration of random sandbox scenarios contains only well-formed sentences', () => {
-    for (let seed = 1; seed <= SEEDS; seed += 1) {
+  randomizedTest('the narration of random sandbox scenarios contains only well-formed sentences', () => {
+    for (const seed of SEEDS) {
       const { sandbox } = playRandomScenario(seed);
       for (const { sentence, node, nodes } of sandbox.moments) {
         assert.match(sentence, /^[A-Zn].*\.$/, `seed ${seed}`);

@@ -16,6 +16,7 @@ import {
   type TaskForm,
   toTaskForm,
 } from '../../src/ui/tasks/task-form.ts';
+import { randomizedTest } from '../randomized.ts';
 
 const FORM: TaskForm = { ...DEFAULT_TASK_FORM, schedule: '@daily', url: 'http://127.0.0.1:9000/' };
 
@@ -155,7 +156,7 @@ describe('the task form’s create request', () => {
     ]);
   });
 
-  test('the create request is valid JSON for any input', () => {
+  randomizedTest('the create request is valid JSON for any input', () => {
     const typedText = fc.string();
     fc.assert(
       fc.property(

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import fc from 'fast-check';
 import { TASK_FILE_FORMATS } from '../../../src/cli/apply/export.ts';
 import { extractRawJson, extractRawJsonItems } from '../../../src/http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { anyCharacter } from '../../any-character.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { isThorough } from '../../thorough.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 import { startInMemoryNode } from '../in-memory-node.ts';
@@ -127,31 +127,33 @@ async function definitions(api: Api) {
   return all.toSorted((one, other) => (one.key < other.key ? -1 : 1));
 }
 
-test('export round-trips: applying it changes nothing, and creates identical tasks on another node', async (t) => {
-  assert.deepEqual(
-    Object.keys(VALUES),
-    TASK_FIELD_ENTRIES.map(([name]) => name),
-  );
-  const seed = Number(process.env.SEED ?? (isThorough ? Date.now() % 1e6 : 1));
-  t.diagnostic(`SEED=${seed}`);
-  const tasks = fc.sample(task, { seed, numRuns: isThorough ? 900 : 90 });
-  const { api, url } = await startInMemoryNode(t);
-  for (const name of ['no', '1.0']) await api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
-  const keys = [...new Set(TRICKY_STRINGS.map((text) => text.replace(/\p{Cc}|^\s|\s$/gu, '·')))];
-  for (const [at, write] of tasks.entries()) {
-    const { status, text } = await api.inject('POST', '/v1/tasks', { text: write(keys[at] ?? `key ${at}`) });
-    assert.equal(status, 201, text);
-  }
-  for (const format of TASK_FILE_FORMATS) {
-    const file = join(createTemporaryDirectory(t), `tasks.${format}`);
-    writeFileSync(file, (await runCliInProcess(['export', '--format', format, '--server', url])).out);
-    const again = await runCliInProcess(['apply', file, '--server', url]);
-    assert.equal(again.out, `0 created · 0 changed · ${tasks.length} unchanged · 0 cancelled`, again.err);
-    const other = await startInMemoryNode(t);
+randomizedTest(
+  'export round-trips: applying it changes nothing, and creates identical tasks on another node',
+  async (t) => {
+    assert.deepEqual(
+      Object.keys(VALUES),
+      TASK_FIELD_ENTRIES.map(([name]) => name),
+    );
+    const tasks = fc.sample(task, { numRuns: isThorough ? 900 : 90 });
+    const { api, url } = await startInMemoryNode(t);
     for (const name of ['no', '1.0'])
-      await other.api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
-    const { code, err } = await runCliInProcess(['apply', file, '--server', other.url]);
-    assert.equal(code, 0, err);
-    assert.deepEqual(await definitions(other.api), await definitions(api));
-  }
-});
+      await api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
+    const keys = [...new Set(TRICKY_STRINGS.map((text) => text.replace(/\p{Cc}|^\s|\s$/gu, '·')))];
+    for (const [at, write] of tasks.entries()) {
+      const { status, text } = await api.inject('POST', '/v1/tasks', { text: write(keys[at] ?? `key ${at}`) });
+      assert.equal(status, 201, text);
+    }
+    for (const format of TASK_FILE_FORMATS) {
+      const file = join(createTemporaryDirectory(t), `tasks.${format}`);
+      writeFileSync(file, (await runCliInProcess(['export', '--format', format, '--server', url])).out);
+      const again = await runCliInProcess(['apply', file, '--server', url]);
+      assert.equal(again.out, `0 created · 0 changed · ${tasks.length} unchanged · 0 cancelled`, again.err);
+      const other = await startInMemoryNode(t);
+      for (const name of ['no', '1.0'])
+        await other.api.inject('POST', '/v1/cluster/set-limit', { json: { name, rate: '10/s' } });
+      const { code, err } = await runCliInProcess(['apply', file, '--server', other.url]);
+      assert.equal(code, 0, err);
+      assert.deepEqual(await definitions(other.api), await definitions(api));
+    }
+  },
+);

@@ -6,6 +6,7 @@ import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/impor
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
 import { buildImportLines, type ImportTaskSettings } from '../../../src/cli/import/import-requests.ts';
 import { UNDECODABLE_MARKER } from '../../../src/text-encoding.ts';
+import { randomizedTest } from '../../randomized.ts';
 
 const parseTasks = (text: string) => parseCrontabFile(text).tasks;
 function buildLines(text: string, options: ImportTaskSettings, salt = '') {
@@ -290,7 +291,7 @@ describe('parseCrontabFile', () => {
     });
   }
 
-  test('every crontab line is classified exactly once, as a task, an error, a setting or ignored', () => {
+  randomizedTest('every crontab line is classified exactly once, as a task, an error, a setting or ignored', () => {
     const word = fc.constantFrom(
       '*',
       '0',

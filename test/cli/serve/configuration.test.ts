@@ -12,6 +12,7 @@ import {
   toEnvVarName,
   toTomlKey,
 } from '../../../src/cli/serve/settings.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { createOperatorModeConfig, createUserSeed } from '../../transport/nats-credentials.ts';
 import {
   type ConfigurationSources,
@@ -45,7 +46,7 @@ describe('configuration sources', () => {
     assert.equal(loadValidConfiguration({ environment }).values.notificationFormat, 'chat');
   });
 
-  test('flags override the environment, which overrides the file and the defaults, for every setting', () => {
+  randomizedTest('flags override the environment, which overrides the file and the defaults, for every setting', () => {
     /** Three different values for each setting, in a syntax that is valid in every source. */
     const samples: Readonly<Record<SettingName, readonly [string, string, string]>> = {
       nodeId: ['a', 'b', 'c'],

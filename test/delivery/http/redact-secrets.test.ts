@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { type ExposedSecrets, redactSecrets } from '../../../src/delivery/http/redact-secrets.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { countCharacterReads } from '../../support/count-character-reads.ts';
 import { isThorough } from '../../thorough.ts';
 
@@ -73,7 +74,7 @@ describe('secret redaction', () => {
   });
 });
 
-test('any secret is redacted in any encoding and any surrounding text', () => {
+randomizedTest('any secret is redacted in any encoding and any surrounding text', () => {
   const visible = fc.string({ unit: fc.integer({ min: 0x21, max: 0x7e }).map((code) => String.fromCharCode(code)) });
   const encoders = fc.constantFrom(...Object.values(ENCODERS));
   fc.assert(

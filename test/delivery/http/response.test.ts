@@ -11,6 +11,7 @@ import {
   RESPONSE_EXCERPT_BYTES_MAX,
   RETRY_AFTER_MS_MAX,
 } from '../../../src/delivery/http/response.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
 import { startRawTarget } from './test-servers.ts';
 
@@ -38,7 +39,7 @@ test('the response excerpt replaces invalid UTF-8 bytes and stays within the siz
   assert.ok(Buffer.byteLength(text) <= RESPONSE_EXCERPT_BYTES_MAX);
 });
 
-test('for any bytes and chunking, the excerpt is a bounded, JSON-safe prefix of the body', () => {
+randomizedTest('for any bytes and chunking, the excerpt is a bounded, JSON-safe prefix of the body', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3_000 }), fc.integer({ min: 1, max: 1_500 }), (body, chunkBytes) => {
       const text = readExcerpt(body, true, chunkBytes) ?? '';
@@ -104,7 +105,7 @@ test('a missing or malformed Retry-After header is ignored', () => {
   assert.equal(parseRetryAfterMs([], NOW), null);
 });
 
-test('any Retry-After value yields null or a delay within the maximum', () => {
+randomizedTest('any Retry-After value yields null or a delay within the maximum', () => {
   fc.assert(
     fc.property(
       fc.oneof(
@@ -283,7 +284,7 @@ function readNormalized(chunks: readonly string[], headBytesMax = 1_000): string
   return text;
 }
 
-test('a response is normalized identically for any chunking, and its body is unchanged', () => {
+randomizedTest('a response is normalized identically for any chunking, and its body is unchanged', () => {
   const body = `${CONTINUE}\n \n a \r\n\r\nHTTP/1.1 100 x\r\n\r\n`;
   const whole = `${HINTS}${CONTINUE}HTTP/1.1 200 OK\nx: a\r\n b\r\n\r\n${body}`;
   fc.assert(

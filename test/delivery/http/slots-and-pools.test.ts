@@ -14,6 +14,7 @@ import type { Sender } from '../../../src/delivery/http/sender.ts';
 import { InvariantBroken } from '../../../src/invariant.ts';
 import { IN_FLIGHT_LIMIT_MAX } from '../../../src/node/limits.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../../src/tasks/named-limits.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
 import { startHttpTarget, startRawTarget } from './test-servers.ts';
 
@@ -291,7 +292,7 @@ test('the default sender limits are valid, and inconsistent limits are rejected'
   }
 });
 
-test('the fair queue never exceeds its slots, keeps FIFO order per target, and leaks no state', () => {
+randomizedTest('the fair queue never exceeds its slots, keeps FIFO order per target, and leaks no state', () => {
   const step = fc.record({
     origin: fc.constantFrom('a', 'b', 'c'),
     action: fc.constantFrom('add', 'take', 'release', 'remove'),

@@ -10,6 +10,7 @@ import {
   parseCidrs,
   parseIpv6Bytes,
 } from '../../../src/delivery/http/ssrf-guard.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { parseCidrList } from './sender-fixture.ts';
 
 const rules = (change: Partial<AddressRules> = {}): AddressRules => ({
@@ -192,7 +193,7 @@ test('parseCidrs rejects an invalid CIDR and reports its index', () => {
   assert.ok(parseCidrs([' 10.0.0.1 ', '::/0', '0.0.0.0/0']).ok);
 });
 
-test('ipv6Bytes parses full, compressed and dotted IPv6 notation to the same bytes', () => {
+randomizedTest('ipv6Bytes parses full, compressed and dotted IPv6 notation to the same bytes', () => {
   const bytes = fc.uint8Array({ minLength: 16, maxLength: 16 });
   // Many zero groups, because addresses with zeros have several short forms.
   const sparse = fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { extractRawJson, findExcessiveNesting, findJsonSpan } from '../../../src/http/requests/json-body.ts';
 import { anyCharacter } from '../../any-character.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { countCharacterReads } from '../../support/count-character-reads.ts';
 
 /** Generators of unusual JSON: whitespace anywhere, escapes in keys, duplicate keys and odd numbers. */
@@ -67,24 +68,27 @@ function parsedAt(source: string, keys: readonly string[]): { readonly found: bo
   return { found: true, value };
 }
 
-test('the raw JSON at a path has no surrounding whitespace and parses to the value that JSON.parse yields', () => {
-  let cuts = 0;
-  fc.assert(
-    fc.property(fc.oneof(text, object, object), path, (source, keys) => {
-      const expected = parsedAt(source, keys);
-      const span = findJsonSpan(source, keys);
-      if (span === null || keys.length === 0) return assert.equal(expected.found, keys.length === 0);
-      const cut = source.slice(span.start, span.end);
-      assert.equal(cut, extractRawJson(source, keys));
-      assert.equal(cut, cut.trim());
-      assert.deepEqual(JSON.parse(cut), expected.value);
-      cuts += 1;
-    }),
-  );
-  assert.ok(cuts > 0, `only ${cuts} documents had the path`);
-});
+randomizedTest(
+  'the raw JSON at a path has no surrounding whitespace and parses to the value that JSON.parse yields',
+  () => {
+    let cuts = 0;
+    fc.assert(
+      fc.property(fc.oneof(text, object, object), path, (source, keys) => {
+        const expected = parsedAt(source, keys);
+        const span = findJsonSpan(source, keys);
+        if (span === null || keys.length === 0) return assert.equal(expected.found, keys.length === 0);
+        const cut = source.slice(span.start, span.end);
+        assert.equal(cut, extractRawJson(source, keys));
+        assert.equal(cut, cut.trim());
+        assert.deepEqual(JSON.parse(cut), expected.value);
+        cuts += 1;
+      }),
+    );
+    assert.ok(cuts > 0, `only ${cuts} documents had the path`);
+  },
+);
 
-test('callback.body is extracted verbatim from any document', () => {
+randomizedTest('callback.body is extracted verbatim from any document', () => {
   fc.assert(
     fc.property(text, fc.array(fc.tuple(key, text), { maxLength: 4 }), whitespace, (body, others, space) => {
       const members = others.map(([name, value]) => `${name}:${value},`).join('');
@@ -111,7 +115,7 @@ test('the raw JSON scanner handles deep nesting without recursion, and duplicate
   }
 });
 
-test('the nesting check ignores brackets inside strings', () => {
+randomizedTest('the nesting check ignores brackets inside strings', () => {
   fc.assert(
     fc.property(document, fc.integer({ min: 0, max: 6 }), (source, depthMax) => {
       const depthOf = (value: unknown): number =>

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { describeJsonError, findJsonSyntaxError } from '../../../src/http/requests/json-body.ts';
+import { randomizedTest } from '../../randomized.ts';
 
 /** Common mistakes, with the expected error position and message. */
 const CASES: readonly (readonly [text: string, at: number, what: RegExp])[] = [
@@ -41,19 +42,22 @@ describe('JSON syntax errors report their position and cause', () => {
     );
   });
 
-  test('the JSON syntax error locator scans valid JSON to the end, and reports a position within the text for invalid JSON', () => {
-    const texts = fc
-      .array(fc.constantFrom(...'{}[]",:01-.e \\untrfasl\n'), { maxLength: 10 })
-      .map((all) => all.join(''));
-    fc.assert(
-      fc.property(fc.oneof(texts, fc.json()), (text) => {
-        const { at, message } = findJsonSyntaxError(text);
-        const isEnd = at === text.length && message.startsWith('the JSON ends too early');
-        if (isJson(text)) assert.ok(isEnd, `${at}: ${message}`);
-        else assert.ok(at <= text.length, message);
-      }),
-    );
-  });
+  randomizedTest(
+    'the JSON syntax error locator scans valid JSON to the end, and reports a position within the text for invalid JSON',
+    () => {
+      const texts = fc
+        .array(fc.constantFrom(...'{}[]",:01-.e \\untrfasl\n'), { maxLength: 10 })
+        .map((all) => all.join(''));
+      fc.assert(
+        fc.property(fc.oneof(texts, fc.json()), (text) => {
+          const { at, message } = findJsonSyntaxError(text);
+          const isEnd = at === text.length && message.startsWith('the JSON ends too early');
+          if (isJson(text)) assert.ok(isEnd, `${at}: ${message}`);
+          else assert.ok(at <= text.length, message);
+        }),
+      );
+    },
+  );
 
   test('the JSON syntax error locator handles a long text in a single pass', () => {
     const items = '{"a":{},"b":["x\\n"]},'.repeat(50_000);

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, before, describe } from 'node:test';
 import { corruptFile, FILE_CORRUPTIONS } from '../../../ops/faults/disk-corruption.ts';
 import { rescueStore } from '../../../src/recovery/salvage/rescue-command.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
 import { groupPaths, identityPaths } from '../../../src/store/store-layout.ts';
+import { randomizedTest } from '../../randomized.ts';
+import { firstSeeds, seedsFromEnvironment } from '../../seeds.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/log-directory.ts';
 import { isThorough } from '../../thorough.ts';
 import { checkSalvage, type SalvageVerdict } from './salvage-checker.ts';
@@ -23,10 +25,7 @@ import {
  * Fuzz test: corrupts the files of a data directory or a backup at random offsets, and compares the salvaged data with
  * the original. `RESCUES=500` sets the number of cases, and `RESCUES=37-37` repeats a single one.
  */
-const [FROM = 1, THROUGH = FROM] = (process.env.RESCUES ?? (isThorough ? '100' : '8'))
-  .replace(/^(\d+)$/, '1-$1')
-  .split('-')
-  .map(Number);
+const SEEDS = seedsFromEnvironment('RESCUES', firstSeeds(isThorough ? 100 : 8));
 
 const filesOf = (path: string): readonly (readonly [name: string, path: string])[] => {
   const { state, snapshot, log, wal, guard } = groupPaths(path);
@@ -105,12 +104,12 @@ describe('xcron store rescue with randomly corrupted files', () => {
     }
   }
 
-  test('store rescue reports every task that is missing or changed', async (t) => {
+  randomizedTest('store rescue reports every task that is missing or changed', async (t) => {
     const rows = new Map<string, number[]>();
     const unreported: string[] = [];
-    for (let number = FROM; number <= THROUGH; number += 1) {
+    for (const number of SEEDS) {
       const { kind, description, verdict } = await runCase(number);
-      if (FROM === THROUGH) t.diagnostic(JSON.stringify({ kind, description, verdict }, null, 2));
+      if (SEEDS.length === 1) t.diagnostic(JSON.stringify({ kind, description, verdict }, null, 2));
       const row = rows.get(kind) ?? [0, 0, 0, 0, 0];
       rows.set(kind, row);
       const { doubtful, older, missing } = verdict;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { randomizedTest } from '../../randomized.ts';
 import {
   checkLinearizable,
   type HistoryOperation,
@@ -150,38 +151,41 @@ describe('the linearizability checker on random histories', () => {
   const calls = fc.constantFrom<TaskModelCall[]>('create', 'read', 'cancel');
   const SPREAD = 10;
 
-  test('a history generated from a sequential run is linearizable, whatever its latencies and timeouts', () => {
-    const steps = fc.array(
-      fc.record({
-        call: calls,
-        before: fc.double({ min: 0, max: 30, noNaN: true }),
-        after: fc.double({ min: 0, max: 30, noNaN: true }),
-        fate: fc.constantFrom('ok', 'ok', 'ok', 'unknown', 'never done', 'refused'),
-      }),
-      { maxLength: 14 },
-    );
-    fc.assert(
-      fc.property(steps, (planned) => {
-        let state = taskModel.initial;
-        const history = planned.map(({ call, before, after, fate }, at): TaskOperation => {
-          const invokedAt = at * SPREAD - before;
-          if (fate === 'never done') return { call, invokedAt, outcome: { kind: 'unknown' } };
-          if (fate === 'refused') return { call, invokedAt, outcome: { kind: 'refused' } };
-          const next = taskModel.apply(state, call);
-          state = next.state;
-          const completed: OperationOutcome<TaskModelState> = {
-            kind: 'ok',
-            result: next.result,
-            returnedAt: at * SPREAD + after,
-          };
-          return { call, invokedAt, outcome: fate === 'ok' ? completed : { kind: 'unknown' } };
-        });
-        assert.equal(checkLinearizable(history, taskModel).kind, 'linearizable');
-      }),
-    );
-  });
+  randomizedTest(
+    'a history generated from a sequential run is linearizable, whatever its latencies and timeouts',
+    () => {
+      const steps = fc.array(
+        fc.record({
+          call: calls,
+          before: fc.double({ min: 0, max: 30, noNaN: true }),
+          after: fc.double({ min: 0, max: 30, noNaN: true }),
+          fate: fc.constantFrom('ok', 'ok', 'ok', 'unknown', 'never done', 'refused'),
+        }),
+        { maxLength: 14 },
+      );
+      fc.assert(
+        fc.property(steps, (planned) => {
+          let state = taskModel.initial;
+          const history = planned.map(({ call, before, after, fate }, at): TaskOperation => {
+            const invokedAt = at * SPREAD - before;
+            if (fate === 'never done') return { call, invokedAt, outcome: { kind: 'unknown' } };
+            if (fate === 'refused') return { call, invokedAt, outcome: { kind: 'refused' } };
+            const next = taskModel.apply(state, call);
+            state = next.state;
+            const completed: OperationOutcome<TaskModelState> = {
+              kind: 'ok',
+              result: next.result,
+              returnedAt: at * SPREAD + after,
+            };
+            return { call, invokedAt, outcome: fate === 'ok' ? completed : { kind: 'unknown' } };
+          });
+          assert.equal(checkLinearizable(history, taskModel).kind, 'linearizable');
+        }),
+      );
+    },
+  );
 
-  test('the checker agrees with a brute-force search over all orders', () => {
+  randomizedTest('the checker agrees with a brute-force search over all orders', () => {
     const operations = fc.array(
       fc.record({
         call: calls,

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
 import type { MemberId } from '../../../src/raft/types.ts';
 import { type GuardRecord, openGuardFile, readGuard } from '../../../src/store/log/guard-file.ts';
+import { randomizedTest } from '../../randomized.ts';
 import { removeDirectory, temporaryDirectory } from '../log-directory.ts';
 
 const record = (lastIndex: number): GuardRecord => ({
@@ -44,7 +45,7 @@ describe('the guard file', () => {
     again.close();
   });
 
-  test('the last fsynced guard record survives any corruption of unsynced writes', () => {
+  randomizedTest('the last fsynced guard record survives any corruption of unsynced writes', () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom('write', 'writeSynced', 'sync'), { maxLength: 12 }),

@@ -21,7 +21,7 @@ import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { snapshotStoreContract } from '../../contract/snapshot-store.ts';
-import { isThorough } from '../../thorough.ts';
+import { thoroughTest } from '../../randomized.ts';
 import { checkEachCrashPoint } from '../crash-points.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../log-directory.ts';
 import { bulkEntry, bulkHashes } from '../projection-bulk.ts';
@@ -90,11 +90,11 @@ describe('snapshot installation crash safety (§7)', () => {
 
   /** The longer log has more entries to lose. `npm run verify` tests both. */
   const logs = [
-    [9, 'a longer log that conflicts with the snapshot'],
-    [3, 'a log that ends before the snapshot'],
+    [9, 'a longer log that conflicts with the snapshot', test],
+    [3, 'a log that ends before the snapshot', thoroughTest],
   ] as const;
-  for (const [logEnd, name] of isThorough ? logs : logs.slice(0, 1))
-    test(`${name}: after a crash during installation, state and log are both old or both new`, async (t) => {
+  for (const [logEnd, name, declareTest] of logs)
+    declareTest(`${name}: after a crash during installation, state and log are both old or both new`, async (t) => {
       const path = await createReceiver(logEnd);
       const outcomes = { old: 0, installed: 0, finished: 0 };
       const kills = await checkEachCrashPoint({

@@ -13,8 +13,8 @@ import {
   replayEntries,
 } from '../../contract/projection.ts';
 import { projectionReplacementContract } from '../../contract/projection-replacement.ts';
+import { thoroughTest } from '../../randomized.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
-import { isThorough } from '../../thorough.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 import { sharedThread } from '../shared-thread.ts';
 
@@ -26,13 +26,13 @@ export const limitFileSize = (bytes: number | 'unlimited'): void => {
   execFileSync('prlimit', ['--pid', String(process.pid), `--fsize=${bytes}:unlimited`]);
 };
 
-for (const [name, isFullSuite, options] of [
-  ['sqlite', true, {}],
+for (const [name, declareTest, options] of [
+  ['sqlite', test, {}],
   // Flushed entities are evicted almost immediately, so most reads go to the file. Random histories are enough to show
   // that the results are the same. The other tests take three times as long in this mode.
   [
     'sqlite, flushing after every entry, a cache of eight entities',
-    isThorough,
+    thoroughTest,
     { flushAtEntities: 1, maxCachedEntities: 8 },
   ],
 ] as const) {
@@ -60,8 +60,8 @@ for (const [name, isFullSuite, options] of [
       },
     };
   };
-  projectionContract(name, 5, create, isFullSuite);
-  if (isFullSuite) projectionReplacementContract(name, create);
+  projectionContract(name, 5, create, declareTest);
+  projectionReplacementContract(name, create, declareTest);
 }
 
 test('concurrent task reads are batched into one request, and each caller gets its own task', async (t) => {

@@ -1,0 +1,50 @@
+/** The code that runs in the process of a shard. */
+import { appendFileSync } from 'node:fs';
+import { performance } from 'node:perf_hooks';
+import { after, before, describe } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { lowerPriority } from '../scripts/priority.ts';
+import { formatDuration } from './durations.ts';
+import type { Shard } from './shards.ts';
+
+/** The timeout of one test file. It only ends a hang. */
+const TEST_FILE_MS_MAX = 1_200_000;
+/** How long a process may keep running after its last test. */
+const EXIT_GRACE_MS = 20_000;
+
+/** Declares each file as a suite, so that its hooks apply only to its own tests. Appends its duration to a file. */
+export function runShard({ lane, files }: Shard, durationsPath: string): void {
+  if (lane === 'computes') lowerPriority(process.pid);
+  after(exitOnLeakedHandles);
+  for (const file of files)
+    void describe(file, { timeout: TEST_FILE_MS_MAX }, async () => {
+      recordDuration(file, durationsPath);
+      await import(pathToFileURL(file).href);
+    });
+}
+
+function recordDuration(file: string, path: string): void {
+  let cpu = process.cpuUsage();
+  let loop = performance.eventLoopUtilization();
+  before(() => {
+    cpu = process.cpuUsage();
+    loop = performance.eventLoopUtilization();
+  });
+  after(() => {
+    const { user, system } = process.cpuUsage(cpu);
+    const { idle } = performance.eventLoopUtilization(loop);
+    appendFileSync(path, formatDuration(file, { busySeconds: (user + system) / 1e6, waitingSeconds: idle / 1e3 }));
+  });
+}
+
+/**
+ * Exits the process if it keeps running after its tests, and prints the leaked handles. Node's test runner would
+ * otherwise wait for as long as any handle is open, even one from a test that timed out.
+ */
+function exitOnLeakedHandles(): void {
+  setTimeout(() => {
+    const leaked = process.getActiveResourcesInfo().join(', ');
+    process.stderr.write(`the tests of this process have ended, but it is kept alive by: ${leaked}\n`);
+    process.exit();
+  }, EXIT_GRACE_MS).unref();
+}

@@ -1,0 +1,111 @@
+/** The checks of `npm run verify`. CONTRIBUTING.md says what each one verifies. */
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+import { FAKETIME } from '../faults/clock-shift.ts';
+import { GO, NGINX, OPENSSL, type SystemTool } from '../scripts/system-tools.ts';
+
+/**
+ * - `static`: reads the code. These checks run first, and nothing else runs if one fails.
+ * - `alone`: fills the machine by itself.
+ * - `waits`: runs real nodes, and spends much of its time waiting for them.
+ * - `computes`: uses no real time, so it runs at a low priority beside the checks that wait.
+ */
+export type Lane = 'static' | 'alone' | 'waits' | 'computes';
+
+export interface Check {
+  readonly name: string;
+  readonly lane: Lane;
+  /** The program and its arguments. */
+  readonly command: readonly [string, ...string[]];
+  /** A directory that the check rewrites. Checks with the same one never run at the same time. */
+  readonly lock?: string;
+  /** Programs beyond those of `npm test`. They are installed in advance, because apt allows only one installation. */
+  readonly needs?: readonly SystemTool[];
+}
+
+export interface CheckOptions {
+  /** The number that is added to every fixed seed. */
+  readonly seed: number;
+  /** The checks that failed in the last run, if this is a rerun. Those with many files repeat only the failed ones. */
+  readonly failedBefore: readonly string[];
+}
+
+const node = process.execPath;
+const bin = (name: string): string => join('node_modules', '.bin', name);
+/** The spec reporter shows which parts were skipped for lack of a program, and why. */
+const tests = (...files: readonly string[]): Check['command'] => [
+  node,
+  ...['--test', '--test-reporter=spec', '--test-concurrency=1', ...files],
+];
+const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/lint/${name}.test.ts`));
+const opsTests = (...names: readonly string[]) => tests(...names.map((name) => `ops/checks/${name}.test.ts`));
+
+const PACKAGE_DIRECTORY = 'dist/package';
+/** This seed covers many kinds of fault in half a minute. */
+const FAULTS_SEED = 35;
+const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
+
+/** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
+export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check[] {
+  const testRunner = (name: string, ...flags: readonly string[]): Check['command'] => [
+    node,
+    ...['ops/test-runner/main.ts', '--seed', String(seed), ...flags],
+    ...(failedBefore.includes(name) ? ['--failed'] : []),
+  ];
+  const faults = (...flags: readonly string[]): Check['command'] => [node, 'ops/faults/main.ts', ...flags];
+  const sim = (...flags: readonly string[]): Check['command'] => [node, 'ops/scripts/sim.ts', ...flags];
+  return [
+    { name: 'format-and-lint', lane: 'static', command: [bin('biome'), 'ci', '--error-on-warnings', '.'] },
+    { name: 'unused-exports', lane: 'static', command: [bin('knip'), '--no-progress', '--no-config-hints'] },
+    { name: 'types', lane: 'static', command: [bin('tsc'), '-p', '.'] },
+    { name: 'types-of-pages', lane: 'static', command: [bin('tsc'), '-p', 'src/ui'] },
+    { name: 'layering', lane: 'static', command: lintTests('layering') },
+    { name: 'repository-rules', lane: 'static', command: lintTests('rules', 'documentation') },
+
+    { name: 'tests', lane: 'alone', command: testRunner('tests') },
+
+    { name: 'released', lane: 'waits', command: opsTests('released') },
+    { name: 'workers', lane: 'waits', command: opsTests('workers'), needs: [GO, NGINX, OPENSSL] },
+    { name: 'pages', lane: 'waits', command: opsTests('pages', 'cluster-page', 'overview-page') },
+    { name: 'debugger', lane: 'waits', command: opsTests('debugger', 'debugger-alone', 'inspector', 'sandbox') },
+    { name: 'recipes', lane: 'waits', command: opsTests('recipes'), lock: PACKAGE_DIRECTORY },
+    { name: 'manual', lane: 'waits', command: opsTests('manual') },
+    { name: 'runbook', lane: 'waits', command: opsTests('runbook') },
+    {
+      name: 'package',
+      lane: 'waits',
+      command: opsTests('package', 'client-package', 'programs'),
+      lock: PACKAGE_DIRECTORY,
+    },
+    { name: 'kills', lane: 'waits', command: opsTests('kills') },
+    {
+      name: 'quiet-faults',
+      lane: 'waits',
+      command: faults(...QUIET_FAULTS.flatMap((name) => ['--scenario', name]), '--rounds', '1'),
+      needs: [FAKETIME],
+    },
+    {
+      name: 'faults',
+      lane: 'waits',
+      command: faults('--minutes', '0.35', '--seed', String(seed + FAULTS_SEED)),
+      needs: [FAKETIME],
+    },
+    { name: 'nats-servers', lane: 'waits', command: opsTests('nats-servers') },
+    { name: 'receivers', lane: 'waits', command: opsTests('receivers'), needs: [GO] },
+    { name: 'python-and-go', lane: 'waits', command: opsTests('python-and-go'), needs: [GO] },
+    { name: 'containers', lane: 'waits', command: opsTests('containers') },
+    { name: 'helm', lane: 'waits', command: opsTests('helm') },
+    { name: 'image', lane: 'waits', command: opsTests('image') },
+    { name: 'backups', lane: 'waits', command: opsTests('backups') },
+    { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'bundle', 'system-tools', 'test-command') },
+    { name: 'tools', lane: 'waits', command: tests(...globSync('test/{ops,faults}/*.test.ts').sort()) },
+    { name: 'counts', lane: 'waits', command: opsTests('counts') },
+    { name: 'kubernetes', lane: 'waits', command: opsTests('kubernetes') },
+    { name: 'monitoring', lane: 'waits', command: opsTests('monitoring') },
+
+    { name: 'properties', lane: 'computes', command: testRunner('properties', '--thorough') },
+    { name: 'simulated-nodes', lane: 'computes', command: sim('--nodes', '--seeds', '10') },
+    { name: 'simulator', lane: 'computes', command: sim('--seeds', '50') },
+    { name: 'simulated-year', lane: 'computes', command: opsTests('year') },
+  ];
+}

@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import fc from 'fast-check';
+import { SEED_OFFSET } from './seeds.ts';
+import { isThorough } from './thorough.ts';
+
+let runningTests = 0;
+
+fc.configureGlobal({
+  // The thorough run has its own seed, so that it does not repeat the cases of `npm test`.
+  seed: SEED_OFFSET + (isThorough ? 2 : 1),
+  ...(isThorough ? { numRuns: 1_000 } : {}),
+});
+// A property in a plain `test` would pass unnoticed without its thorough run.
+fc.installGlobalPlugin(fc.beforeEach(() => assert.ok(runningTests > 0, 'declare this test with `randomizedTest`')));
+
+export type DeclareTest = (title: string, run: (t: TestContext) => void | Promise<void>) => unknown;
+
+/**
+ * Declares a test that draws random cases, or that has more cases if `isThorough`. The `properties` check runs these
+ * tests again, and no others: it passes `--test-only`.
+ */
+export const randomizedTest: DeclareTest = (title, run) =>
+  test(title, isThorough ? { only: true } : {}, async (t) => {
+    runningTests += 1;
+    try {
+      await run(t);
+    } finally {
+      runningTests -= 1;
+    }
+  });
+
+/** Declares a test that is too slow for `npm test`. Only the `properties` check runs it. */
+export const thoroughTest: DeclareTest = isThorough ? randomizedTest : () => undefined;
