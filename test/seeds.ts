@@ -5,7 +5,7 @@ import { createRandom, type Random } from '../src/sim/random.ts';
 export const SEED_OFFSET = Number(process.env.TEST_SEED ?? 0);
 if (!Number.isSafeInteger(SEED_OFFSET)) throw new Error(`TEST_SEED must be an integer, not "${process.env.TEST_SEED}"`);
 
-export const seedRange = (from: number, through: number): readonly number[] =>
+const seedRange = (from: number, through: number): readonly number[] =>
   Array.from({ length: through - from + 1 }, (_, at) => from + at);
 
 /** Returns the seeds 1 to `count`, or as many fresh ones. */

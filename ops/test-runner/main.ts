@@ -25,6 +25,8 @@ const RUNNER_FLAG = /^--(?:experimental-)?test-/;
 const SELECTED_CONCURRENCY = 4;
 /** The timeout of all files of one process together. */
 const PROCESS_MS_MAX = 3_600_000;
+/** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
+const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
 /** Tests of the tools that build and check xcron. `npm run verify` runs them. */
 const TOOL_TESTS = /^test\/(?:lint|ops|faults)\//;
 /** A file declares randomized tests itself, or through a contract suite. */
@@ -140,6 +142,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
 
 function runTests(run: TestRun, concurrency: number, files: readonly string[]): Promise<number> {
   const args = [
+    YOUNG_GENERATION_FLAG,
     '--test',
     '--test-reporter=spec',
     `--test-concurrency=${concurrency}`,
