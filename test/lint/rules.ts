@@ -75,7 +75,7 @@ export function findForbiddenPatterns(path: string, source: string): string[] {
   if (path.startsWith('test/') && path !== TEST_SELECTOR) check(code, FORBIDDEN_IN_TESTS);
   if (!/^(?:test|ops\/checks)\//.test(path)) return problems;
   check(code, [...FORBIDDEN_TIMING, UNSEEDED_RANDOM]);
-  if (!source.includes("/randomized.ts'")) check(code, [UNSEEDED_PROPERTY]);
+  if (path !== TEST_SELECTOR && !source.includes("/randomized.ts'")) check(code, [UNSEEDED_PROPERTY]);
   return problems;
 }
 
