@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomizedTest } from '../randomized.ts';
 import { firstSeeds, seedsFromEnvironment } from '../seeds.ts';
+import { ExemptionCounter, formatExemptions } from '../sim/exemptions.ts';
 import { isThorough } from '../thorough.ts';
 import { findViolations } from './partial-failure-invariants.ts';
 import { drawScenario } from './partial-failure-scenarios.ts';
@@ -11,8 +12,10 @@ const SEEDS = seedsFromEnvironment('FAILURES', isThorough ? firstSeeds(60) : fir
 for (const seed of SEEDS)
   randomizedTest(
     `healthy tasks lose no run because of tasks that always fail, and retry policies are enforced (FAILURES=${seed}-${seed})`,
-    () => {
-      const violations = findViolations(drawScenario(seed));
+    (t) => {
+      const exemptions = new ExemptionCounter();
+      const violations = findViolations(drawScenario(seed), exemptions);
+      t.diagnostic(formatExemptions('scheduler', [exemptions.counts]));
       assert.ok(violations.length === 0, violations.join('\n'));
     },
   );
