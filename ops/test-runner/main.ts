@@ -21,6 +21,8 @@ const USAGE =
   'usage: npm test -- [PATTERN … | --failed] [--thorough] [--fresh-seeds | --seed N] [--record] [--test-FLAG=VALUE …]';
 /** The flags of Node's test runner, which are passed on. */
 const RUNNER_FLAG = /^--(?:experimental-)?test-/;
+/** Without its value, such a flag would consume the first test file. */
+const VALUED_RUNNER_FLAG = /^--test-(?:(?:name|skip)-pattern|timeout|concurrency|reporter|shard)$/;
 /** The number of processes for files that are selected by a pattern. Tests spend much of their time waiting. */
 const SELECTED_CONCURRENCY = 4;
 /** The timeout of all files of one process together. */
@@ -50,6 +52,8 @@ async function main(args: readonly string[]): Promise<number> {
   const { thorough: isThorough = false, failed: isRerun = false, record: isRecording = false } = flags;
   const runnerFlags = args.filter((argument) => RUNNER_FLAG.test(argument));
   const isFiltered = patterns.length + runnerFlags.length > 0;
+  const valueless = runnerFlags.find((flag) => VALUED_RUNNER_FLAG.test(flag));
+  if (valueless !== undefined) return reject(`write ${valueless}=VALUE`);
   if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the patterns and runner flags');
   if (isRecording && (isRerun || isFiltered)) return reject('--record needs all tests: omit the other selections');
 
@@ -57,11 +61,13 @@ async function main(args: readonly string[]): Promise<number> {
   const seed = chooseSeed(flags, last);
   if (!seed.ok) return reject(seed.error);
   if (isRerun && last === null) return reject('--failed needs an earlier run of all tests in this clone');
-  const files = findFiles(patterns, isThorough).filter((file) => !isRerun || last?.unpassed.includes(file));
-  if (isRerun && files.length === 0) {
+  // A file that passed with other seeds may still fail with these.
+  const unpassed = isRerun && last?.seed === seed.value ? last.unpassed : null;
+  if (unpassed?.length === 0) {
     localMachine.print('no test file failed in the last run');
     return 0;
   }
+  const files = findFiles(patterns, isThorough).filter((file) => unpassed?.includes(file) ?? true);
   // The test runner would report success for zero tests.
   if (files.length === 0)
     return reject(`no *.test.ts ${isThorough ? 'with randomized tests ' : ''}under ${patterns.join(' ') || 'test/'}`);

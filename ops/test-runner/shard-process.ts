@@ -15,7 +15,15 @@ const EXIT_GRACE_MS = 20_000;
 /** Declares each file as a suite, so that its hooks apply only to its own tests. Appends its duration to a file. */
 export function runShard({ lane, files }: Shard, durationsPath: string): void {
   if (lane === 'computes') lowerPriority(process.pid);
-  after(exitOnLeakedHandles);
+  let hasFinished = false;
+  after(() => {
+    hasFinished = true;
+    exitOnLeakedHandles();
+  });
+  // After an early `process.exit(0)`, the runner would report success without the remaining tests.
+  process.once('exit', () => {
+    if (!hasFinished) process.exitCode ||= 1;
+  });
   for (const file of files)
     void describe(file, { timeout: TEST_FILE_MS_MAX }, async () => {
       recordDuration(file, durationsPath);

@@ -41,6 +41,7 @@ const lintTests = (...names: readonly string[]) => tests(...names.map((name) => 
 const opsTests = (...names: readonly string[]) => tests(...names.map((name) => `ops/checks/${name}.test.ts`));
 
 const PACKAGE_DIRECTORY = 'dist/package';
+const CONDA_CACHE = 'node_modules/.cache/conda-tools';
 /** This seed covers many kinds of fault in half a minute. */
 const FAULTS_SEED = 35;
 const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
@@ -94,9 +95,9 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'receivers', lane: 'waits', command: opsTests('receivers'), needs: [GO] },
     { name: 'python-and-go', lane: 'waits', command: opsTests('python-and-go'), needs: [GO] },
     { name: 'containers', lane: 'waits', command: opsTests('containers') },
-    { name: 'helm', lane: 'waits', command: opsTests('helm') },
+    { name: 'helm', lane: 'waits', command: opsTests('helm'), lock: CONDA_CACHE },
     { name: 'image', lane: 'waits', command: opsTests('image') },
-    { name: 'backups', lane: 'waits', command: opsTests('backups') },
+    { name: 'backups', lane: 'waits', command: opsTests('backups'), lock: CONDA_CACHE },
     { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'bundle', 'system-tools', 'test-command') },
     { name: 'tools', lane: 'waits', command: tests(...globSync('test/{ops,faults}/*.test.ts').sort()) },
     { name: 'counts', lane: 'waits', command: opsTests('counts') },

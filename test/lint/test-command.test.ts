@@ -85,21 +85,28 @@ describe('npm test', () => {
     assert.match(output, /no \*\.test\.ts under test\/other\/\*\*/);
   });
 
+  test('npm test exits with 1 when a test ends its process early, even with code 0', async (t) => {
+    const { code } = await waitForExit(start(t, { 'a.test.ts': `${IMPORT_TEST}test('exit', () => process.exit(0));` }));
+    assert.equal(code, 1);
+  });
+
   test('--failed reruns only the files that failed or whose process crashed, until they pass', async (t) => {
     const root = createProject(t, {
       'a.test.ts': `${IMPORT_TEST}test('green', () => {});`,
       'b.test.ts': `${IMPORT_TEST}test('red', () => { throw new Error('red'); });`,
       'c.test.ts': `${IMPORT_TEST}test('crash', () => process.kill(process.pid, 'SIGKILL'));`,
+      'd.test.ts': `${IMPORT_TEST}test('exit', () => process.exit(0));`,
     });
     const run = (...args: string[]) => waitForExit(startIn(t, root, args));
     assert.match((await run('--failed')).output, /needs an earlier run/);
     assert.equal((await run()).code, 1);
-    for (const name of ['b', 'c'])
+    for (const name of ['b', 'c', 'd'])
       writeFileSync(join(root, 'test', `${name}.test.ts`), `${IMPORT_TEST}test('fixed', () => {});`);
     const { code, output } = await run('--failed');
     assert.equal(code, 0, output);
-    assert.deepEqual(output.match(/(?<=✔ test\/)\w/g), ['b', 'c']);
+    assert.deepEqual(output.match(/(?<=✔ test\/)\w/g), ['b', 'c', 'd']);
     assert.deepEqual(await run('--failed'), { code: 0, output: 'xcron: no test file failed in the last run\n' });
+    assert.match((await run('--failed', '--seed', '5')).output, /ℹ pass 4\n/, 'no file has passed with this seed');
   });
 
   test('--record stores the durations of the slow files', async (t) => {
