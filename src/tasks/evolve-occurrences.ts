@@ -3,6 +3,7 @@ import type { EntityStore } from './entities.ts';
 import type { DueTimesSkipped, ExecutionClaimed, OccurrencePlan } from './event.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
 import {
+  clipSpan,
   type LedgerSpan,
   openLedger,
   recordOutcomes,
@@ -10,7 +11,8 @@ import {
   rewindLedger,
   type StoredOutcome,
 } from './ledger.ts';
-import { CONSUMED_AHEAD_MAX } from './limits.ts';
+import { CONSUMED_AHEAD_MAX, MISFIRE_AFTER_MS } from './limits.ts';
+import { lastPausedAtMs } from './preclaim.ts';
 import { hasSameOccurrences, shiftsRuns } from './same-schedule.ts';
 import type { ConsumedOccurrences, Task } from './task.ts';
 
@@ -118,9 +120,19 @@ export function recordUnsent(state: EntityStore, task: Task, spans: readonly Led
     : recordOutcomes(state, { ...task, ledger: openLedger(task, first.fromMs) }, spans, atMs);
 }
 
-/** Gives an outcome to the overdue occurrences of a task that is paused or is being cancelled. */
-export const labelOverdue = ({ state }: Task, spans: readonly OccurrenceSpan[]): readonly LedgerSpan[] =>
-  spans.map((span) => ({ ...span, outcome: state === 'paused' ? 'paused' : 'cancelled' }));
+/**
+ * Gives an outcome to the overdue occurrences of a task that is paused or is being cancelled. Those that were already
+ * waiting before the pause are missed, so that a pause does not hide an incident.
+ */
+export function labelOverdue(task: Task, spans: readonly OccurrenceSpan[]): readonly LedgerSpan[] {
+  if (task.state !== 'paused') return spans.map((span) => ({ ...span, outcome: 'cancelled' }));
+  const waitedUntilMs = (lastPausedAtMs(task) ?? 0) - MISFIRE_AFTER_MS;
+  const hasWaited = (task.nextAtMs ?? Infinity) < waitedUntilMs;
+  return spans.flatMap((span) => [
+    ...clipSpan<LedgerSpan>({ ...span, outcome: 'changed' }, 0, hasWaited ? waitedUntilMs : 0),
+    ...clipSpan<LedgerSpan>({ ...span, outcome: 'paused' }, hasWaited ? waitedUntilMs : 0, Infinity),
+  ]);
+}
 
 export const outcomeOfSkip = ({ reason, dropped }: DueTimesSkipped, by: string): StoredOutcome =>
   dropped === 'excluded' ? dropped : (reason ?? (by === 'schedule' ? 'no_sender' : 'manual'));

@@ -325,7 +325,7 @@ export function splitOverdue(task: Task, firstMs: number, { nowMs, planner }: Ch
   const throughMs = task.state === 'paused' ? (lastPausedAtMs(task) ?? 0) - MISFIRE_AFTER_MS - 1 : 0;
   const laterMs = firstMs > throughMs ? firstMs : nextDueMs(restrictToCurrentSchedule(task), throughMs, planner);
   const unsent = laterMs === null ? [] : listDueOccurrences(task, laterMs, nowMs, planner);
-  return { missed: listDueOccurrences(task, firstMs, throughMs, planner), throughMs, unsent };
+  return { missed: listDueOccurrences(task, firstMs, throughMs, planner), throughMs, laterMs, unsent };
 }
 
 /**

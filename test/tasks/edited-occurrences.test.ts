@@ -8,6 +8,7 @@ import { nominalMsOf } from '../../src/tasks/execution.ts';
 import { listLedgerPageKeys } from '../../src/tasks/ledger.ts';
 import { buildOccurrenceHistory } from '../../src/tasks/ledger-history.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
+import { listOverdueOccurrences } from '../../src/tasks/schedule-change.ts';
 import { checkSuccessDeadline, decideSuccessDeadline } from '../../src/tasks/success-deadline.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
 
@@ -194,6 +195,16 @@ for (const command of [
     const listed = given.task.records.filter(({ reason }) => reason === 'changed').map(({ fromMs }) => fromMs);
     assert.deepEqual(listed, [january(4, 9)]);
   });
+
+test('a resume that a released leader wrote is replayed as that release does, so that members do not diverge', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * *' });
+  assert.equal(given.at(january(4, 12)).when({ type: 'PauseTask', version: null }), null);
+  // That release put the missed occurrences and those of the pause into one event.
+  const unsent = listOverdueOccurrences(given.task, { nowMs: january(5, 12), planner });
+  const resumed = { type: 'TaskResumed', taskId: given.taskId, nextAtMs: january(6, 9), unsent } as const;
+  given.at(january(5, 12)).apply({ requires: [], events: [resumed], by: 'test' });
+  assert.deepEqual(listOutcomes(given).toSorted(), ['changed', 'paused']);
+});
 
 test('less jitter does not drop a run that previous_workday has moved to today', () => {
   const given = new Scenario().create({

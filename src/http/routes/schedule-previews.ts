@@ -216,8 +216,7 @@ function simulateResume(
   const decided = decideChange(command, { ...task, openRuns: [] }, [], context);
   if (!decided.ok)
     return { resumed: task, note: `the task is paused, and cannot be resumed: ${decided.error.message}` };
-  const [event] = decided.value.events;
-  const nextAtMs = event?.type === 'TaskResumed' ? event.nextAtMs : null;
+  const nextAtMs = decided.value.events.find((event) => event.type === 'TaskResumed')?.nextAtMs ?? null;
   const note = 'the task is paused: these are its times if it is resumed now';
   return { resumed: { ...task, state: 'scheduled', nextAtMs }, note };
 }

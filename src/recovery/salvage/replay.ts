@@ -207,7 +207,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     isExact = false;
     await load(decoded.value);
     for (const pair of decoded.value.pairs) {
-      const [event] = pair.events;
+      const event = pair.events.find(({ type }) => type !== 'DueTimesSkipped');
       if (event?.type === 'TaskCreated') await create(event, { doubt: 'change', wrong: [] });
       else if (event !== undefined && COMMAND_EVENT_TYPES.has(event.type)) await applyDecision(decoded.value, pair);
     }

@@ -95,21 +95,6 @@ function createCheckedTask(schedule: string, first: number) {
   };
 }
 
-test('the due time checker lets a resume record only the due times that were overdue before the pause', () => {
-  const resume = (from: number, through: number): void => {
-    const { taskId, definition } = new Scenario().create({ schedule: '* * * * *' }).task;
-    const checker = new DueTimeChecker(new ExemptionCounter());
-    const apply = (event: TaskEvent, at: number): void => checker.apply(event, 'client', minute(at), minute(at));
-    apply({ type: 'TaskCreated', taskId, definition, nextAtMs: minute(1) }, 0);
-    apply({ type: 'TaskPaused', taskId, reason: 'asked' }, 5);
-    apply({ type: 'TaskResumed', taskId, nextAtMs: minute(10) }, 9);
-    apply({ type: 'DueTimesSkipped', taskId, fromMs: minute(from), throughMs: minute(through), reason: 'changed' }, 9);
-  };
-  resume(1, 4);
-  assert.throws(() => resume(2, 4), /No Due Time Lost/);
-  assert.throws(() => resume(1, 6), /No Due Time Lost/);
-});
-
 /** Minutes 4 and 6 were sent early. After the clock correction, the task changes to every minute. */
 function changedAfterCorrection() {
   const task = createCheckedTask('*/2 * * * *', 4);

@@ -43,8 +43,6 @@ interface TrackedTask {
   exempt: readonly ExemptSpan[];
   state: 'scheduled' | 'paused' | 'cancelled';
   pausedAtMs: number;
-  /** The time of the last resume, and the next due time before it. */
-  resumed?: { readonly atMs: number; readonly nextAtMs: number | null };
 }
 
 interface ExemptSpan extends DueSpan {
@@ -126,7 +124,6 @@ export class DueTimeChecker {
         return;
       case 'TaskResumed':
         this.#endPause(event.taskId, atMs);
-        this.#task(event.taskId).resumed = { atMs, nextAtMs: this.#task(event.taskId).nextAtMs };
         Object.assign(this.#task(event.taskId), { state: 'scheduled', nextAtMs: event.nextAtMs });
         return;
       case 'TaskCancelled':
@@ -143,10 +140,7 @@ export class DueTimeChecker {
           else this.#skipped.add(firstId);
           return;
         }
-        const { changed, resumed, nextAtMs } = task;
-        // A resume records the due times that were already overdue when the pause began.
-        const isBeforePause = event.reason === 'changed' && event.throughMs < task.pausedAtMs;
-        if (isBeforePause && resumed?.atMs === atMs && resumed.nextAtMs === event.fromMs) return;
+        const { changed, nextAtMs } = task;
         if (changed?.atMs === atMs && changed.nextAtMs === event.fromMs && event.throughMs !== nextAtMs) return;
         assertRule(
           event.fromMs === nextAtMs,
