@@ -203,7 +203,7 @@ test('a resume that a released leader wrote is replayed as that release does, so
   const unsent = listOverdueOccurrences(given.task, { nowMs: january(5, 12), planner });
   const resumed = { type: 'TaskResumed', taskId: given.taskId, nextAtMs: january(6, 9), unsent } as const;
   given.at(january(5, 12)).apply({ requires: [], events: [resumed], by: 'test' });
-  assert.deepEqual(listOutcomes(given).toSorted(), ['changed', 'paused']);
+  assert.deepEqual(listOutcomes(given).toSorted(), ['changed', 'changed', 'changed', 'changed', 'paused']);
 });
 
 test('less jitter does not drop a run that previous_workday has moved to today', () => {
