@@ -69,9 +69,7 @@ export function removeBackfill(task: Task, run: number): Task {
   return others.length === 0 ? rest : { ...rest, backfills: others };
 }
 
-/**
- * Records a span that a backfill has covered, because the executions themselves are only retained for a limited time.
- */
+/** Records a span that a backfill has covered, for the times that neither retained runs nor the ledger show. */
 export function recordBackfilledSpan(task: Task, span: DueSpan): Task {
   const merged: DueSpan[] = [];
   for (const next of [...(task.backfilled ?? []), span].sort((one, other) => one.fromMs - other.fromMs)) {
@@ -208,9 +206,7 @@ function createHasRunCheck(
   };
 }
 
-/**
- * Whether the run ended undelivered, because its target was down until the next run was due or until the run expired.
- */
+/** Whether the run ended undelivered, because its target was down until the next run was due or it expired. */
 const endedUndelivered = ({ state, attempts }: Execution): boolean =>
   state === 'skipped' || (state === 'failed' && attempts.every(({ startedAtMs }) => startedAtMs === null));
 

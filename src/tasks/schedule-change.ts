@@ -165,8 +165,10 @@ function deriveConsumed(task: Task, planner: SchedulePlanner): ConsumedOccurrenc
   const ahead = sentEarly.flatMap(({ fromMs, throughMs }) =>
     fromMs === throughMs && fromMs > changedAtMs ? [nominalOf(fromMs)] : [],
   );
-  if (!shiftsRuns(definition.schedule))
-    return { throughMs: Math.max(lastMs, task.backfilled?.at(-1)?.throughMs ?? 0), ahead };
+  // A resume skips the due times of the pause without moving `lastScheduledAtMs`.
+  const resumedAtMs = records.findLast(({ type }) => type === 'TaskResumed')?.atMs ?? 0;
+  const passedMs = Math.max(Math.min(resumedAtMs, (nextAtMs ?? Infinity) - 1), task.backfilled?.at(-1)?.throughMs ?? 0);
+  if (!shiftsRuns(definition.schedule)) return { throughMs: Math.max(lastMs, passedMs), ahead };
   // After a skipped range or an edit, `lastScheduledAtMs` is not a due time of this schedule.
   const isDueTime = lastMs > changedAtMs && !records.some(({ throughMs }) => throughMs === lastMs);
   const beforeMs = nextAtMs === null ? Infinity : nominalOf(nextAtMs);

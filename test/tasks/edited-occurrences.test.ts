@@ -206,6 +206,16 @@ test('a resume that a released leader wrote is replayed as that release does, so
   assert.deepEqual(listOutcomes(given).toSorted(), ['changed', 'changed', 'changed', 'changed', 'paused']);
 });
 
+test('a run that a pause skipped is not sent when new jitter and an upload put it in the future', () => {
+  const fields = { schedule: '0 9 * * *', jitterMs: 10 * HOUR_MS };
+  const given = new Scenario().at(january(4, 8)).create({ schedule: fields.schedule, except: off(30) });
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  assert.equal(given.at(january(4, 9) + 1_000).when({ type: 'ResumeTask', version: null }), null);
+  update(given, fields);
+  uploadCalendar(given, fields, [29]);
+  assert.deepEqual(given.fireUntil(january(5)), []);
+});
+
 test('less jitter does not drop a run that previous_workday has moved to today', () => {
   const given = new Scenario().create({
     schedule: '0 9 * * 2',
