@@ -87,7 +87,8 @@ function unjitteredMs(schedule: Recurring, fireMs: number): number {
   // The full jitter can delay the last run before a day without runs beyond a later candidate.
   const { jitter } = within;
   const earliestMs = fireMs - (addJitterMs({ jitter }, fireMs, () => null) - fireMs);
-  if (nextCandidateMs(earliestMs - 1) === earliestMs) return earliestMs;
+  const isLastOfDay = (nextCandidateMs(earliestMs) ?? Infinity) > endOfDayMs(schedule, earliestMs);
+  if (isLastOfDay && nextCandidateMs(earliestMs - 1) === earliestMs) return earliestMs;
   return removeJitterMs({ jitter }, fireMs, nextCandidateMs) ?? fireMs;
 }
 

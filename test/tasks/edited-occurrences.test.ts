@@ -291,6 +291,12 @@ test('a run that jitter delays past midnight keeps its nominal time when that da
   assert.equal(planner.nominalMs(schedule, dueAtMs), january(3, 23));
 });
 
+test('a run whose jitter the next run limits keeps its nominal time when its day becomes a day off', () => {
+  const { schedule } = new Scenario().create({ schedule: '* * * * * *', jitterMs: HOUR_MS, except: off(5) }).task
+    .definition;
+  assert.equal(planner.nominalMs(schedule, january(5, 12)), january(5, 12));
+});
+
 test('the two fires of a run that moves into a repeated hour have different nominal times', () => {
   const fields = { schedule: '30 2 * * 5', timezone: 'Europe/Berlin', dst: 'both', workdays: [0, 1, 2, 3, 4] };
   const given = new Scenario().at(Date.UTC(2027, 9, 28)).create({ ...fields, otherwise: 'next_workday' });
