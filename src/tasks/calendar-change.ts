@@ -5,7 +5,7 @@ import type { LogDecision } from './entry.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import { applyOccurrencePlan } from './evolve-occurrences.ts';
 import { createReplanDecision } from './replan.ts';
-import { type ChangeContext, type ChangePlan, dropMovedBeforeCarried, planScheduleChange } from './schedule-change.ts';
+import { type ChangeContext, dropMovedBeforeCarried, listRestored, planScheduleChange } from './schedule-change.ts';
 import { expectAfterChange } from './success-deadline.ts';
 import type { Task } from './task.ts';
 
@@ -20,12 +20,12 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
   const isOverdue = firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner);
   const passed = dropMovedBeforeCarried(task, { nowMs, planner });
-  if (isOverdue && passed.length === 0) return putOff === undefined ? null : createReplanDecision(task, firstDueMs);
   const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
   const { consumed = { throughMs: 0 }, carried = [] } = task;
-  const planned: ChangePlan = isOverdue
-    ? { nextAtMs: firstDueMs, plan: { consumed, carried }, skipped: [] }
-    : planScheduleChange(task, change);
+  const restored = listRestored(task, consumed, change);
+  if (isOverdue && passed.length + restored.length === 0) return putOff ? createReplanDecision(task, firstDueMs) : null;
+  const overdue = { nextAtMs: firstDueMs, plan: { consumed, carried, restored }, skipped: [] };
+  const planned = isOverdue ? overdue : planScheduleChange(task, change);
   const { nextAtMs, plan } = planned;
   const skipped = [...planned.skipped, ...passed];
   const isSameCarried = JSON.stringify(plan.carried) === JSON.stringify(task.carried);

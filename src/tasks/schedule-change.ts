@@ -91,13 +91,8 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
       kept.push(pending);
     else dropped.push({ nominalMs, dueAtMs: movedMs ?? dueAtMs, cause: movedMs === null ? 'excluded' : 'moved' });
   }
-  const restored = task.records.flatMap(({ nominalMs }) => {
-    const movedMs = nominalMs === undefined ? null : findDueMs(schedule, nominalMs, planner);
-    if (nominalMs === undefined || movedMs === null || movedMs <= effectiveMs || isConsumed(consumed, nominalMs))
-      return [];
-    upcomingMs.push(movedMs);
-    return [nominalMs];
-  });
+  const restored = listRestored(task, consumed, change);
+  upcomingMs.push(...restored.flatMap((nominalMs) => findDueMs(schedule, nominalMs, planner) ?? []));
   const lastScheduledAtMs = withdrawn.length > 0 ? effectiveMs : task.lastScheduledAtMs;
   const records = task.records.filter(({ nominalMs }) => !restored.some((ms) => ms === nominalMs));
   const changed = {
@@ -123,6 +118,12 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
     },
     skipped,
   };
+}
+
+/** Returns the nominal times of the dropped runs that a change puts in the future. */
+export function listRestored({ records }: Task, consumed: ConsumedOccurrences, change: ScheduleChange): number[] {
+  const isFuture = (ms: number): boolean => (findDueMs(change.schedule, ms, change.planner) ?? 0) > change.effectiveMs;
+  return records.flatMap(({ nominalMs }) => nominalMs ?? []).filter((ms) => !isConsumed(consumed, ms) && isFuture(ms));
 }
 
 /** Returns the nominal time after which the new definition has no occurrence that was planned before the change. */

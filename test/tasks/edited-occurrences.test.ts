@@ -114,6 +114,17 @@ test('restored runs are no longer missed, even if a later edit removes them', ()
   assert.deepEqual(listOutcomes(given), ['changed', 'changed']);
 });
 
+test('an upload restores a dropped run while an earlier run is overdue', () => {
+  const fields = { schedule: '0 9 * * 1,4', otherwise: 'previous_workday' } as const;
+  const given = new Scenario().create(fields).at(january(5, 20));
+  // Monday's run is overdue, and Thursday's run moves to this morning.
+  update(given, { except: [6, 7].flatMap(off) });
+  assert.ok(listOutcomes(given).includes('changed'));
+  uploadCalendar(given, fields, [30]);
+  given.fireUntil(january(9));
+  assert.deepEqual(listOutcomes(given), ['succeeded', 'succeeded']);
+});
+
 test('dropped runs do not count toward max_runs, so all of them are recorded', () => {
   const given = onMondayEvening({ schedule: '0 9,17 * * 2', maxRuns: 1 });
   update(given, { except: off(5) });
