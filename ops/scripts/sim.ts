@@ -7,7 +7,7 @@ import { formatExemptions } from '../../test/sim/exemptions.ts';
 import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
 import { MUTANTS } from '../../test/sim/mutants.ts';
 import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.ts';
-import { SIMULATED_DAYS, simulateEdits } from '../../test/sim/owners/simulate-edits.ts';
+import { simulateEdits } from '../../test/sim/owners/simulate-edits.ts';
 import { OWNER_COUNT, simulateOwners } from '../../test/sim/owners/simulate-owners.ts';
 import { runSeeds } from '../../test/sim/seed-runner.ts';
 import { runSimulation, type Scenario } from '../../test/sim/seed-worker.ts';
@@ -123,16 +123,18 @@ function* selectSeeds({ seed, seeds, minutes }: SimFlags): Generator<number> {
 async function runEdits(flags: SimFlags): Promise<number> {
   const totals = new Map<string, number>();
   let seeds = 0;
+  let totalDays = 0;
   let failed = 0;
   for (const seed of selectSeeds(flags)) {
-    const { violations, counts } = await simulateEdits(seed);
+    const { violations, counts, days } = await simulateEdits(seed);
     seeds += 1;
+    totalDays += days;
     for (const [name, count] of Object.entries(counts)) totals.set(name, (totals.get(name) ?? 0) + count);
     if (violations.length === 0) continue;
     failed += 1;
     console.log(`npm run sim -- --edits --seed ${seed}\n  ${violations.join('\n  ')}`);
   }
-  const years = ((seeds * SIMULATED_DAYS) / 365).toFixed(1);
+  const years = (totalDays / 365).toFixed(1);
   const counted = [...totals].map(([name, count]) => `${count} ${name}`).join(', ');
   console.log(formatExemptions('edits', []));
   console.log(`${seeds} seeds, ${years} simulated years, ${counted}; ${failed} seeds failed`);

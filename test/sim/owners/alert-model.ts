@@ -28,6 +28,8 @@ export class AlertModel {
   #successes: Success[] = [];
   /** The time of the last alert. It suppresses further alerts until a success or an update. */
   #alertedAtMs: number | null = null;
+  /** The last alert was for a failed run. A success in the same millisecond may have come before or after it. */
+  #wasFailure = false;
 
   /** The times at which a deadline passes or a slow run ends. */
   listEventTimes(): readonly number[] {
@@ -64,9 +66,9 @@ export class AlertModel {
     this.#successes.push(success);
   }
 
-  /** The responses to the requests in flight are lost with the node. */
-  recordCrash(nowMs: number): void {
-    this.#successes = this.#successes.filter(({ endsAtMs }) => endsAtMs <= nowMs);
+  /** The response to a run's request in flight will not count, because its node was lost or the run was replaced. */
+  removeSuccess(nominalMs: number, nowMs: number): void {
+    this.#successes = this.#successes.filter((run) => run.nominalMs !== nominalMs || run.endsAtMs <= nowMs);
   }
 
   recordUpdate(): void {
@@ -85,20 +87,24 @@ export class AlertModel {
     const metDailyMs = passed.filter((open) => open.isDaily && this.#isMet(open)).map(({ deadlineMs }) => deadlineMs);
     const unmet = passed.filter((open) => !this.#isMet(open));
     this.remove(({ deadlineMs }) => deadlineMs <= cutoffMs);
-    const isSuppressed = (atMs: number): boolean =>
+    // A success counts if it ended at least `afterMs` after the last alert was sent.
+    const isSuppressed = (atMs: number, afterMs: number): boolean =>
       this.#alertedAtMs !== null &&
-      !this.#successes.some(({ endsAtMs }) => endsAtMs >= (this.#alertedAtMs ?? 0) && endsAtMs <= atMs);
+      !this.#successes.some(({ endsAtMs }) => endsAtMs >= (this.#alertedAtMs ?? 0) + afterMs && endsAtMs <= atMs);
     const violations: string[] = [];
     const required = unmet.find(({ isRequired, deadlineMs }) => isRequired && !metDailyMs.includes(deadlineMs));
-    if (required !== undefined && alerts.length === 0 && !isSuppressed(fromMs))
+    if (required !== undefined && alerts.length === 0 && !isSuppressed(fromMs, this.#wasFailure ? 1 : 0))
       violations.push(
         `missing alert for ${formatTime(required.nominalMs)} at ${formatTime(required.deadlineMs)}, checked at ${formatTime(nowMs)}`,
       );
+    // In a burst of runs, a success between two failures can end before the first alert is sent.
     for (const { atMs, reason } of alerts) {
       if (reason === 'not_in_time' && unmet.length === 0 && !hasUnknownDeadline)
         violations.push(`false alert at ${formatTime(atMs)}`);
-      else if (isSuppressed(atMs)) violations.push(`duplicate alert at ${formatTime(atMs)}`);
+      else if (isSuppressed(atMs, alerts.length > 1 ? -ALERT_DELAY_MS : 0))
+        violations.push(`duplicate alert at ${formatTime(atMs)}`);
       this.#alertedAtMs = atMs;
+      this.#wasFailure = reason !== 'not_in_time';
     }
     return violations;
   }

@@ -5,10 +5,16 @@ import { simulateEdits } from './simulate-edits.ts';
 
 const SEEDS = isThorough ? 20 : 2;
 
-test('random schedule edits and calendar uploads lose, double and wrongly alert no occurrence', async () => {
+test('random schedule edits and calendar uploads lose, double and wrongly alert no occurrence', async (t) => {
+  const totals: Record<string, number> = {};
   for (let seed = 1; seed <= SEEDS; seed += 1) {
-    const { violations, counts } = await simulateEdits(seed);
+    const { violations, counts, days } = await simulateEdits(seed);
     assert.deepEqual(violations, [], `npm run sim -- --edits --seed ${seed}`);
-    assert.ok(counts.occurrences > 50 && counts.edits > 50 && counts.alerts > 0, JSON.stringify(counts));
+    const { occurrences, edits, alerts } = counts;
+    const isBusy = days > 28 ? occurrences > 50 && edits > 50 && alerts > 0 : occurrences > 20 && edits > 5;
+    assert.ok(isBusy, `seed ${seed}: ${JSON.stringify(counts)}`);
+    for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
   }
+  t.diagnostic(JSON.stringify(totals));
+  for (const [name, total] of Object.entries(totals)) assert.ok(total >= SEEDS / 2, `${total} ${name}`);
 });

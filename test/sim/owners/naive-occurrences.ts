@@ -6,7 +6,7 @@ export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
 
-/** The fields that owners edit, as in a request. Durations are whole minutes, such as `50m`. */
+/** The fields that owners edit, as in a request. A duration has one unit, as in `50m`. */
 export interface Definition {
   readonly schedule: string;
   readonly timezone: string;
@@ -20,6 +20,7 @@ export interface Definition {
   readonly max_runs: number | null;
   readonly expect: { readonly within: string } | { readonly succeeded_by: string } | null;
   readonly misfire: 'latest' | 'skip' | 'all';
+  readonly overlap: 'allow' | 'skip' | 'queue' | 'replace';
 }
 
 /** The dates of each calendar, by its name. An extra workday has the prefix `+`. */
@@ -45,7 +46,15 @@ export const toLocalMs = (timezone: string, atMs: number): number =>
   atMs + (listOffsetPeriods(timezone).findLast(({ startMs }) => startMs <= atMs)?.offsetMs ?? 0);
 export const toLocalDay = (timezone: string, atMs: number): number => Math.floor(toLocalMs(timezone, atMs) / DAY_MS);
 export const formatDay = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
-const parseMinutesMs = (duration: string | null): number => Number.parseInt(duration ?? '0', 10) * MINUTE_MS;
+
+const UNITS_MS: Readonly<Record<string, number>> = { s: 1_000, m: MINUTE_MS, h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS };
+const parseDurationMs = (duration: string): number =>
+  Number.parseInt(duration, 10) * (UNITS_MS[duration.slice(-1)] ?? Number.NaN);
+
+export const isInterval = ({ schedule }: Definition): boolean => schedule.startsWith('@every ');
+/** Whether the schedule is an interval that does not keep its local time, because it is not in days or weeks. */
+export const isExactInterval = (definition: Definition): boolean =>
+  isInterval(definition) && !/[dw]$/.test(definition.schedule);
 
 /** Returns the first instant at which the zone's clock shows the local time, or a later one. */
 export function toInstantMs(timezone: string, localMs: number): number {
@@ -67,10 +76,18 @@ export function createDayOffCheck(
   return (day) => days.has(day) || (otherwise !== 'skip' && !isWorkday(day));
 }
 
-const timesOfDays = new Map<string, readonly Omit<Occurrence, 'dueMs'>[]>();
+type PlannedTime = Omit<Occurrence, 'dueMs'>;
 
-/** Lists the times of the expression on `day`, each with its nominal time on `source`. */
-function listTimes({ schedule, timezone, dst }: Definition, day: number, source: number) {
+/** The days and times that a schedule names. */
+interface Series {
+  hasRuns(day: number): boolean;
+  /** Lists the times on `day`, each with its nominal time on `source`. */
+  listTimes(day: number, source: number): readonly PlannedTime[];
+}
+
+const timesOfDays = new Map<string, readonly PlannedTime[]>();
+
+function listCronTimes({ schedule, timezone, dst }: Definition, day: number, source: number) {
   const [minutes = '', hours = ''] = schedule.split(' ');
   const key = [minutes, hours, timezone, dst, day, source].join();
   const cached = timesOfDays.get(key);
@@ -86,25 +103,79 @@ function listTimes({ schedule, timezone, dst }: Definition, day: number, source:
       return fires.map((plannedMs) => ({ nominalMs: plannedMs - shiftMs, plannedMs }));
     }),
   );
-  timesOfDays.set(key, times);
-  return times;
+  // The times that a clock change skips all fire at its end, as one run.
+  const distinct = [...new Map(times.toReversed().map((time) => [time.plannedMs, time])).values()].toReversed();
+  timesOfDays.set(key, distinct);
+  return distinct;
 }
 
-/** Lists the occurrences that are planned for the local days around a period. `jitterFraction` is fixed per task. */
+/** Whether the day fields of an expression match a day, by the fields and the day. */
+const matchingDays = new Map<string, boolean>();
+
+function createCronSeries(definition: Definition): Series {
+  const fields = definition.schedule.split(' ');
+  const dayFields = fields.slice(2).join(' ');
+  const cron = parseNaiveCron(fields);
+  return {
+    hasRuns(day) {
+      const key = `${dayFields} ${day}`;
+      const date = new Date(day * DAY_MS);
+      const matches =
+        matchingDays.get(key) ?? cron.isDay(date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate());
+      matchingDays.set(key, matches);
+      return matches;
+    },
+    listTimes: (day, source) => listCronTimes(definition, day, source),
+  };
+}
+
+/** An interval first fires at `starts_at`, or else one interval after `anchorMs`. */
+function createIntervalSeries(definition: Definition, anchorMs: number): Series {
+  const { schedule, timezone, starts_at } = definition;
+  const everyMs = parseDurationMs(schedule.slice('@every '.length));
+  if (isExactInterval(definition)) {
+    const firstMs = starts_at === null ? anchorMs + everyMs : Date.parse(starts_at);
+    const listTimes = (day: number): readonly PlannedTime[] => {
+      const [fromMs, untilMs] = [toInstantMs(timezone, day * DAY_MS), toInstantMs(timezone, (day + 1) * DAY_MS)];
+      const times: PlannedTime[] = [];
+      let atMs = firstMs + Math.max(0, Math.ceil((fromMs - firstMs) / everyMs)) * everyMs;
+      for (; atMs < untilMs; atMs += everyMs) times.push({ nominalMs: atMs, plannedMs: atMs });
+      return times;
+    };
+    return { hasRuns: () => true, listTimes };
+  }
+  const firstLocalMs =
+    starts_at === null ? toLocalMs(timezone, anchorMs) + everyMs : toLocalMs(timezone, Date.parse(starts_at));
+  const toTimeOn = (day: number): number => day * DAY_MS + (firstLocalMs % DAY_MS);
+  return {
+    hasRuns: (day) => toTimeOn(day) >= firstLocalMs && (toTimeOn(day) - firstLocalMs) % everyMs === 0,
+    listTimes: (day, source) => [
+      { nominalMs: toInstantMs(timezone, toTimeOn(source)), plannedMs: toInstantMs(timezone, toTimeOn(day)) },
+    ],
+  };
+}
+
+/** What determines a task's times besides its definition. */
+export interface Phase {
+  /** The fraction of the jitter, which is fixed per task. */
+  readonly jitterFraction: number;
+  /** When the task was created, or its interval last changed. */
+  readonly anchorMs: number;
+}
+
+/** Lists the occurrences that are planned for a period. */
 export function listOccurrences(
   definition: Definition,
   calendars: Calendars,
-  jitterFraction: number,
+  { jitterFraction, anchorMs }: Phase,
   fromMs: number,
   throughMs: number,
 ): readonly Occurrence[] {
   const { timezone, otherwise } = definition;
-  const cron = parseNaiveCron(definition.schedule.split(' '));
+  const { hasRuns, listTimes } = isInterval(definition)
+    ? createIntervalSeries(definition, anchorMs)
+    : createCronSeries(definition);
   const isOff = createDayOffCheck(definition, calendars);
-  const hasRuns = (day: number): boolean => {
-    const date = new Date(day * DAY_MS);
-    return cron.isDay(date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate());
-  };
   const findSourceDay = (day: number): number | null => {
     if (isOff(day)) return null;
     if (hasRuns(day)) return day;
@@ -114,29 +185,33 @@ export function listOccurrences(
   };
   const startsMs = definition.starts_at === null ? 0 : Date.parse(definition.starts_at);
   const endsMs = definition.ends_at === null ? Infinity : Date.parse(definition.ends_at);
-  const planned: Omit<Occurrence, 'dueMs'>[] = [];
-  for (let day = Math.floor(fromMs / DAY_MS); day <= throughMs / DAY_MS; day += 1) {
+  const jitterMs = parseDurationMs(definition.jitter ?? '0s');
+  // A run after the period can still limit the jitter of the last one in it.
+  const lastMs = Math.min(endsMs, throughMs + jitterMs);
+  const planned: PlannedTime[] = [];
+  for (let day = toLocalDay(timezone, fromMs); day <= toLocalDay(timezone, lastMs); day += 1) {
     const source = findSourceDay(day);
     if (source === null) continue;
-    for (const { nominalMs, plannedMs } of listTimes(definition, day, source))
-      if (startsMs <= plannedMs && plannedMs <= endsMs) planned.push({ nominalMs, plannedMs });
+    for (const { nominalMs, plannedMs } of listTimes(day, source))
+      if (Math.max(startsMs, fromMs) <= plannedMs && plannedMs <= lastMs) planned.push({ nominalMs, plannedMs });
   }
   planned.sort((one, other) => one.plannedMs - other.plannedMs);
-  const jitterMs = parseMinutesMs(definition.jitter);
-  return planned.map(({ nominalMs, plannedMs }, index) => {
-    // Jitter ends before the next run, the end of the schedule and the next day off.
-    const tomorrow = toLocalDay(timezone, plannedMs) + 1;
-    const dayOffMs = isOff(tomorrow) ? toInstantMs(timezone, tomorrow * DAY_MS) : Infinity;
-    const limitMs = Math.min(planned[index + 1]?.plannedMs ?? Infinity, endsMs + 1, dayOffMs);
-    const seconds = Math.floor(Math.min(jitterMs, limitMs - plannedMs - 1) / 1_000);
-    return { nominalMs, plannedMs, dueMs: plannedMs + Math.floor(jitterFraction * (seconds + 1)) * 1_000 };
-  });
+  return planned
+    .filter(({ plannedMs }) => plannedMs <= throughMs)
+    .map(({ nominalMs, plannedMs }, index) => {
+      // Jitter ends before the next run, the end of the schedule and the next day off.
+      const tomorrow = toLocalDay(timezone, plannedMs) + 1;
+      const dayOffMs = isOff(tomorrow) ? toInstantMs(timezone, tomorrow * DAY_MS) : Infinity;
+      const limitMs = Math.min(planned[index + 1]?.plannedMs ?? Infinity, endsMs + 1, dayOffMs);
+      const seconds = Math.floor(Math.min(jitterMs, limitMs - plannedMs - 1) / 1_000);
+      return { nominalMs, plannedMs, dueMs: plannedMs + Math.floor(jitterFraction * (seconds + 1)) * 1_000 };
+    });
 }
 
 /** Returns the time by which a run that is due at `dueMs` must have succeeded. */
 export function computeDeadlineMs({ expect, timezone }: Definition, dueMs: number): number | null {
   if (expect === null) return null;
-  if ('within' in expect) return dueMs + parseMinutesMs(expect.within);
+  if ('within' in expect) return dueMs + parseDurationMs(expect.within);
   const timeMs = Date.parse(`1970-01-01T${expect.succeeded_by}Z`);
   for (let day = toLocalDay(timezone, dueMs); ; day += 1) {
     const atMs = toInstantMs(timezone, day * DAY_MS + timeMs);

@@ -7,22 +7,31 @@ import {
   type Definition,
   listOccurrences,
   type Occurrence,
+  type Phase,
   toInstantMs,
   toLocalDay,
   toLocalMs,
 } from './naive-occurrences.ts';
+import { type ObservedRun, UnfinishedRuns } from './unfinished-runs.ts';
 
 /** A model of one task across edits and calendar uploads: it tracks what must happen to each occurrence. */
 
-/** How far the model lists occurrences before and after a change. */
-const MARGIN_MS = 45 * DAY_MS;
+/** How long the nodes may take to learn that a run has ended, and to start the next one. */
+const SETTLE_MS = 50;
+/** Runs that are due at once get consecutive milliseconds, which the model predicts only within this range. */
+const AT_ONCE_MS = 100;
 
 export type OccurrenceState =
   | 'pending'
-  /** It became due while the node was down, so it must be sent late or be listed as missed. */
+  /** It waits for an earlier run, because of `overlap: queue`. */
+  | 'queued'
+  /** It became due during an outage, or something disturbed its wait. It must be sent late or be listed as missed. */
   | 'overdue'
   | 'succeeded'
   | 'failed'
+  | 'replaced'
+  /** The overlap policy skipped it. */
+  | 'overlap'
   | 'missed'
   /** It was overdue and revised, and was not sent. The report must show a cause. */
   | 'unsent'
@@ -44,17 +53,24 @@ export interface TrackedOccurrence extends Occurrence {
   isPreclaimed?: boolean;
   /** It was preclaimed before the task had `max_runs`, so it does not count. */
   isUncounted?: boolean;
+  /** The next run followed so closely that `overlap: replace` may have cancelled it, even before its request. */
+  mayBeReplaced?: boolean;
   executionId?: string;
 }
 
-/** A callback request, and how the target responds to it. */
-export interface ObservedRun {
-  readonly executionId: string;
-  readonly nominalMs: number;
-  readonly dueMs: number;
-  readonly atMs: number;
-  /** When the target responds with success. Null if it responds with an error. */
-  readonly succeedsAtMs: number | null;
+/** A short period whose requests are checked together. */
+export interface Step {
+  readonly nowMs: number;
+  /** How long after its due time a run may start. */
+  readonly delayMaxMs: number;
+  /** When the backfill was requested that is running in this step. */
+  readonly backfillAtMs: number | null;
+}
+
+/** The simulated time, and how far beyond it the model lists occurrences. */
+export interface Horizon {
+  readonly endMs: number;
+  readonly marginMs: number;
 }
 
 export interface MissedSpan {
@@ -63,7 +79,8 @@ export interface MissedSpan {
   readonly reason: string;
 }
 
-const wasSent = ({ state }: TrackedOccurrence): boolean => state === 'succeeded' || state === 'failed';
+const SENT: readonly OccurrenceState[] = ['succeeded', 'failed', 'replaced'];
+const wasSent = ({ state }: TrackedOccurrence): boolean => SENT.includes(state);
 
 /** The model gave up on it without knowing its due time. The report still has to show exactly one outcome. */
 const isPresumedUnsent = (one: TrackedOccurrence | undefined): boolean =>
@@ -77,8 +94,11 @@ export class OccurrenceModel {
   isPaused = false;
   /** The runs that count toward `max_runs`. */
   countedRuns = 0;
-  readonly #jitterFraction: number;
-  readonly #endMs: number;
+  /** How often an overlap policy decided what happens to a run. */
+  readonly overlaps = { skipped: 0, queued: 0, replaced: 0 };
+  readonly #unfinished = new UnfinishedRuns();
+  readonly #horizon: Horizon;
+  #phase: Phase;
   readonly #skippedDueMs = new Set<number>();
   #calendars: Calendars;
   /** The start of the pause, or the last edit of the schedule in it. */
@@ -87,11 +107,11 @@ export class OccurrenceModel {
   /** The occurrences of the current definition, by nominal time. */
   #defined = new Map<number, Occurrence>();
 
-  constructor(definition: Definition, calendars: Calendars, jitterFraction: number, nowMs: number, endMs: number) {
+  constructor(definition: Definition, calendars: Calendars, jitterFraction: number, nowMs: number, horizon: Horizon) {
     this.definition = definition;
     this.#calendars = calendars;
-    this.#jitterFraction = jitterFraction;
-    this.#endMs = endMs;
+    this.#phase = { jitterFraction, anchorMs: nowMs };
+    this.#horizon = horizon;
     this.change(definition, calendars, nowMs);
   }
 
@@ -111,6 +131,8 @@ export class OccurrenceModel {
     const keepsTimes = hasSameDays(before, definition) && before.jitter === definition.jitter;
     this.#heldDueMs = keepsTimes ? heldDueMs : null;
     const isJitterOnly = before.jitter !== definition.jitter && hasSameDays(before, definition);
+    // The manual does not say which of the queued runs survives a change of the schedule or the policy.
+    if (definition === before || !keepsTimes || definition.overlap !== 'queue') this.disturbQueue();
     const backlog = this.#listBacklog();
     this.definition = definition;
     if (before.max_runs === null) for (const one of backlog) one.isUncounted = one.isPreclaimed === true;
@@ -122,15 +144,15 @@ export class OccurrenceModel {
       for (const one of backlog) this.#expect({ ...one, isOptional: true }, one.dueMs);
     }
     this.#calendars = calendars;
-    const all = listOccurrences(
-      definition,
-      calendars,
-      this.#jitterFraction,
-      nowMs - MARGIN_MS,
-      this.#endMs + MARGIN_MS,
-    );
+    if (before.schedule !== definition.schedule || before.starts_at !== definition.starts_at)
+      this.#phase = { ...this.#phase, anchorMs: nowMs };
+    const { endMs, marginMs } = this.#horizon;
+    const all = listOccurrences(definition, calendars, this.#phase, nowMs - marginMs, endMs + marginMs);
     const definedBefore = this.#defined;
     this.#defined = new Map(all.map((occurrence) => [occurrence.nominalMs, occurrence]));
+    // Holidays cause no alert, so an upload that excludes the day of a skipped run may cancel its deadline.
+    for (const one of definition === before ? this.list('overlap', 'missed') : [])
+      if (!this.#defined.has(one.nominalMs)) this.alerts.makeOptional(({ nominalMs }) => nominalMs === one.nominalMs);
     if (this.hasReachedMaxRuns) return;
     if (definition === before) this.#reviseBacklog(backlog, all, nowMs);
     else if (!hasSameDays(before, definition) || isJitterOnly) this.#pausedSinceMs = nowMs;
@@ -168,7 +190,7 @@ export class OccurrenceModel {
       // A dropped run stays missed once a later run has been sent or skipped.
       const isOvertaken =
         isRestored &&
-        this.list('succeeded', 'failed', 'missed', 'paused', 'skipped').some(
+        this.list(...SENT, 'overlap', 'missed', 'paused', 'skipped', 'overdue').some(
           ({ nominalMs }) => nominalMs > next.nominalMs,
         );
       const isOptional = isRestored
@@ -181,7 +203,7 @@ export class OccurrenceModel {
     const regular = this.list('pending').find((one) => !carried.includes(one) && one.dueMs !== this.#heldDueMs);
     const limitMs = Math.min(regular?.dueMs ?? Infinity, Date.parse(definition.ends_at ?? '9999') + 1);
     // Runs that would be overtaken are due at once, or when the days off end. They precede a regular run at that time.
-    if (carried.some(({ dueMs }) => dueMs >= limitMs)) {
+    if (carried.some(({ dueMs }, at) => dueMs >= Math.min(limitMs, carried[at + 1]?.dueMs ?? Infinity))) {
       const dueMs = Math.min(this.#findWorkdayStartMs(nowMs), (regular?.dueMs ?? Infinity) - 1);
       for (const one of carried) Object.assign(one, { dueMs });
     }
@@ -192,7 +214,7 @@ export class OccurrenceModel {
   /** Lists the occurrences that are due and have no record yet, because the task is paused or waits for a workday. */
   #listBacklog(): readonly TrackedOccurrence[] {
     const isInPause = ({ dueMs }: TrackedOccurrence): boolean => this.isPaused && dueMs >= this.#pausedSinceMs;
-    return this.list('overdue', 'paused').filter((one) => one.state === 'overdue' || isInPause(one));
+    return this.list('queued', 'overdue', 'paused').filter((one) => one.state !== 'paused' || isInPause(one));
   }
 
   /**
@@ -235,7 +257,24 @@ export class OccurrenceModel {
   setPaused(isPaused: boolean, nowMs: number): void {
     this.isPaused = isPaused;
     this.#pausedSinceMs = nowMs;
+    this.disturbQueue();
     for (const one of this.list('overdue')) one.isRevised = true;
+  }
+
+  /** From now on, the queued runs only have to be sent or be listed as missed. */
+  disturbQueue(): void {
+    for (const one of this.list('queued')) one.state = 'overdue';
+  }
+
+  /** Whether the task has a run that has not ended, or that waits for its turn. */
+  isBusy(nowMs: number): boolean {
+    return this.#unfinished.list(nowMs - SETTLE_MS).length > 0 || this.list('queued').length > 0;
+  }
+
+  /** The responses to the requests in flight are lost with their nodes. */
+  recordCrash(nodeIds: readonly string[], nowMs: number): void {
+    for (const { nominalMs } of this.#unfinished.recordCrash(nodeIds, nowMs))
+      this.alerts.removeSuccess(nominalMs, nowMs);
   }
 
   /** Returns `nowMs`, or the start of the next workday if today is off. */
@@ -269,13 +308,14 @@ export class OccurrenceModel {
   skip(dueMs: number): void {
     const next = this.list('pending').find((one) => !one.isOptional || one.dueMs === dueMs);
     this.#skippedDueMs.add(dueMs);
-    if (next !== undefined && Math.abs(next.dueMs - dueMs) < 100) next.state = 'skipped';
-    else if (next !== undefined || dueMs < this.#endMs)
+    if (next !== undefined && Math.abs(next.dueMs - dueMs) < AT_ONCE_MS) next.state = 'skipped';
+    else if (next !== undefined || dueMs < this.#horizon.endMs)
       this.violations.push(`skipped ${formatTime(dueMs)}, which is not the next run`);
   }
 
   /** Marks the occurrences that became due while the node was down. */
   recordOutage(fromMs: number, untilMs: number): void {
+    this.disturbQueue();
     for (const due of this.#takeDue(untilMs))
       Object.assign(due, { state: this.isPaused ? 'paused' : 'overdue', isPreclaimed: due.dueMs - fromMs < 1_000 });
   }
@@ -286,23 +326,65 @@ export class OccurrenceModel {
     return due;
   }
 
-  /** Compares the requests of a short step, which ends at `nowMs`, with the occurrences that became due. */
-  checkRuns(runs: readonly ObservedRun[], nowMs: number, isBackfill: boolean): void {
-    // Runs that are due at once get consecutive milliseconds, which the model cannot predict.
+  /** Compares the requests of a step with the occurrences that became due. */
+  checkRuns(runs: readonly ObservedRun[], step: Step): void {
+    const { nowMs } = step;
     for (const { nominalMs, dueMs } of runs) {
       const known = this.occurrences.get(nominalMs);
-      if (known?.state === 'pending' && Math.abs(known.dueMs - dueMs) < 100) Object.assign(known, { dueMs });
+      if (known?.state === 'pending' && Math.abs(known.dueMs - dueMs) < AT_ONCE_MS) Object.assign(known, { dueMs });
     }
     const due = this.#takeDue(nowMs);
-    for (const run of runs) this.#checkRun(run, isBackfill);
+    for (const run of runs) this.#checkRun(run, step);
     for (const one of due.filter(({ state }) => state === 'pending')) {
       if (this.isPaused) one.state = 'paused';
+      else if (!this.hasReachedMaxRuns && this.#isHeldBack(one, runs)) continue;
       else if (one.isOptional || this.hasReachedMaxRuns) this.#abandon(one);
       else this.violations.push(`lost ${formatTime(one.nominalMs)}, due at ${formatTime(one.dueMs)}`);
     }
+    if (this.definition.overlap === 'replace' && runs.length > 0)
+      for (const one of this.list('overdue')) one.mayBeReplaced = true;
+    const queued = this.list('queued').findLast(({ isOptional }) => !isOptional);
+    if (queued !== undefined && !this.hasReachedMaxRuns && this.#unfinished.list(nowMs - SETTLE_MS).length === 0)
+      this.violations.push(`${formatTime(queued.nominalMs)} is still queued, but the earlier run has ended`);
     if (!this.hasReachedMaxRuns) return;
-    for (const one of this.list('overdue')) this.#abandon(one);
+    for (const one of this.list('queued', 'overdue')) this.#abandon(one);
     for (const { nominalMs } of this.list('pending')) this.occurrences.delete(nominalMs);
+  }
+
+  /** Applies the overlap policy to a due occurrence that was not sent. Returns false if the policy is not the cause. */
+  #isHeldBack(one: TrackedOccurrence, runs: readonly ObservedRun[]): boolean {
+    const { overlap } = this.definition;
+    const unfinished = this.#unfinished.list(one.dueMs - SETTLE_MS);
+    if (overlap === 'allow' || (overlap === 'replace' ? runs : unfinished).length === 0) return false;
+    const isCertain = this.#unfinished.list(one.dueMs + SETTLE_MS).some(({ atMs }) => atMs < one.dueMs - SETTLE_MS);
+    // Runs that are skipped together get one reason, so a run that is queued behind a missed one may be missed too.
+    const followsMissed = overlap === 'queue' && this.list('overdue').length > 0;
+    if (!isCertain || followsMissed || overlap === 'replace' || one.isOptional) one.state = 'overdue';
+    else {
+      one.state = overlap === 'skip' ? 'overlap' : 'queued';
+      this.overlaps[overlap === 'skip' ? 'skipped' : 'queued'] += 1;
+    }
+    return true;
+  }
+
+  /** Applies the overlap policy to the first request of a run. Returns what is wrong with it, if anything. */
+  #applyOverlapPolicy({ nominalMs, dueMs, atMs }: ObservedRun): string | null {
+    const { overlap } = this.definition;
+    const unfinished = this.#unfinished.list(atMs);
+    if (overlap === 'allow') return null;
+    if (overlap !== 'replace' && unfinished.length > 0) return `overlap is ${overlap}, and a run is unfinished`;
+    for (const one of this.list('queued')) {
+      if (one.dueMs > dueMs && one.dueMs < atMs - SETTLE_MS) return 'a later run is queued';
+      if (one.nominalMs !== nominalMs && one.dueMs < dueMs) one.state = 'overlap';
+    }
+    for (const run of overlap === 'replace' ? this.#unfinished.list(atMs - SETTLE_MS) : []) {
+      const earlier = this.occurrences.get(run.nominalMs);
+      Object.assign(earlier ?? {}, unfinished.includes(run) ? { state: 'replaced' } : { mayBeReplaced: true });
+      this.alerts.removeSuccess(run.nominalMs, atMs);
+      this.#unfinished.remove(run);
+    }
+    this.overlaps.replaced += unfinished.length;
+    return null;
   }
 
   /** Gives up an occurrence that did not have to run. */
@@ -312,15 +394,20 @@ export class OccurrenceModel {
     if (!this.hasReachedMaxRuns) this.alerts.remove(({ nominalMs }) => nominalMs === one.nominalMs);
   }
 
-  #checkRun({ executionId, nominalMs, dueMs, atMs, succeedsAtMs }: ObservedRun, isBackfill: boolean): void {
-    if (succeedsAtMs !== null) this.alerts.recordSuccess({ nominalMs, dueMs, endsAtMs: succeedsAtMs });
+  #checkRun(run: ObservedRun, { delayMaxMs, backfillAtMs }: Step): void {
+    const { executionId, nominalMs, dueMs, atMs, succeedsAtMs } = run;
+    const isBackfill = backfillAtMs !== null && dueMs <= backfillAtMs;
     const known = this.occurrences.get(nominalMs);
     const state = succeedsAtMs === null ? 'failed' : 'succeeded';
     const fail = (what: string) =>
       this.violations.push(`${what}: ${formatTime(nominalMs)} sent at ${formatTime(atMs)}`);
+    const overlapFault = known !== undefined && wasSent(known) ? null : this.#applyOverlapPolicy(run);
+    if (overlapFault !== null) fail(overlapFault);
+    this.#unfinished.recordRequest(run);
+    if (succeedsAtMs !== null) this.alerts.recordSuccess({ nominalMs, dueMs, endsAtMs: succeedsAtMs });
     if (known !== undefined && wasSent(known)) {
       // A request that was in flight during a crash is redelivered with the same id.
-      if (known.executionId !== executionId || isBackfill) fail('doubled');
+      if (known.executionId !== executionId || isBackfill || known.state === 'replaced') fail('doubled');
       return;
     }
     const planned = isBackfill ? this.#defined.get(nominalMs) : known;
@@ -328,9 +415,9 @@ export class OccurrenceModel {
     if (known?.isRevised) this.#expect({ ...known, isOptional: true }, dueMs);
     if (!isBackfill) {
       if (this.isPaused || this.hasReachedMaxRuns) fail('the task is paused or has reached max_runs');
-      else if (known?.state === 'pending' && Math.abs(atMs - known.dueMs) > 1_000)
+      else if (known?.state === 'pending' && Math.abs(atMs - known.dueMs) > delayMaxMs)
         fail(`not at its due time ${formatTime(known.dueMs)}`);
-      else if (known?.state !== 'pending' && known?.state !== 'overdue' && !isPresumedUnsent(known))
+      else if (!['pending', 'queued', 'overdue'].includes(known?.state ?? '') && !isPresumedUnsent(known))
         fail(`already recorded as ${known?.state}`);
       if (this.definition.max_runs !== null && known?.isUncounted !== true) this.countedRuns += 1;
     }
@@ -340,10 +427,10 @@ export class OccurrenceModel {
 
   /** Checks that a finished backfill has sent every occurrence in its range that was recorded as not sent. */
   checkBackfill(fromMs: number, toMs: number): void {
-    for (const { nominalMs, state } of this.list('missed', 'calendar_changed', 'paused', 'skipped')) {
+    for (const { nominalMs, state } of this.list('missed', 'overlap', 'calendar_changed', 'paused', 'skipped')) {
       const dueMs = this.#defined.get(nominalMs)?.dueMs ?? Infinity;
       // A run's id contains its due time, so no second occurrence can use that time.
-      const isTaken = this.list('succeeded', 'failed').some((sent) => sent.dueMs === dueMs);
+      const isTaken = this.list(...SENT).some((sent) => sent.dueMs === dueMs);
       if (fromMs <= dueMs && dueMs < toMs && !isTaken)
         this.violations.push(`backfill omitted ${formatTime(nominalMs)} (${state})`);
     }
@@ -351,8 +438,9 @@ export class OccurrenceModel {
 
   /** Compares the task's new entries in /v1/missed with the occurrences that were not sent. */
   checkMissed(spans: readonly MissedSpan[], nowMs: number): void {
-    const find = (dueMs: number) => spans.find(({ fromMs, throughMs }) => fromMs <= dueMs && dueMs <= throughMs);
-    const lastSentMs = this.list('succeeded', 'failed').at(-1)?.dueMs ?? 0;
+    const find = (dueMs: number) =>
+      spans.find(({ fromMs, throughMs }) => fromMs - AT_ONCE_MS < dueMs && dueMs <= throughMs);
+    const lastSentMs = this.list(...SENT).at(-1)?.dueMs ?? 0;
     for (const one of this.list('calendar_changed'))
       if (!one.isOptional && !this.isPaused && !one.isListed) {
         one.isListed = find(one.dueMs) !== undefined;
@@ -361,10 +449,16 @@ export class OccurrenceModel {
     for (const one of this.list('overdue')) {
       // A missed run waits for the end of the days off, but only a preclaimed one waits beyond a later run.
       const isOver =
-        (one.dueMs < lastSentMs && !one.isPreclaimed) || (nowMs >= this.#endMs && one.dueMs < nowMs - 7 * DAY_MS);
+        (one.dueMs < lastSentMs && !one.isPreclaimed) ||
+        (nowMs >= this.#horizon.endMs && one.dueMs < nowMs - 7 * DAY_MS);
+      const listed = find(one.dueMs);
       if (one.isRevised || one.isOptional) one.state = isOver ? 'unsent' : 'overdue';
-      else if (find(one.dueMs) !== undefined) one.state = 'missed';
-      else if (isOver) this.violations.push(`lost ${formatTime(one.nominalMs)} in an outage`);
+      else if (listed !== undefined) one.state = listed.reason === 'overlap' ? 'overlap' : 'missed';
+      else if (isOver && one.mayBeReplaced) {
+        // It was cancelled before its request, and counts as a run.
+        one.state = 'replaced';
+        if (this.definition.max_runs !== null) this.countedRuns += 1;
+      } else if (isOver) this.violations.push(`lost ${formatTime(one.nominalMs)} in an outage`);
     }
   }
 }

@@ -1,41 +1,62 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
-import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
 import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import { createTestServer, type TestServer } from '../../http/test-server.ts';
-import { type MemoryCluster, startMemoryCluster } from '../../support/memory-cluster.ts';
+import type { SentCallback } from '../../support/memory-cluster.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { formatTime } from './alert-model.ts';
 import { checkReport, type ReportDay } from './check-report.ts';
-import { type Calendars, DAY_MS, type Definition, HOUR_MS, MINUTE_MS, toLocalDay } from './naive-occurrences.ts';
-import { type ObservedRun, OccurrenceModel } from './occurrence-model.ts';
+import { type Shape, selectShape } from './edit-shapes.ts';
+import { EditedCluster, LOOK_AHEAD_MS } from './edited-cluster.ts';
+import { type Calendars, DAY_MS, type Definition, isInterval, MINUTE_MS, toLocalDay } from './naive-occurrences.ts';
+import { OccurrenceModel } from './occurrence-model.ts';
 import { CALENDAR_NAMES, createRandomDefinition, editRandomly, pickCalendarDays } from './random-definitions.ts';
+import type { ObservedRun } from './unfinished-runs.ts';
 
 /**
- * Simulates weeks of a production node behind its HTTP API. Owners edit schedules, upload calendars, pause, skip and
- * backfill at the worst moments, while targets fail or hang and the node crashes. A model checks every callback, every
- * alert, /v1/missed and the report.
+ * Simulates hours or weeks of production nodes behind their HTTP API. Owners edit schedules, upload calendars, pause,
+ * skip and backfill at the worst moments, while targets fail or hang and nodes crash. A model checks every callback,
+ * every alert, /v1/missed and the report.
  */
 
-const OWNERS = 6;
-export const SIMULATED_DAYS = 42;
-/** Each period includes the clock changes of several zones. */
-const START_DATES = ['2027-03-05', '2027-08-28', '2027-10-01', '2027-10-20'];
-/** No outage begins in the last days, so that every missed run is resolved by the end. */
-const QUIET_MS = 10 * DAY_MS;
-const HANG_MS = 3 * HOUR_MS + 1_500;
+/** No outage begins in this last part of the simulation, so that missed runs are resolved by the end. */
+const QUIET_FRACTION = 0.24;
 /** The clock runs normally for this long before an event, which is longer than the look-ahead, and after it. */
 const BEFORE_MS = 600;
 const AFTER_MS = 60;
 /** No action starts later in a second, because it could overlap a due time. */
 const LAST_ACTION_MS = 800;
-const LOOK_AHEAD_MS = 500;
+/** How late a run may start: normally, and during a failover, which must be shorter than the misfire threshold. */
+const DELAY_MAX_MS = 1_000;
+const FAILOVER_DELAY_MAX_MS = 10_000;
+const SHORT_JUMP_MS = 9_000;
 const ALERT_URL = 'http://127.0.0.1:9000/alerts';
+/** A `PUT` that changes one of these fields of a completed task may create a new task. */
+const SERIES_FIELDS = ['schedule', 'timezone', 'dst', 'starts_at'];
+
+const createCounts = () => ({
+  occurrences: 0,
+  edits: 0,
+  uploads: 0,
+  backfills: 0,
+  outages: 0,
+  failovers: 0,
+  alerts: 0,
+  'runs on three nodes': 0,
+  'callbacks in failovers': 0,
+  'runs of intervals': 0,
+  'runs of frequent tasks': 0,
+  'skipped by overlap': 0,
+  'queued by overlap': 0,
+  'replaced by overlap': 0,
+});
 
 export interface EditsReport {
   readonly violations: readonly string[];
-  readonly counts: Readonly<Record<'occurrences' | 'edits' | 'uploads' | 'backfills' | 'outages' | 'alerts', number>>;
+  readonly days: number;
+  readonly counts: Readonly<ReturnType<typeof createCounts>>;
 }
+
+type TargetResponse = 'success' | 'error' | 'hang';
 
 interface Owner {
   readonly key: string;
@@ -57,47 +78,51 @@ export const simulateEdits = (seed: number): Promise<EditsReport> => new EditSim
 class EditSimulation {
   readonly #random: Random;
   readonly #clock: ManualClock;
-  readonly #cluster: MemoryCluster;
+  readonly #shape: Shape;
+  readonly #cluster: EditedCluster;
   readonly #endMs: number;
   readonly #violations: string[] = [];
-  readonly #counts = { occurrences: 0, edits: 0, uploads: 0, backfills: 0, outages: 0, alerts: 0 };
-  readonly #responses = new Map<string, 'success' | 'error' | 'hang'>();
+  readonly #counts = createCounts();
+  readonly #responses = new Map<string, TargetResponse>();
+  readonly #calledTasks = new Set<string>();
   #owners: Owner[] = [];
   #createdTasks = 0;
   #calendars: Calendars = new Map();
   #previousCalendars: Calendars = new Map();
-  #server: TestServer | null = null;
-  #checkedRequests = 0;
   #checkedAtMs = 0;
+  #term: number | null = null;
   /** When the node has marked the last hanging run as due. Until then, a pause or a crash may record it as `node_lost`. */
   #markedAtMs = 0;
-  #backfilling: Owner | null = null;
+  #backfill: Moment | null = null;
 
   constructor(seed: number) {
     this.#random = createRandom(seed, 'edits');
-    const startMs = Date.parse(this.#random.pick(START_DATES)) + this.#random.below(7) * DAY_MS + 7 * MINUTE_MS;
-    this.#endMs = startMs + SIMULATED_DAYS * DAY_MS;
+    this.#shape = selectShape(seed);
+    const { nodeIds, periods, pace } = this.#shape;
+    const startMs = this.#random.pick(pace.startsMs);
+    this.#endMs = startMs + periods * pace.periodMs;
     this.#clock = createManualClock(startMs);
-    const determinism = { random: createRandom(seed, 'node').next, writesAfterSends: false };
-    this.#cluster = startMemoryCluster(
-      ['n1'],
-      this.#clock,
-      LOOK_AHEAD_MS,
-      undefined,
-      undefined,
-      determinism,
-      (request) => (this.#chooseResponse(request) === 'hang' ? HANG_MS : 0),
-    );
-    this.#cluster.setTargetStatus((request) => (this.#chooseResponse(request) === 'error' ? 400 : 200));
-    this.#cluster.enableCompaction();
+    this.#cluster = new EditedCluster(seed, nodeIds, this.#clock, {
+      statusOf: (request) => (this.#chooseResponse(request) === 'error' ? 400 : 200),
+      latencyMsOf: (request) => (this.#chooseResponse(request) === 'hang' ? pace.hangMs : 0),
+    });
   }
 
-  #chooseResponse({ key, url, executionId }: CallbackRequest) {
-    const isRedelivery = this.#responses.has(executionId);
-    const roll = url === ALERT_URL || isRedelivery || this.#backfilling !== null ? 1 : this.#random.next();
-    const response = this.#responses.get(key) ?? (roll < 0.06 ? 'error' : roll < 0.16 ? 'hang' : 'success');
+  /** Alerts, redeliveries and backfills succeed at once. */
+  #chooseResponse({ key, url, taskId, executionId }: CallbackRequest): TargetResponse {
+    const isPlain = url === ALERT_URL || this.#responses.has(executionId) || this.#backfill !== null;
+    const response = this.#responses.get(key) ?? (isPlain ? 'success' : this.#drawResponse(taskId));
     this.#responses.set(key, response).set(executionId, response);
     return response;
+  }
+
+  /** The first run of a frequent task hangs, so that even a short simulation reaches its overlap policy. */
+  #drawResponse(taskId: string): TargetResponse {
+    const { isFrequent, hangChance } = this.#shape.pace;
+    const isFirst = !this.#calledTasks.has(taskId);
+    this.#calledTasks.add(taskId);
+    if ((isFrequent && isFirst) || this.#random.chance(hangChance)) return 'hang';
+    return this.#random.chance(0.07) ? 'error' : 'success';
   }
 
   async run(): Promise<EditsReport> {
@@ -113,32 +138,17 @@ class EditSimulation {
     }
     await this.#advanceTo(this.#endMs);
     for (const owner of this.#owners) await this.#retire(owner);
-    for (const node of this.#cluster.nodes()) node.kill();
+    const { nodeIds, periods, pace } = this.#shape;
+    this.#cluster.kill(nodeIds);
     await this.#clock.advance(0);
-    return { violations: [...this.#cluster.failures.map(String), ...this.#violations], counts: this.#counts };
+    const violations = [...this.#cluster.errors, ...this.#violations];
+    return { violations, days: (periods * pace.periodMs) / DAY_MS, counts: this.#counts };
   }
 
+  /** Connects to any node, so that a follower may have to forward the requests. */
   async #connect(): Promise<void> {
-    for (;;) {
-      const leader = this.#cluster.leader();
-      if (leader !== undefined) {
-        this.#server = createTestServer({ node: leader.node, clock: this.#clock, token: null });
-        return;
-      }
-      await this.#clock.advance(50);
-    }
-  }
-
-  /** Returns the body of the response, or null if the node rejects the request. */
-  async #request<T>(method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE', path: string, json?: unknown) {
-    let isDone = false;
-    const pending = this.#server?.inject(method, path, json === undefined ? {} : { json }).finally(() => {
-      isDone = true;
-    });
-    for (let round = 0; !isDone; round += 1) await this.#clock.advance(round < 20 ? 0 : 1);
-    const { status = 500, text = '', json: body } = (await pending) ?? {};
-    if (status >= 500) this.#violations.push(`${method} ${path}: ${text}`);
-    return status < 300 ? ((body ?? {}) as T) : null;
+    await this.#cluster.waitForLeader();
+    this.#cluster.connect(this.#random.pick(this.#shape.nodeIds));
   }
 
   /** Picks the time of the next action, mostly near the next run of one task. */
@@ -146,18 +156,24 @@ class EditSimulation {
     const random = this.#random;
     const nowMs = this.#clock.nowMs();
     const owner = random.pick(this.#owners);
-    const anyMs = nowMs + random.between(0, random.pick([HOUR_MS, 8 * HOUR_MS]));
+    const { periodMs } = this.#shape.pace;
+    const anyMs = nowMs + random.between(0, periodMs / random.pick([24, 3]));
     const { nominalMs, plannedMs, dueMs } = owner.model.list('pending')[0] ?? { nominalMs: 0, plannedMs: 0, dueMs: 0 };
     const atMs = random.pick([
       dueMs - 1, // In the look-ahead.
-      dueMs + random.pick([0, 5_000, 20 * MINUTE_MS]),
+      dueMs + random.pick([0, 5_000, random.between(0, this.#shape.pace.hangMs)]),
       random.between(plannedMs, dueMs),
       random.between(nominalMs, dueMs),
-      Math.min(nominalMs, dueMs) - random.between(0, DAY_MS),
+      Math.min(nominalMs, dueMs) - random.between(0, periodMs),
     ]);
-    const chosenMs = atMs > nowMs && atMs < nowMs + 0.7 * DAY_MS ? atMs : anyMs + 1_000;
+    const chosenMs = atMs > nowMs && atMs < nowMs + 0.7 * periodMs ? atMs : anyMs + 1_000;
     // Due times are whole seconds, so an action in the middle of a second is clearly before or after each of them.
     return { owner, atMs: Math.floor(chosenMs / 1_000) * 1_000 + 600 };
+  }
+
+  /** An interval counts from the request, so it is sent on a whole second at which nothing else happens. */
+  async #advanceToWholeSecond(): Promise<void> {
+    while (this.#clock.nowMs() % 1_000 !== 0) await this.#advanceTo(Math.ceil(this.#clock.nowMs() / 1_000) * 1_000);
   }
 
   /** Advances to `untilMs`, and stops at each time at which the model expects an event. */
@@ -175,23 +191,31 @@ class EditSimulation {
       for (const atMs of times.toSorted((one, other) => one - other))
         if (atMs > nowMs && atMs <= stopMs) stopMs = Math.max(stopMs, atMs + AFTER_MS);
       const jumpMs = Math.min(eventMs - BEFORE_MS, stopMs - 100) - nowMs;
-      if (jumpMs > 0) await this.#clock.jump(jumpMs);
+      if (jumpMs > 0) await this.#jump(jumpMs);
       this.#checkedAtMs = this.#clock.nowMs() - 1;
       await this.#clock.advance(stopMs - this.#clock.nowMs());
       await this.#check();
     }
   }
 
-  /** Passes the requests since the last check to the models. */
-  async #check(): Promise<void> {
+  /** Skips idle time. To the nodes, a long jump is downtime, so a run that is queued for minutes gets short ones. */
+  async #jump(ms: number): Promise<void> {
+    const isGradual = this.#shape.pace.isFrequent && this.#owners.some(({ model }) => model.list('queued').length > 0);
+    const stepMs = isGradual ? SHORT_JUMP_MS : ms;
+    if (stepMs > SHORT_JUMP_MS) for (const { model } of this.#owners) model.disturbQueue();
+    for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) await this.#clock.jump(Math.min(leftMs, stepMs));
+  }
+
+  /** Passes the requests since the last check to the models, and returns their number. */
+  async #check(delayMaxMs = DELAY_MAX_MS): Promise<number> {
     const nowMs = this.#clock.nowMs();
-    const sent = this.#cluster.sent.slice(this.#checkedRequests);
-    this.#checkedRequests += sent.length;
+    const sent = this.#cluster.takeCallbacks();
+    const hasNewLeader = this.#cluster.term !== this.#term;
+    this.#term = this.#cluster.term;
     for (const owner of this.#owners) {
       const { model, taskId } = owner;
-      const runs = sent
-        .filter(({ request }) => request.taskId === taskId)
-        .map(({ atMs, request }) => this.#toRun(atMs, request));
+      if (hasNewLeader) model.disturbQueue();
+      const runs = sent.filter(({ request }) => request.taskId === taskId).map((one) => this.#toRun(one));
       const alerts = sent.flatMap(({ atMs, request }) => {
         const body = request.url === ALERT_URL ? JSON.parse(request.body ?? '') : null;
         return body?.task.id === taskId ? [{ atMs, reason: String(body.reason) }] : [];
@@ -203,21 +227,26 @@ class EditSimulation {
         );
       for (const { reason } of alerts) this.#log(owner, `alert: ${reason}`);
       this.#counts.alerts += alerts.filter(({ reason }) => reason === 'not_in_time').length;
+      if (this.#shape.nodeIds.length > 1) this.#counts['runs on three nodes'] += runs.length;
+      if (this.#shape.pace.isFrequent) this.#counts['runs of frequent tasks'] += runs.length;
+      if (isInterval(model.definition)) this.#counts['runs of intervals'] += runs.length;
+      const backfillAtMs = this.#backfill?.owner === owner ? this.#backfill.atMs : null;
       const hasUnknownDeadline = model.hasUnknownDeadline(nowMs);
-      model.checkRuns(runs, nowMs, this.#backfilling === owner);
+      model.checkRuns(runs, { nowMs, delayMaxMs, backfillAtMs });
       model.violations.push(...model.alerts.check(alerts, this.#checkedAtMs, nowMs, hasUnknownDeadline));
       if (model.list('overdue', 'calendar_changed').some(({ isListed }) => !isListed)) await this.#checkMissed(owner);
       this.#collectViolations(owner);
     }
     this.#checkedAtMs = nowMs;
+    return sent.length;
   }
 
-  #toRun(atMs: number, request: CallbackRequest): ObservedRun {
+  #toRun({ nodeId, atMs, request }: SentCallback): ObservedRun {
     const { executionId, scheduledAtMs: dueMs, nominalAtMs: nominalMs = dueMs } = request;
     const response = this.#chooseResponse(request);
     if (response === 'hang') this.#markedAtMs = Math.floor(atMs / 1_000) * 1_000 + 2_000;
-    const succeedsAtMs = response === 'error' ? null : atMs + (response === 'hang' ? HANG_MS : 0);
-    return { executionId, nominalMs, dueMs, atMs, succeedsAtMs };
+    const succeedsAtMs = response === 'error' ? null : atMs + (response === 'hang' ? this.#shape.pace.hangMs : 0);
+    return { executionId, nodeId, nominalMs, dueMs, atMs, succeedsAtMs };
   }
 
   #log({ log }: Owner, text: string): void {
@@ -238,7 +267,7 @@ class EditSimulation {
   async #checkMissed({ model, taskId }: Owner): Promise<void> {
     const items: MissedJson[] = [];
     for (let cursor: string | null = ''; cursor !== null; ) {
-      const page: MissedPage | null = await this.#request(
+      const page: MissedPage | null = await this.#cluster.request(
         'GET',
         `/v1/missed?limit=100${cursor && `&cursor=${cursor}`}`,
       );
@@ -254,7 +283,7 @@ class EditSimulation {
   async #checkReport(owner: Owner): Promise<void> {
     const { key, taskId, model } = owner;
     const nowMs = this.#clock.nowMs();
-    const page = await this.#request<ReportPage>('GET', `/v1/report?since=60d&timezone=UTC&key=${key}`);
+    const page = await this.#cluster.request<ReportPage>('GET', `/v1/report?since=60d&timezone=UTC&key=${key}`);
     const days = page?.items.find(({ task }) => task.id === taskId)?.days;
     if (days === undefined) model.violations.push('the report omits the task');
     else model.violations.push(...checkReport([...model.occurrences.values()], days, nowMs));
@@ -265,24 +294,30 @@ class EditSimulation {
   async #retire(owner: Owner): Promise<void> {
     await this.#checkMissed(owner);
     await this.#checkReport(owner);
+    const { skipped, queued, replaced } = owner.model.overlaps;
+    this.#counts['skipped by overlap'] += skipped;
+    this.#counts['queued by overlap'] += queued;
+    this.#counts['replaced by overlap'] += replaced;
     this.#counts.occurrences += owner.model.occurrences.size - owner.model.list('pending').length;
     this.#collectViolations(owner);
     this.#owners = this.#owners.filter((other) => other !== owner);
-    await this.#request('DELETE', `/v1/tasks/${owner.taskId}`);
+    await this.#cluster.request('DELETE', `/v1/tasks/${owner.taskId}`);
   }
 
-  /** Replaces tasks that have had nothing to do for days, before retention purges them. */
+  /** Replaces tasks that have had nothing to do for some periods, before retention purges them. */
   async #replaceFinishedTasks(): Promise<void> {
-    const nowMs = this.#clock.nowMs();
+    const { owners, pace } = this.#shape;
     for (const owner of this.#owners) {
       const { model } = owner;
-      const lastMs = model.list('succeeded', 'failed', 'missed', 'overdue').at(-1)?.dueMs ?? 0;
-      if (model.list('pending').length === 0 && lastMs < nowMs - 2 * DAY_MS) await this.#retire(owner);
+      const lastMs = model.list('succeeded', 'failed', 'missed', 'queued', 'overdue').at(-1)?.dueMs ?? 0;
+      const isIdle = lastMs < this.#clock.nowMs() - 2 * pace.periodMs;
+      if (model.list('pending').length === 0 && isIdle) await this.#retire(owner);
     }
-    while (this.#owners.length < OWNERS) {
+    while (this.#owners.length < owners) {
       this.#createdTasks += 1;
       const key = `task-${this.#createdTasks}`;
-      const definition = createRandomDefinition(this.#random, nowMs);
+      const definition = createRandomDefinition(this.#random, pace, this.#clock.nowMs(), this.#createdTasks);
+      if (isInterval(definition)) await this.#advanceToWholeSecond();
       const task = await this.#put(key, definition);
       if (task !== null) this.#addOwner(key, task.id, definition);
     }
@@ -290,7 +325,7 @@ class EditSimulation {
 
   #put(key: string, definition: Definition) {
     const callback = { url: `http://127.0.0.1:${9_000 + Number(key.slice(5))}/run` };
-    return this.#request<TaskJson>('PUT', `/v1/tasks/key:${key}`, {
+    return this.#cluster.request<TaskJson>('PUT', `/v1/tasks/key:${key}`, {
       ...definition,
       callback,
       on_failure: { url: ALERT_URL },
@@ -300,7 +335,8 @@ class EditSimulation {
   #addOwner(key: string, taskId: string, definition: Definition): void {
     // The fraction is an arbitrary hash of the task id, so it is an input to the model.
     const fraction = hashToIndex(taskId, 'jitter', 2 ** 32) / 2 ** 32;
-    const model = new OccurrenceModel(definition, this.#calendars, fraction, this.#clock.nowMs(), this.#endMs);
+    const horizon = { endMs: this.#endMs, marginMs: this.#shape.pace.marginMs };
+    const model = new OccurrenceModel(definition, this.#calendars, fraction, this.#clock.nowMs(), horizon);
     const owner = { key, taskId, model, log: [], previous: definition };
     this.#log(owner, `create ${JSON.stringify(definition)}`);
     this.#owners.push(owner);
@@ -310,16 +346,16 @@ class EditSimulation {
     const random = this.#random;
     const roll = random.next();
     if (owner.model.isPaused && random.chance(0.5)) await this.#setPaused(owner, false);
+    else if (this.#shape.nodeIds.length > 1 && random.chance(this.#isInLookAhead(owner) ? 0.4 : 0.04))
+      await this.#failOver();
     else if (roll < 0.52) await this.#edit(owner);
     else if (roll < 0.82) await this.#uploadNear(owner);
     else if (roll < 0.86) await this.#setPaused(owner, true);
     else if (roll < 0.91) await this.#skip(owner);
-    else if (roll < 0.97) await this.#backfill(owner);
-    else if (this.#markedAtMs < this.#clock.nowMs() && this.#clock.nowMs() < this.#endMs - QUIET_MS)
-      await this.#crash();
+    else if (roll < 0.97) await this.#runBackfill(owner);
+    else await this.#crash();
     await this.#clock.advance(AFTER_MS);
     await this.#check();
-    this.#backfilling = null;
     if (random.chance(0.2)) await this.#checkReport(owner);
   }
 
@@ -330,20 +366,27 @@ class EditSimulation {
   async #edit(owner: Owner): Promise<void> {
     const { key, taskId, model } = owner;
     const before = model.definition;
-    const nowMs = this.#clock.nowMs();
-    const after = this.#random.chance(0.2) ? owner.previous : editRandomly(this.#random, before, nowMs);
+    const { pace } = this.#shape;
+    const after = this.#random.chance(0.2)
+      ? owner.previous
+      : editRandomly(this.#random, pace, before, this.#clock.nowMs());
     const changes = Object.fromEntries(
       Object.entries(after).filter(
         ([field, value]) => JSON.stringify(value) !== JSON.stringify(before[field as keyof Definition]),
       ),
     );
-    // A run that is preclaimed before the task gets `max_runs` does not count, and the model cannot see preclaims.
-    const addsMaxRuns = before.max_runs === null && after.max_runs !== null;
-    if (Object.keys(changes).length === 0 || (addsMaxRuns && this.#isInLookAhead(owner))) return;
+    // A run that is preclaimed before the task gets `max_runs` or an overlap policy ignores them.
+    const endsLookAhead =
+      (before.max_runs === null && after.max_runs !== null) ||
+      (before.overlap === 'allow' && after.overlap !== 'allow');
+    if (Object.keys(changes).length === 0 || (endsLookAhead && this.#isInLookAhead(owner))) return;
+    const mayRestart = SERIES_FIELDS.some((field) => field in changes);
+    if (mayRestart && isInterval(after)) await this.#advanceToWholeSecond();
+    const nowMs = this.#clock.nowMs();
     const method = this.#random.pick(['PUT', 'PATCH'] as const);
     const task = await (method === 'PUT'
       ? this.#put(key, after)
-      : this.#request<TaskJson>(method, `/v1/tasks/${taskId}`, changes));
+      : this.#cluster.request<TaskJson>(method, `/v1/tasks/${taskId}`, changes));
     this.#log(
       owner,
       `${method} ${JSON.stringify(changes)}: ${task === null ? 'rejected' : `${task.state}, next ${task.next_at}`}`,
@@ -351,7 +394,6 @@ class EditSimulation {
     if (task === null) return;
     this.#counts.edits += 1;
     if (task.id !== taskId) {
-      const mayRestart = ['schedule', 'timezone', 'dst', 'starts_at'].some((field) => field in changes);
       if (!mayRestart) model.violations.push('max_runs restarted');
       await this.#retire(owner);
       this.#addOwner(key, task.id, after);
@@ -375,27 +417,9 @@ class EditSimulation {
     await this.#upload(name, days ?? pickCalendarDays(random, toLocalDay(timezone, nearMs)));
   }
 
-  async #setCalendar(name: string, days: readonly string[]): Promise<boolean> {
-    const daysOff = ['2030-01-01', ...days.filter((day) => !day.startsWith('+'))];
-    const workdays = days.filter((day) => day.startsWith('+')).map((day) => day.slice(1));
-    const stored = encodeCalendar({
-      daysOff: parseCalendarDays(daysOff.join()),
-      workdays: parseCalendarDays(workdays.join()),
-      events: [],
-    });
-    const node = this.#cluster.leader()?.node;
-    let isDone = false;
-    const pending = node?.operate({ type: 'set-calendar', name, days: stored }, { by: 'owner' }, null).finally(() => {
-      isDone = true;
-    });
-    for (let round = 0; node !== undefined && (!isDone || node.calendars().changing.length > 0); round += 1)
-      await this.#clock.advance(round < 20 ? 0 : 1);
-    return (await pending)?.outcome === 'done';
-  }
-
   async #upload(name: string, days: readonly string[]): Promise<void> {
     const nowMs = this.#clock.nowMs();
-    if (!(await this.#setCalendar(name, days))) this.#violations.push(`the upload of ${name} was rejected`);
+    await this.#cluster.setCalendar(name, days);
     this.#counts.uploads += 1;
     this.#previousCalendars = this.#calendars;
     this.#calendars = new Map([...this.#calendars, [name, days]]);
@@ -403,7 +427,9 @@ class EditSimulation {
       this.#log(owner, `upload ${name} ${days.map((day) => day.replace(/\d{4}-/, '')).join(' ')}`);
       const dueMs = owner.model.list('pending')[0]?.dueMs ?? Infinity;
       const task =
-        dueMs - nowMs > LOOK_AHEAD_MS ? null : await this.#request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);
+        dueMs - nowMs > LOOK_AHEAD_MS
+          ? null
+          : await this.#cluster.request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);
       const heldDueMs = Date.parse(task?.next_at ?? '') === dueMs ? dueMs : null;
       owner.model.change(owner.model.definition, this.#calendars, nowMs, heldDueMs);
     }
@@ -412,51 +438,83 @@ class EditSimulation {
   async #setPaused(owner: Owner, isPaused: boolean): Promise<void> {
     if (isPaused && this.#clock.nowMs() < this.#markedAtMs) return;
     const action = isPaused ? 'pause' : 'resume';
-    if ((await this.#request('POST', `/v1/tasks/${owner.taskId}/${action}`)) === null) return;
+    if ((await this.#cluster.request('POST', `/v1/tasks/${owner.taskId}/${action}`)) === null) return;
     this.#log(owner, action);
     owner.model.setPaused(isPaused, this.#clock.nowMs());
   }
 
   async #skip(owner: Owner): Promise<void> {
-    if (owner.model.list('overdue').length > 0) return;
-    const response = await this.#request<{ skipped_at: string }>('POST', `/v1/tasks/${owner.taskId}/skip`);
+    if (owner.model.list('queued', 'overdue').length > 0) return;
+    const response = await this.#cluster.request<{ skipped_at: string }>('POST', `/v1/tasks/${owner.taskId}/skip`);
     if (response === null) return;
     this.#log(owner, `skip ${response.skipped_at}`);
     owner.model.skip(Date.parse(response.skipped_at));
   }
 
-  async #backfill(owner: Owner): Promise<void> {
-    if (owner.model.list('overdue').length > 0) return;
-    const toMs = this.#clock.nowMs() - this.#random.pick([0, 0, DAY_MS]);
-    const fromMs = toMs - this.#random.pick([1, 3, 10]) * DAY_MS;
-    const [from, to] = [fromMs, toMs].map((atMs) => new Date(atMs).toISOString());
-    this.#backfilling = owner;
-    const response = await this.#request('POST', `/v1/tasks/${owner.taskId}/backfill`, { from, to });
+  async #runBackfill(owner: Owner): Promise<void> {
+    const { model, taskId } = owner;
+    const { periodMs } = this.#shape.pace;
+    const atMs = this.#clock.nowMs();
+    // The model does not follow a backfill that has to wait for other runs.
+    const isNextSoon = (model.list('pending')[0]?.dueMs ?? Infinity) < atMs + 5_000;
+    const mayWait = model.definition.overlap !== 'allow' && (model.isBusy(atMs) || isNextSoon);
+    if (mayWait || model.list('overdue').length > 0) return;
+    const toMs = atMs - this.#random.pick([0, 0, periodMs]);
+    const fromMs = toMs - this.#random.pick([1, 3, 10]) * periodMs;
+    const [from, to] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
+    this.#backfill = { owner, atMs };
+    const response = await this.#cluster.request('POST', `/v1/tasks/${taskId}/backfill`, { from, to });
     this.#log(owner, `backfill ${from} to ${to}: ${JSON.stringify(response)}`);
-    if (response === null) return;
-    this.#counts.backfills += 1;
-    await this.#clock.advance(AFTER_MS);
-    await this.#check();
-    if (!owner.model.isPaused) owner.model.checkBackfill(fromMs, toMs);
+    if (response !== null) {
+      this.#counts.backfills += 1;
+      do await this.#clock.advance(AFTER_MS);
+      while ((await this.#check()) > 0);
+      if (!model.isPaused) model.checkBackfill(fromMs, toMs);
+    }
+    this.#backfill = null;
   }
 
-  async #crash(): Promise<void> {
-    this.#counts.outages += 1;
-    const crashedAtMs = this.#clock.nowMs();
-    this.#cluster.nodes()[0]?.kill();
+  #kill(nodeIds: readonly string[]): void {
+    this.#cluster.kill(nodeIds);
     for (const owner of this.#owners) {
-      this.#log(owner, 'crash');
-      owner.model.alerts.recordCrash(this.#clock.nowMs());
+      this.#log(owner, `crash of ${nodeIds}`);
+      owner.model.recordCrash(nodeIds, this.#clock.nowMs());
     }
-    const downMs = this.#random.between(MINUTE_MS, this.#random.pick([HOUR_MS, DAY_MS, 3 * DAY_MS]));
-    await this.#clock.jump(Math.round(downMs / 1_000) * 1_000);
-    this.#cluster.restart('n1');
+  }
+
+  /** Restarts nodes, and runs until the cluster has settled. It stops shortly after a whole second. */
+  async #restart(nodeIds: readonly string[]): Promise<void> {
+    this.#cluster.restart(nodeIds);
     await this.#connect();
     await this.#clock.advance(2_200 - (this.#clock.nowMs() % 1_000));
-    for (const owner of this.#owners) {
-      this.#log(owner, 'restart');
-      owner.model.recordOutage(crashedAtMs, this.#clock.nowMs());
-    }
+    for (const owner of this.#owners) this.#log(owner, 'restart');
+  }
+
+  /** Kills the leader. That must cost no run, because the others elect a new one before anything is a misfire. */
+  async #failOver(): Promise<void> {
+    this.#counts.failovers += 1;
+    // An election takes a fraction of a second, so it has to begin late in the second to cover a due time.
+    await this.#advanceTo(Math.floor(this.#clock.nowMs() / 1_000) * 1_000 + this.#random.pick([0, 900, 990, 990]));
+    const leaderId = await this.#cluster.waitForLeader();
+    this.#kill([leaderId]);
+    await this.#cluster.waitForLeader();
+    await this.#restart([leaderId]);
+    const sent = await this.#check(FAILOVER_DELAY_MAX_MS);
+    this.#counts['callbacks in failovers'] += sent;
+  }
+
+  /** Kills all nodes for a while. */
+  async #crash(): Promise<void> {
+    const { nodeIds, periods, pace } = this.#shape;
+    const crashedAtMs = this.#clock.nowMs();
+    if (crashedAtMs <= this.#markedAtMs || crashedAtMs >= this.#endMs - QUIET_FRACTION * periods * pace.periodMs)
+      return;
+    this.#counts.outages += 1;
+    this.#kill(nodeIds);
+    const downMs = MINUTE_MS + this.#random.between(0, this.#random.pick([1 / 24, 1, 3]) * pace.periodMs);
+    await this.#clock.jump(Math.round(downMs / 1_000) * 1_000);
+    await this.#restart(nodeIds);
+    for (const { model } of this.#owners) model.recordOutage(crashedAtMs, this.#clock.nowMs());
   }
 }
 
