@@ -3,7 +3,7 @@
 import { createWriteStream } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { hashText, mix } from '../../src/sim/hash.ts';
-import { formatExemptions } from '../../test/sim/exemptions.ts';
+import { type ExemptionCounts, formatExemptions } from '../../test/sim/exemptions.ts';
 import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
 import { MUTANTS } from '../../test/sim/mutants.ts';
 import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.ts';
@@ -124,9 +124,11 @@ async function runEdits(flags: SimFlags): Promise<number> {
   const totals = new Map<string, number>();
   let seeds = 0;
   let totalDays = 0;
+  const exempted: ExemptionCounts[] = [];
   let failed = 0;
   for (const seed of selectSeeds(flags)) {
-    const { violations, counts, days } = await simulateEdits(seed);
+    const { violations, counts, days, exemptions } = await simulateEdits(seed);
+    exempted.push(exemptions);
     seeds += 1;
     totalDays += days;
     for (const [name, count] of Object.entries(counts)) totals.set(name, (totals.get(name) ?? 0) + count);
@@ -136,7 +138,7 @@ async function runEdits(flags: SimFlags): Promise<number> {
   }
   const years = (totalDays / 365).toFixed(1);
   const counted = [...totals].map(([name, count]) => `${count} ${name}`).join(', ');
-  console.log(formatExemptions('edits', []));
+  console.log(formatExemptions('edits', exempted));
   console.log(`${seeds} seeds, ${years} simulated years, ${counted}; ${failed} seeds failed`);
   return failed === 0 ? 0 : EXIT_FAILED;
 }
@@ -146,16 +148,18 @@ async function runOwners(flags: SimFlags): Promise<number> {
   let scenarios = 0;
   let calls = 0;
   let wrong = 0;
+  const exempted: ExemptionCounts[] = [];
   for (const drawn of selectSeeds(flags)) {
     const report = await simulateOwners(drawn);
     scenarios += OWNER_COUNT;
     calls += report.calls;
+    exempted.push(report.exemptions);
     if (report.violations.length === 0) continue;
     wrong += 1;
     console.log(`npm run sim -- --owners --seed ${drawn}\n  ${report.violations.join('\n  ')}`);
   }
   const tookMs = performance.now() - startedAtMs;
-  console.log(formatExemptions('owners', []));
+  console.log(formatExemptions('owners', exempted));
   console.log(
     `${scenarios} lives with ${calls} callbacks in ${Math.round(tookMs / 1_000)} s; ${wrong} seeds are wrong`,
   );

@@ -45,7 +45,10 @@ export const EXEMPTIONS = {
   },
   /** With node or network faults, a poll that lists a cancelled job may end late, or without `stop`. */
   cancelledJobStopsLate: { symptom: 'A cancelled job keeps running during a failover', harnesses: ['polling'] },
-  unsentRunEndsUnknown: { symptom: 'An unsent `at_most_once` run ends as `unknown`', harnesses: ['nodes', 'faults'] },
+  unsentRunEndsUnknown: {
+    symptom: 'An unsent `at_most_once` run ends as `unknown`',
+    harnesses: ['nodes', 'owners', 'faults'],
+  },
 
   // Callbacks
 
@@ -64,6 +67,69 @@ export const EXEMPTIONS = {
     symptom: 'Runs arrive minutes after a target recovers, or over an hour after a long outage',
     harnesses: ['scheduler'],
   },
+
+  // Edits, calendars and pauses
+
+  /** After an upload, a paused or overdue run may have either due time, or is optional if one calendar lacks it. */
+  revisedBacklogMayDiffer: {
+    symptom: 'A report counts a paused or overdue run on a holiday, or omits one on a workday',
+    harnesses: ['edits'],
+  },
+  /** Any alert is accepted for five days after such a run, or while its task is paused. */
+  revisedRunHasUnknownDeadline: {
+    symptom: 'After a calendar upload, a `not_in_time` alert comes at an unexpected time',
+    harnesses: ['edits'],
+  },
+  deadlinesFollowEitherZone: { symptom: 'A `succeeded_by` alert comes late, or once too often', harnesses: ['edits'] },
+  droppedRunAlertsAlone: {
+    symptom: 'A `succeeded_by` alert comes although an earlier run of that day succeeded',
+    harnesses: ['edits'],
+  },
+  overtakenRunIsRestored: {
+    symptom: 'A dropped `previous_workday` run is sent after a later one',
+    harnesses: ['edits'],
+  },
+  carriedRunsShareDelay: {
+    symptom: 'After a change, a run that waits out a holiday is due at a slightly different time',
+    harnesses: ['edits'],
+  },
+  /** A frequent task has runs on every day, so that no change moves a day with more than 100 runs. */
+  fewRunsAreCarried: {
+    symptom: 'Runs that waited out a holiday are not sent or recorded after a calendar upload removes it',
+    harnesses: ['edits'],
+  },
+  dueTimeIsUsedOnce: {
+    symptom: 'After a change, an occurrence is not sent or backfilled, and another one had its due time',
+    harnesses: ['edits'],
+  },
+  /** No edit adds either in the look-ahead, and a run that was preclaimed before an outage does not count. */
+  preclaimIgnoresNewPolicy: {
+    symptom: 'A run ignores a `max_runs` or `overlap` that was set just before its due time',
+    harnesses: ['edits'],
+  },
+  /** The model asks the node whether the run was preclaimed, and no upload happens if a pause hides that. */
+  preclaimIgnoresUpload: {
+    symptom: 'A run is sent although a calendar upload just before its due time excluded or moved it',
+    harnesses: ['edits'],
+  },
+  /** No outage or pause begins in the two seconds after a preclaimed run starts to hang. */
+  sentRunEndsAsLost: {
+    symptom: 'A run that its target received is reported as `node_lost`, and is not redelivered',
+    harnesses: ['edits'],
+  },
+  /** After a leader change, a queued run may be listed as missed instead of sent. */
+  queuedRunCountsAsMissed: {
+    symptom: 'After a failover, a run that waited for the previous one is skipped, or reported as `no_sender`',
+    harnesses: ['edits'],
+  },
+  /** An interval that does not store its time zone is given UTC. */
+  intervalForgetsTimeZone: { symptom: 'After a `PATCH`, a task that was an interval uses UTC', harnesses: ['edits'] },
+  removedStartResetsInterval: {
+    symptom: 'An interval starts over when its `starts_at` is removed',
+    harnesses: ['edits'],
+  },
+  /** A run that became due while nothing was scheduled may be unlisted, if its task was paused or changed then. */
+  changeInGapHidesMissedRun: { symptom: 'A run due during a cluster pause is not listed', harnesses: ['owners'] },
 
   // Clocks
 

@@ -1,3 +1,5 @@
+import type { ExemptionCounter } from '../exemptions.ts';
+
 /** A model of `expect`: it decides which `not_in_time` alerts a task must send, may send and must not send. */
 
 export interface Expectation {
@@ -10,6 +12,8 @@ export interface Expectation {
   readonly isRequired: boolean;
   /** The deadline is a time of day, so one run meets it for all runs that share it. */
   readonly isDaily?: boolean;
+  /** A dropped run, whose deadline the earlier runs of its day may not meet. */
+  readonly isAlone?: boolean;
 }
 
 interface Success {
@@ -24,12 +28,17 @@ const ALERT_DELAY_MS = 200;
 export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(5, 23).replace('.000', '');
 
 export class AlertModel {
+  readonly #exemptions: ExemptionCounter;
   #open: Expectation[] = [];
   #successes: Success[] = [];
   /** The time of the last alert. It suppresses further alerts until a success or an update. */
   #alertedAtMs: number | null = null;
   /** The last alert was for a failed run. A success in the same millisecond may have come before or after it. */
   #wasFailure = false;
+
+  constructor(exemptions: ExemptionCounter) {
+    this.#exemptions = exemptions;
+  }
 
   /** The times at which a deadline passes or a slow run ends. */
   listEventTimes(): readonly number[] {
@@ -41,6 +50,8 @@ export class AlertModel {
     // later run an earlier deadline, and its alert then waits for the open one.
     const earlier = this.#open.filter(({ dueMs, isRequired }) => isRequired && dueMs < expectation.dueMs);
     const deadlineMs = Math.max(expectation.deadlineMs, ...earlier.map((open) => open.deadlineMs));
+    if (expectation.isDaily && deadlineMs > expectation.deadlineMs)
+      this.#exemptions.record('deadlinesFollowEitherZone');
     this.#open.push({ ...expectation, deadlineMs });
   }
 
@@ -58,6 +69,7 @@ export class AlertModel {
     this.#open = this.#open.flatMap((open) => {
       const deadlineMs = computeDeadlineMs(open.dueMs) ?? open.deadlineMs;
       if (open.dueMs === oldestMs || deadlineMs === open.deadlineMs) return [open];
+      this.#exemptions.record('deadlinesFollowEitherZone');
       return [open, { ...open, deadlineMs }].map((one) => ({ ...one, isRequired: false }));
     });
   }
@@ -99,7 +111,10 @@ export class AlertModel {
       );
     // In a burst of runs, a success between two failures can end before the first alert is sent.
     for (const { atMs, reason } of alerts) {
-      if (reason === 'not_in_time' && unmet.length === 0 && !hasUnknownDeadline)
+      const hasNoCause = reason === 'not_in_time' && unmet.length === 0;
+      if (reason === 'not_in_time' && !hasNoCause && unmet.every(({ isAlone }) => isAlone))
+        this.#exemptions.record('droppedRunAlertsAlone');
+      if (hasNoCause && !this.#exemptions.excuse('revisedRunHasUnknownDeadline', hasUnknownDeadline))
         violations.push(`false alert at ${formatTime(atMs)}`);
       else if (isSuppressed(atMs, alerts.length > 1 ? -ALERT_DELAY_MS : 0))
         violations.push(`duplicate alert at ${formatTime(atMs)}`);

@@ -1,5 +1,6 @@
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { TaskRecord } from '../../../src/tasks/task.ts';
+import type { ExemptionCounter, ExemptionName } from '../exemptions.ts';
 import { MOVED_ZONE, MOVED_ZONE_HOURS, type RequestSpan, type TaskOwner } from './owner.ts';
 
 /**
@@ -28,7 +29,8 @@ export interface ClusterTimeline {
   readonly moved: { readonly byMs: number; readonly since: RequestSpan } | null;
 }
 
-type Expectation = 'must' | 'may' | 'never' | 'missed';
+/** With an exemption, the run should be sent or listed as missed, but may be neither. */
+type Expectation = 'must' | 'may' | 'never' | 'missed' | { readonly exemption: ExemptionName };
 
 const MISSED_MS = 10_000;
 /** The maximum delay before a due request is sent, including a leader election. */
@@ -47,6 +49,7 @@ export function findViolations(
   callbacks: readonly ReceivedCallback[],
   records: readonly TaskRecord[],
   timeline: ClusterTimeline,
+  exemptions: ExemptionCounter,
 ): readonly string[] {
   const { draft, pauses } = owner;
   const violations: string[] = [];
@@ -89,6 +92,7 @@ export function findViolations(
       ({ by, fromMs = Number.POSITIVE_INFINITY, throughMs = 0 }) =>
         by === 'schedule' && fromMs <= dueAtMs && dueAtMs <= throughMs,
     );
+    if (typeof expectation === 'object' && !isListed) exemptions.record(expectation.exemption);
     if (expectation === 'missed' && !isListed)
       violations.push(`${formatTime(dueAtMs)} was missed, and is listed nowhere`);
   }
@@ -173,7 +177,8 @@ function expectationFor(
       pauses.some((pause) =>
         overlapsGap({ requestedAtMs: pause.from.requestedAtMs, respondedAtMs: pause.to?.respondedAtMs ?? endedMs }),
       );
-    const isSure = !wasChanged && dueAtMs > from.respondedAtMs;
+    if (wasChanged) return { exemption: 'changeInGapHidesMissedRun' };
+    const isSure = dueAtMs > from.respondedAtMs;
     const backAt = { requestedAtMs: to.requestedAtMs, respondedAtMs: caughtUpMs };
     // A run missed before excluded days waits until they end, which is long after the simulation.
     const isOff = valueIfStable(backAt, (ms) => isExcludedDay(owner, ms));
@@ -198,8 +203,9 @@ function expectationFor(
   const wasLost = losses.some((atMs) =>
     isBetween(dueAtMs, atMs - SEND_DELAY_MS - owner.responseTimeMs, atMs + SEND_DELAY_MS),
   );
-  // The run may have been sent, or skipped because the previous one is being resent.
-  if (wasLost && (delivery === 'at_most_once' || overlap !== 'allow')) return 'may';
+  // The run may have been skipped because the previous one is being resent.
+  if (wasLost && overlap !== 'allow') return 'may';
+  if (wasLost && delivery === 'at_most_once') return { exemption: 'unsentRunEndsUnknown' };
   // After a schedule change, the previous run may have started just before.
   const isBusy =
     overlap !== 'allow' && dues.some((ms) => isBetween(ms, dueAtMs - owner.responseTimeMs - CLOCK_SKEW_MS, dueAtMs));

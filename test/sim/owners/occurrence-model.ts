@@ -1,3 +1,4 @@
+import type { ExemptionCounter } from '../exemptions.ts';
 import { AlertModel, formatTime } from './alert-model.ts';
 import {
   type Calendars,
@@ -5,6 +6,7 @@ import {
   createDayOffCheck,
   DAY_MS,
   type Definition,
+  isInterval,
   listOccurrences,
   type Occurrence,
   type Phase,
@@ -47,8 +49,12 @@ export interface TrackedOccurrence extends Occurrence {
   isOptional: boolean;
   /** It was found in /v1/missed, which retains only the newest events of a task. */
   isListed?: boolean;
-  /** It was overdue during a pause or an upload, so it may be recorded with another cause or due time. */
+  /** It was overdue during a pause or an upload, so it may be recorded with another cause. */
   isRevised?: boolean;
+  /** An upload changed it while it was overdue, so its due time is unknown. */
+  isMoved?: boolean;
+  /** It was restored although a later run had been sent or skipped. */
+  isOvertaken?: boolean;
   /** The node crashed in its look-ahead. */
   isPreclaimed?: boolean;
   /** It was preclaimed before the task had `max_runs`, so it does not count. */
@@ -87,7 +93,7 @@ const isPresumedUnsent = (one: TrackedOccurrence | undefined): boolean =>
   one?.state === 'unsent' || (one?.state === 'excluded' && one.isOptional);
 
 export class OccurrenceModel {
-  readonly alerts = new AlertModel();
+  readonly alerts: AlertModel;
   readonly violations: string[] = [];
   readonly occurrences = new Map<number, TrackedOccurrence>();
   definition: Definition;
@@ -98,6 +104,7 @@ export class OccurrenceModel {
   readonly overlaps = { skipped: 0, queued: 0, replaced: 0 };
   readonly #unfinished = new UnfinishedRuns();
   readonly #horizon: Horizon;
+  readonly #exemptions: ExemptionCounter;
   #phase: Phase;
   readonly #skippedDueMs = new Set<number>();
   #calendars: Calendars;
@@ -107,7 +114,16 @@ export class OccurrenceModel {
   /** The occurrences of the current definition, by nominal time. */
   #defined = new Map<number, Occurrence>();
 
-  constructor(definition: Definition, calendars: Calendars, jitterFraction: number, nowMs: number, horizon: Horizon) {
+  constructor(
+    definition: Definition,
+    calendars: Calendars,
+    jitterFraction: number,
+    nowMs: number,
+    horizon: Horizon,
+    exemptions: ExemptionCounter,
+  ) {
+    this.alerts = new AlertModel(exemptions);
+    this.#exemptions = exemptions;
     this.definition = definition;
     this.#calendars = calendars;
     this.#phase = { jitterFraction, anchorMs: nowMs };
@@ -146,6 +162,9 @@ export class OccurrenceModel {
     this.#calendars = calendars;
     if (before.schedule !== definition.schedule || before.starts_at !== definition.starts_at)
       this.#phase = { ...this.#phase, anchorMs: nowMs };
+    const keepsInterval = isInterval(definition) && before.schedule === definition.schedule;
+    if (keepsInterval && before.starts_at !== null && definition.starts_at === null)
+      this.#exemptions.record('removedStartResetsInterval');
     const { endMs, marginMs } = this.#horizon;
     const all = listOccurrences(definition, calendars, this.#phase, nowMs - marginMs, endMs + marginMs);
     const definedBefore = this.#defined;
@@ -174,6 +193,7 @@ export class OccurrenceModel {
         const isRegular = definedBefore.get(old.nominalMs)?.dueMs === old.dueMs;
         if (isRegular) shiftMs ??= old.dueMs - old.nominalMs;
         const isSameDay = isRegular && Math.abs(old.dueMs - old.nominalMs - (shiftMs ?? 0)) < DAY_MS / 2;
+        if (isSameDay && old.dueMs - old.nominalMs !== shiftMs) this.#exemptions.record('carriedRunsShareDelay');
         carried.push(
           Object.assign(old, { dueMs: this.#moveToWorkday(isSameDay ? old.nominalMs + (shiftMs ?? 0) : old.dueMs) }),
         );
@@ -182,7 +202,7 @@ export class OccurrenceModel {
     for (const next of all.filter(({ dueMs }) => dueMs > nowMs)) {
       const old = this.occurrences.get(next.nominalMs);
       if (old?.state === 'overdue' && old.isOptional) {
-        Object.assign(old, { dueMs: next.dueMs, isRevised: true });
+        Object.assign(old, { dueMs: next.dueMs, isRevised: true, isMoved: true });
       }
       const isRestored = old?.state === 'calendar_changed';
       const isUncertain = old?.isOptional === true && (old.state === 'paused' || old.state === 'unsent');
@@ -196,7 +216,7 @@ export class OccurrenceModel {
       const isOptional = isRestored
         ? old.isOptional || isOvertaken
         : isUncertain || Math.min(next.nominalMs, next.plannedMs) <= nowMs;
-      this.occurrences.set(next.nominalMs, { ...next, state: 'pending', isOptional });
+      this.occurrences.set(next.nominalMs, { ...next, state: 'pending', isOptional, isOvertaken });
       if (isOvertaken) this.alerts.makeOptional(({ nominalMs }) => nominalMs === next.nominalMs);
       else if (isRestored) this.alerts.remove(({ nominalMs }) => nominalMs === next.nominalMs);
     }
@@ -208,7 +228,8 @@ export class OccurrenceModel {
       for (const one of carried) Object.assign(one, { dueMs });
     }
     // A manual skip also covers its due time, whichever occurrence a change puts there.
-    for (const one of this.list('pending')) one.isOptional ||= this.#skippedDueMs.has(one.dueMs);
+    for (const one of this.list('pending'))
+      one.isOptional ||= this.#exemptions.excuse('dueTimeIsUsedOnce', this.#skippedDueMs.has(one.dueMs));
   }
 
   /** Lists the occurrences that are due and have no record yet, because the task is paused or waits for a workday. */
@@ -228,7 +249,15 @@ export class OccurrenceModel {
       this.alerts.makeOptional(({ nominalMs }) => nominalMs === one.nominalMs);
       const isOptional = one.isOptional || next === undefined;
       const dueMs = Math.max(next?.dueMs ?? 0, one.state === 'pending' ? 0 : one.dueMs);
-      this.occurrences.set(one.nominalMs, { ...one, state: 'overdue', isRevised: true, isOptional, dueMs });
+      this.occurrences.set(one.nominalMs, {
+        ...one,
+        state: 'overdue',
+        isRevised: true,
+        isMoved: true,
+        isOptional,
+        dueMs,
+      });
+      this.#exemptions.record('revisedBacklogMayDiffer');
     };
     for (const one of backlog) {
       const next = this.#defined.get(one.nominalMs);
@@ -244,13 +273,12 @@ export class OccurrenceModel {
   }
 
   /**
-   * Whether a revised occurrence has not run. Its deadline is unknown, so it justifies an alert for some days, or for as
+   * Whether a moved occurrence has not run. Its deadline is unknown, so it justifies an alert for some days, or for as
    * long as a pause hides its due time.
    */
   hasUnknownDeadline(nowMs: number): boolean {
     return this.list('overdue', 'unsent').some(
-      ({ isRevised, dueMs, state }) =>
-        isRevised && (dueMs > nowMs - 5 * DAY_MS || (this.isPaused && state === 'overdue')),
+      ({ isMoved, dueMs, state }) => isMoved && (dueMs > nowMs - 5 * DAY_MS || (this.isPaused && state === 'overdue')),
     );
   }
 
@@ -301,7 +329,7 @@ export class OccurrenceModel {
     this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs, isRequired: !isOptional, isDaily });
     // A dropped run may also cause an alert if only an earlier run of its day has succeeded.
     if (state === 'calendar_changed')
-      this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs: dueMs, isRequired: false });
+      this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs: dueMs, isRequired: false, isAlone: true });
   }
 
   /** Applies a manual skip of the run at `dueMs`. */
@@ -412,6 +440,9 @@ export class OccurrenceModel {
     }
     const planned = isBackfill ? this.#defined.get(nominalMs) : known;
     if (planned === undefined) return void fail('no such occurrence');
+    if (!isBackfill && known?.isOvertaken) this.#exemptions.record('overtakenRunIsRestored');
+    if (!isBackfill && known?.isUncounted && this.definition.max_runs !== null)
+      this.#exemptions.record('preclaimIgnoresNewPolicy');
     if (known?.isRevised) this.#expect({ ...known, isOptional: true }, dueMs);
     if (!isBackfill) {
       if (this.isPaused || this.hasReachedMaxRuns) fail('the task is paused or has reached max_runs');
@@ -431,7 +462,7 @@ export class OccurrenceModel {
       const dueMs = this.#defined.get(nominalMs)?.dueMs ?? Infinity;
       // A run's id contains its due time, so no second occurrence can use that time.
       const isTaken = this.list(...SENT).some((sent) => sent.dueMs === dueMs);
-      if (fromMs <= dueMs && dueMs < toMs && !isTaken)
+      if (fromMs <= dueMs && dueMs < toMs && !this.#exemptions.excuse('dueTimeIsUsedOnce', isTaken))
         this.violations.push(`backfill omitted ${formatTime(nominalMs)} (${state})`);
     }
   }

@@ -1,4 +1,5 @@
 import type { Random } from '../../../src/sim/random.ts';
+import type { ExemptionCounter } from '../exemptions.ts';
 import type { Pace } from './edit-shapes.ts';
 import { DAY_MS, type Definition, formatDay, isExactInterval, isInterval } from './naive-occurrences.ts';
 
@@ -87,12 +88,13 @@ function createGenerators(random: Random, pace: Pace, current: Definition | null
 }
 
 /** Resets the fields that do not apply. A workday shift needs a schedule that counts days, and `workdays` needs a shift. */
-function normalize(definition: Definition): Definition {
+export function normalize(definition: Definition, exemptions: ExemptionCounter): Definition {
   const isExact = isExactInterval(definition);
+  const losesZone = isExact && definition.except === null && definition.timezone !== 'UTC';
   return {
     ...definition,
     ...(isInterval(definition) ? { dst: 'once' } : {}),
-    ...(isExact && definition.except === null ? { timezone: 'UTC' } : {}),
+    ...(exemptions.excuse('intervalForgetsTimeZone', losesZone) ? { timezone: 'UTC' } : {}),
     ...(isExact || definition.otherwise === 'skip' ? { otherwise: 'skip', workdays: null } : {}),
   };
 }
@@ -101,7 +103,7 @@ function normalize(definition: Definition): Definition {
 export function createRandomDefinition(random: Random, pace: Pace, nowMs: number, taskNumber: number): Definition {
   const entries = Object.entries(createGenerators(random, pace, null, nowMs)).map(([field, pick]) => [field, pick()]);
   const overlap = pace.isFrequent ? { overlap: OVERLAPS[taskNumber % OVERLAPS.length] } : {};
-  return normalize({ ...Object.fromEntries(entries), ...overlap });
+  return { ...Object.fromEntries(entries), ...overlap };
 }
 
 /** Changes one field, or sometimes several. */
@@ -109,5 +111,5 @@ export function editRandomly(random: Random, pace: Pace, current: Definition, no
   const generators = createGenerators(random, pace, current, nowMs);
   const fields = [...Object.keys(generators), 'schedule', 'jitter', 'except', 'except'] as (keyof Definition)[];
   const changed = Array.from({ length: random.pick([1, 1, 1, 2, 3]) }, () => random.pick(fields));
-  return normalize({ ...current, ...Object.fromEntries(changed.map((field) => [field, generators[field]()])) });
+  return { ...current, ...Object.fromEntries(changed.map((field) => [field, generators[field]()])) };
 }

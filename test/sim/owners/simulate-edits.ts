@@ -2,6 +2,7 @@ import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { SentCallback } from '../../support/memory-cluster.ts';
+import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { formatTime } from './alert-model.ts';
 import { checkReport, type ReportDay } from './check-report.ts';
@@ -9,7 +10,13 @@ import { type Shape, selectShape } from './edit-shapes.ts';
 import { EditedCluster, LOOK_AHEAD_MS } from './edited-cluster.ts';
 import { type Calendars, DAY_MS, type Definition, isInterval, MINUTE_MS, toLocalDay } from './naive-occurrences.ts';
 import { OccurrenceModel } from './occurrence-model.ts';
-import { CALENDAR_NAMES, createRandomDefinition, editRandomly, pickCalendarDays } from './random-definitions.ts';
+import {
+  CALENDAR_NAMES,
+  createRandomDefinition,
+  editRandomly,
+  normalize,
+  pickCalendarDays,
+} from './random-definitions.ts';
 import type { ObservedRun } from './unfinished-runs.ts';
 
 /**
@@ -53,6 +60,7 @@ const createCounts = () => ({
 export interface EditsReport {
   readonly violations: readonly string[];
   readonly days: number;
+  readonly exemptions: ExemptionCounts;
   readonly counts: Readonly<ReturnType<typeof createCounts>>;
 }
 
@@ -66,12 +74,16 @@ interface Owner {
   readonly log: string[];
   /** The definition before the last edit. */
   previous: Definition;
+  /** When the nodes have marked its last hanging preclaim as due. */
+  markedAtMs: number;
 }
 
 interface Moment {
   readonly atMs: number;
   readonly owner: Owner;
 }
+
+const allowsPreclaims = ({ overlap, max_runs }: Definition): boolean => overlap === 'allow' && max_runs === null;
 
 export const simulateEdits = (seed: number): Promise<EditsReport> => new EditSimulation(seed).run();
 
@@ -83,6 +95,7 @@ class EditSimulation {
   readonly #endMs: number;
   readonly #violations: string[] = [];
   readonly #counts = createCounts();
+  readonly #exemptions = new ExemptionCounter();
   readonly #responses = new Map<string, TargetResponse>();
   readonly #calledTasks = new Set<string>();
   #owners: Owner[] = [];
@@ -91,8 +104,6 @@ class EditSimulation {
   #previousCalendars: Calendars = new Map();
   #checkedAtMs = 0;
   #term: number | null = null;
-  /** When the node has marked the last hanging run as due. Until then, a pause or a crash may record it as `node_lost`. */
-  #markedAtMs = 0;
   #backfill: Moment | null = null;
 
   constructor(seed: number) {
@@ -142,7 +153,12 @@ class EditSimulation {
     this.#cluster.kill(nodeIds);
     await this.#clock.advance(0);
     const violations = [...this.#cluster.errors, ...this.#violations];
-    return { violations, days: (periods * pace.periodMs) / DAY_MS, counts: this.#counts };
+    return {
+      violations,
+      days: (periods * pace.periodMs) / DAY_MS,
+      counts: this.#counts,
+      exemptions: this.#exemptions.counts,
+    };
   }
 
   /** Connects to any node, so that a follower may have to forward the requests. */
@@ -185,7 +201,9 @@ class EditSimulation {
         ...model.alerts.listEventTimes(),
         ...(model.list('overdue').length > 0 ? [(Math.floor(nowMs / (30 * MINUTE_MS)) + 1) * 30 * MINUTE_MS] : []),
       ]);
-      const eventMs = Math.min(...[...times, this.#markedAtMs].filter((atMs) => atMs > nowMs));
+      const eventMs = Math.min(
+        ...[...times, ...this.#owners.map(({ markedAtMs }) => markedAtMs)].filter((atMs) => atMs > nowMs),
+      );
       let stopMs = eventMs <= untilMs ? eventMs + AFTER_MS : untilMs;
       // The node needs time for every event before the check.
       for (const atMs of times.toSorted((one, other) => one - other))
@@ -214,8 +232,9 @@ class EditSimulation {
     this.#term = this.#cluster.term;
     for (const owner of this.#owners) {
       const { model, taskId } = owner;
-      if (hasNewLeader) model.disturbQueue();
-      const runs = sent.filter(({ request }) => request.taskId === taskId).map((one) => this.#toRun(one));
+      if (this.#exemptions.excuse('queuedRunCountsAsMissed', hasNewLeader && model.list('queued').length > 0))
+        model.disturbQueue();
+      const runs = sent.filter(({ request }) => request.taskId === taskId).map((one) => this.#toRun(owner, one));
       const alerts = sent.flatMap(({ atMs, request }) => {
         const body = request.url === ALERT_URL ? JSON.parse(request.body ?? '') : null;
         return body?.task.id === taskId ? [{ atMs, reason: String(body.reason) }] : [];
@@ -241,10 +260,11 @@ class EditSimulation {
     return sent.length;
   }
 
-  #toRun({ nodeId, atMs, request }: SentCallback): ObservedRun {
+  #toRun(owner: Owner, { nodeId, atMs, request }: SentCallback): ObservedRun {
     const { executionId, scheduledAtMs: dueMs, nominalAtMs: nominalMs = dueMs } = request;
     const response = this.#chooseResponse(request);
-    if (response === 'hang') this.#markedAtMs = Math.floor(atMs / 1_000) * 1_000 + 2_000;
+    if (response === 'hang' && allowsPreclaims(owner.model.definition))
+      owner.markedAtMs = Math.floor(atMs / 1_000) * 1_000 + 2_000;
     const succeedsAtMs = response === 'error' ? null : atMs + (response === 'hang' ? this.#shape.pace.hangMs : 0);
     return { executionId, nodeId, nominalMs, dueMs, atMs, succeedsAtMs };
   }
@@ -316,7 +336,9 @@ class EditSimulation {
     while (this.#owners.length < owners) {
       this.#createdTasks += 1;
       const key = `task-${this.#createdTasks}`;
-      const definition = createRandomDefinition(this.#random, pace, this.#clock.nowMs(), this.#createdTasks);
+      const drawn = createRandomDefinition(this.#random, pace, this.#clock.nowMs(), this.#createdTasks);
+      const definition = normalize(drawn, this.#exemptions);
+      if (pace.isFrequent && definition.otherwise !== 'skip') this.#exemptions.record('fewRunsAreCarried');
       if (isInterval(definition)) await this.#advanceToWholeSecond();
       const task = await this.#put(key, definition);
       if (task !== null) this.#addOwner(key, task.id, definition);
@@ -336,8 +358,15 @@ class EditSimulation {
     // The fraction is an arbitrary hash of the task id, so it is an input to the model.
     const fraction = hashToIndex(taskId, 'jitter', 2 ** 32) / 2 ** 32;
     const horizon = { endMs: this.#endMs, marginMs: this.#shape.pace.marginMs };
-    const model = new OccurrenceModel(definition, this.#calendars, fraction, this.#clock.nowMs(), horizon);
-    const owner = { key, taskId, model, log: [], previous: definition };
+    const model = new OccurrenceModel(
+      definition,
+      this.#calendars,
+      fraction,
+      this.#clock.nowMs(),
+      horizon,
+      this.#exemptions,
+    );
+    const owner = { key, taskId, model, log: [], previous: definition, markedAtMs: 0 };
     this.#log(owner, `create ${JSON.stringify(definition)}`);
     this.#owners.push(owner);
   }
@@ -369,17 +398,15 @@ class EditSimulation {
     const { pace } = this.#shape;
     const after = this.#random.chance(0.2)
       ? owner.previous
-      : editRandomly(this.#random, pace, before, this.#clock.nowMs());
+      : normalize(editRandomly(this.#random, pace, before, this.#clock.nowMs()), this.#exemptions);
     const changes = Object.fromEntries(
       Object.entries(after).filter(
         ([field, value]) => JSON.stringify(value) !== JSON.stringify(before[field as keyof Definition]),
       ),
     );
-    // A run that is preclaimed before the task gets `max_runs` or an overlap policy ignores them.
-    const endsLookAhead =
-      (before.max_runs === null && after.max_runs !== null) ||
-      (before.overlap === 'allow' && after.overlap !== 'allow');
-    if (Object.keys(changes).length === 0 || (endsLookAhead && this.#isInLookAhead(owner))) return;
+    if (Object.keys(changes).length === 0) return;
+    const mayBePreclaimed = allowsPreclaims(before) && this.#isInLookAhead(owner);
+    if (this.#exemptions.excuse('preclaimIgnoresNewPolicy', mayBePreclaimed && !allowsPreclaims(after))) return;
     const mayRestart = SERIES_FIELDS.some((field) => field in changes);
     if (mayRestart && isInterval(after)) await this.#advanceToWholeSecond();
     const nowMs = this.#clock.nowMs();
@@ -407,7 +434,8 @@ class EditSimulation {
   /** Changes the days around the task's next or last run, or undoes the previous upload. */
   async #uploadNear({ model }: Owner): Promise<void> {
     // A paused task does not show whether its next run is preclaimed.
-    if (this.#owners.some((owner) => owner.model.isPaused && this.#isInLookAhead(owner))) return;
+    const isHidden = this.#owners.some((owner) => owner.model.isPaused && this.#isInLookAhead(owner));
+    if (this.#exemptions.excuse('preclaimIgnoresUpload', isHidden)) return;
     const random = this.#random;
     const { except, timezone } = model.definition;
     const name = CALENDAR_NAMES.find((one) => except?.includes(one)) ?? random.pick(CALENDAR_NAMES);
@@ -430,13 +458,15 @@ class EditSimulation {
         dueMs - nowMs > LOOK_AHEAD_MS
           ? null
           : await this.#cluster.request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);
-      const heldDueMs = Date.parse(task?.next_at ?? '') === dueMs ? dueMs : null;
+      const isHeld = Date.parse(task?.next_at ?? '') === dueMs;
+      const heldDueMs = isHeld ? dueMs : null;
+      if (isHeld && allowsPreclaims(owner.model.definition)) this.#exemptions.record('preclaimIgnoresUpload');
       owner.model.change(owner.model.definition, this.#calendars, nowMs, heldDueMs);
     }
   }
 
   async #setPaused(owner: Owner, isPaused: boolean): Promise<void> {
-    if (isPaused && this.#clock.nowMs() < this.#markedAtMs) return;
+    if (this.#exemptions.excuse('sentRunEndsAsLost', isPaused && this.#clock.nowMs() < owner.markedAtMs)) return;
     const action = isPaused ? 'pause' : 'resume';
     if ((await this.#cluster.request('POST', `/v1/tasks/${owner.taskId}/${action}`)) === null) return;
     this.#log(owner, action);
@@ -507,8 +537,9 @@ class EditSimulation {
   async #crash(): Promise<void> {
     const { nodeIds, periods, pace } = this.#shape;
     const crashedAtMs = this.#clock.nowMs();
-    if (crashedAtMs <= this.#markedAtMs || crashedAtMs >= this.#endMs - QUIET_FRACTION * periods * pace.periodMs)
-      return;
+    if (crashedAtMs >= this.#endMs - QUIET_FRACTION * periods * pace.periodMs) return;
+    const isUnmarked = this.#owners.some(({ markedAtMs }) => crashedAtMs <= markedAtMs);
+    if (this.#exemptions.excuse('sentRunEndsAsLost', isUnmarked)) return;
     this.#counts.outages += 1;
     this.#kill(nodeIds);
     const downMs = MINUTE_MS + this.#random.between(0, this.#random.pick([1 / 24, 1, 3]) * pace.periodMs);

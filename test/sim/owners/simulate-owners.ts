@@ -5,6 +5,7 @@ import type { ChangeCommand } from '../../../src/tasks/command.ts';
 import type { SchedulePlanner } from '../../../src/tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../support/memory-cluster.ts';
+import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { type ClusterTimeline, findViolations, type SchedulingGap } from './expected-runs.ts';
 import { LIMITS, MOVED_ZONE, type RequestSpan, randomSchedule, randomTaskDraft, type TaskOwner } from './owner.ts';
@@ -26,6 +27,7 @@ const MOVED_MS = 30_000;
 export interface OwnersReport {
   readonly violations: readonly string[];
   readonly calls: number;
+  readonly exemptions: ExemptionCounts;
 }
 
 interface Fixture {
@@ -93,18 +95,19 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
   const { gaps, losses, moved } = await runScenario(fixture, owners);
   await clock.advance(QUIET_MS);
   const timeline: ClusterTimeline = { gaps, losses, moved, endedMs: clock.nowMs() };
+  const exemptions = new ExemptionCounter();
   const violations = [...cluster.failures.map(String)];
   for (const owner of owners.filter(({ pendingRequests }) => pendingRequests === 0)) {
     const callbacks = cluster.sent.flatMap(({ atMs, request }) =>
       request.taskId === owner.taskId ? [{ atMs, dueAtMs: request.scheduledAtMs }] : [],
     );
     const task = await cluster.leader()?.state.readTask(owner.taskId);
-    for (const violation of findViolations(owner, callbacks, task?.records ?? [], timeline))
+    for (const violation of findViolations(owner, callbacks, task?.records ?? [], timeline, exemptions))
       violations.push(`${violation}: ${describeScenario(owner, timeline)}`);
   }
   const calls = cluster.sent.length;
   await stop(fixture);
-  return { violations, calls };
+  return { violations, calls, exemptions: exemptions.counts };
 }
 
 const startSpan = ({ nowMs }: Pick<ManualClock, 'nowMs'>): RequestSpan => ({
