@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { randomizedTest } from '../../randomized.ts';
+import { firstSeeds } from '../../seeds.ts';
 import { isThorough } from '../../thorough.ts';
 import { simulateEdits } from './simulate-edits.ts';
 
 const SEEDS = isThorough ? 20 : 2;
 
-test('random schedule edits and calendar uploads lose, double and wrongly alert no occurrence', async (t) => {
+randomizedTest('random schedule edits and calendar uploads lose, double and wrongly alert no occurrence', async (t) => {
   const totals: Record<string, number> = {};
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
+  for (const seed of firstSeeds(SEEDS)) {
     const { violations, counts, days } = await simulateEdits(seed);
     assert.deepEqual(violations, [], `npm run sim -- --edits --seed ${seed}`);
     const { occurrences, edits, alerts } = counts;
