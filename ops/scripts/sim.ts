@@ -3,6 +3,7 @@
 import { createWriteStream } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { hashText, mix } from '../../src/sim/hash.ts';
+import { firstSeeds, SEED_OFFSET } from '../../test/seeds.ts';
 import { type ExemptionCounts, formatExemptions } from '../../test/sim/exemptions.ts';
 import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
 import { MUTANTS } from '../../test/sim/mutants.ts';
@@ -67,7 +68,7 @@ async function runMany(flags: SimFlags): Promise<number> {
   const next = () => {
     issued += 1;
     if (untilMs !== null) return performance.now() < untilMs ? { seed: randomSeed(), steps, scenario } : null;
-    return issued <= seeds ? { seed: issued, steps, scenario } : null;
+    return issued <= seeds ? { seed: SEED_OFFSET + issued, steps, scenario } : null;
   };
   await runSeeds(next, (run) => {
     runs.push(run);
@@ -116,7 +117,7 @@ function formatDetection(found: MutantDetection): string {
 /** Yields the seeds that the flags select: one, the first few, or random ones for some minutes. */
 function* selectSeeds({ seed, seeds, minutes }: SimFlags): Generator<number> {
   if (seed !== null) yield seed;
-  else if (minutes === null) for (let next = 1; next <= (seeds ?? SEEDS); next += 1) yield next;
+  else if (minutes === null) yield* firstSeeds(seeds ?? SEEDS);
   else for (const untilMs = performance.now() + minutes * 60_000; performance.now() < untilMs; ) yield randomSeed();
 }
 
