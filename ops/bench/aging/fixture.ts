@@ -6,6 +6,7 @@ import type Database from 'better-sqlite3';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { Execution, ExecutionId } from '../../../src/tasks/execution.ts';
 import { nextTaskId, type Task, type TaskId } from '../../../src/tasks/task.ts';
+import { removeOwn } from '../../scripts/remove-own.mjs';
 import { startTarget } from '../calls.ts';
 import { startNodeIn } from '../own-servers.ts';
 
@@ -29,7 +30,8 @@ const DAY_MS = DAY_MINUTES * MINUTE_MS;
 /** No task is due in this period, so that a node on the directory is idle. */
 const IDLE_MINUTES = 125;
 const TASKS_PER_SLICE = 20;
-const SAMPLE_DELAY_MS = 2_000;
+/** The sample's first run must lie ahead when the node handles the request. The first delay suits an idle machine. */
+const SAMPLE_DELAYS_MS = [2_000, 15_000, 120_000];
 
 interface FileState {
   readonly meta: string;
@@ -77,7 +79,7 @@ export async function createAgedDirectory(
   taskCount: number,
   runsPerTask = RUNS_PER_TASK,
 ): Promise<void> {
-  await runSampleTask(releaseRoot, dataDirectory);
+  await createSample(releaseRoot, dataDirectory);
   const load = (name: string): Promise<object> =>
     import(pathToFileURL(join(releaseRoot, 'src/store/state', `${name}.ts`)).href);
   const modules = await Promise.all(['projection-file', 'projection-writes', 'rows', 'row-columns'].map(load));
@@ -96,13 +98,24 @@ export async function createAgedDirectory(
   rmSync(paths.snapshot, { force: true });
 }
 
-/** Lets the released node create the directory and complete the first run of a daily task. */
-async function runSampleTask(releaseRoot: string, dataDirectory: string): Promise<void> {
+async function createSample(releaseRoot: string, dataDirectory: string): Promise<void> {
+  for (const delayMs of SAMPLE_DELAYS_MS) {
+    if (await runSampleTask(releaseRoot, dataDirectory, delayMs)) return;
+    removeOwn(dataDirectory);
+  }
+  throw new Error('the sample task was created too late');
+}
+
+/**
+ * Lets the released node create the directory and complete the first run of a daily task. Returns false if that run is
+ * only due tomorrow.
+ */
+async function runSampleTask(releaseRoot: string, dataDirectory: string, delayMs: number): Promise<boolean> {
   await using cleanup = new AsyncDisposableStack();
   const target = await startTarget(cleanup);
   const node = await startNodeIn(cleanup, dataDirectory, NODE_FLAGS, join(releaseRoot, 'src/cli/main.ts'));
   const called = target.waitForCalls(1);
-  const due = new Date(Date.now() + SAMPLE_DELAY_MS);
+  const due = new Date(Date.now() + delayMs);
   const response = await fetch(`http://127.0.0.1:${node.port}/v1/tasks`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -115,10 +128,13 @@ async function runSampleTask(releaseRoot: string, dataDirectory: string): Promis
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`the sample task was not created: ${text}`);
-  if (Date.parse(JSON.parse(text).next_at) > due.getTime()) throw new Error('the sample task was created too late');
-  await called;
+  const isInTime = Date.parse(JSON.parse(text).next_at) <= due.getTime();
+  if (isInTime) await called;
+  // The wait ends with an error when the target stops.
+  else called.catch(() => undefined);
   // A graceful shutdown records the result of the callback and flushes the state.
   await node.stop();
+  return isInTime;
 }
 
 function replaceSample(store: ReleasedStore, database: Database.Database, taskCount: number, runs: number): void {
