@@ -130,8 +130,6 @@ async function runSampleTask(releaseRoot: string, dataDirectory: string, delayMs
   if (!response.ok) throw new Error(`the sample task was not created: ${text}`);
   const isInTime = Date.parse(JSON.parse(text).next_at) <= due.getTime();
   if (isInTime) await called;
-  // The wait ends with an error when the target stops.
-  else called.catch(() => undefined);
   // A graceful shutdown records the result of the callback and flushes the state.
   await node.stop();
   return isInTime;
