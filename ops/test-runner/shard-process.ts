@@ -7,8 +7,8 @@ import { lowerPriority } from '../scripts/priority.ts';
 import { formatDuration } from './durations.ts';
 import type { Shard } from './shards.ts';
 
-/** The timeout of one test file. It only ends a hang. */
-const TEST_FILE_MS_MAX = 1_200_000;
+/** The timeout of one test file. It only ends a hang: at a low priority, a file can wait long for the CPU. */
+const TEST_FILE_MS_MAX = 3_000_000;
 /** How long a process may keep running after its last test. */
 const EXIT_GRACE_MS = 20_000;
 

@@ -13,7 +13,7 @@ export interface Shard {
 export type Lane = 'waits' | 'computes';
 
 /** The number of processes in each lane, which all run at once. Chosen for two cores. */
-const PROCESSES: Readonly<Record<Lane, number>> = { waits: 5, computes: 3 };
+const PROCESSES: Readonly<Record<Lane, number>> = { waits: 4, computes: 3 };
 /** A file that waits for less than this share of its duration only computes. */
 const WAITING_SHARE_MAX = 0.02;
 /** The assumed duration of a file that is too new or too quick to be recorded. */

@@ -1,7 +1,7 @@
 import type { Check, Lane } from './checks.ts';
 
 /** The number of checks that run at once in each lane. Chosen for two cores. */
-const SLOTS: Readonly<Record<Lane, number>> = { static: 3, alone: 1, waits: 3, computes: 1 };
+const SLOTS: Readonly<Record<Lane, number>> = { static: 3, alone: 1, waits: 2, computes: 1 };
 
 /** Runs a check, and resolves to whether it passed. */
 export type RunCheck = (check: Check) => Promise<boolean>;

@@ -205,7 +205,7 @@ describe('a polling worker', { concurrency: true }, () => {
       signals.push(signal);
       return aborted(signal);
     });
-    const id = await enqueue('long/', { timeout: '3s', deadline: '6s', retry: { attempts: 1 } });
+    const id = await enqueue('long/', { timeout: '9s', deadline: '18s', retry: { attempts: 1 } });
     await waitFor(() => proxy.polls.some((poll) => poll.includes('"running"')));
     proxy.cutConnections();
     assert.deepEqual(

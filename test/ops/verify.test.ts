@@ -59,7 +59,7 @@ describe('the order of checks', () => {
   test('a lane runs a bounded number of checks at once', async () => {
     const beside = await observe(Array.from({ length: 20 }, (_, at) => check(`c${at}`, 'waits')));
     assert.equal(Object.keys(beside).length, 20);
-    assert.equal(Math.max(...Object.values(beside).map(({ length }) => length)), 2);
+    assert.equal(Math.max(...Object.values(beside).map(({ length }) => length)), 1);
   });
 });
 
