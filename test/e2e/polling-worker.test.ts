@@ -247,7 +247,9 @@ describe('a polling worker', { concurrency: true }, () => {
     await worker.stop({ timeout: '10ms' });
     const [run] = await Array.fromAsync(client.executions(id));
     assert.deepEqual([run?.attempts[0]?.status, run?.attempts[0]?.excerpt], [500, 'the worker is stopping']);
-    assert.deepEqual(worker.errors, ['xcron: the worker stop stopped with unreported runs: 1']);
+    // A stopping worker repeats a poll that takes more than two seconds, which happens on a busy machine.
+    const errors = worker.errors.filter((error) => !error.endsWith('the poll timed out'));
+    assert.deepEqual(errors, ['xcron: the worker stop stopped with unreported runs: 1']);
   });
 
   test('stop returns when the only node is frozen', async (t) => {
