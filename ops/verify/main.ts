@@ -42,9 +42,8 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
   const unpassed = new Set([...(last?.unpassed ?? []), ...selected]);
   const failed = new Set((last?.failed ?? []).filter((name) => isRerun || !selected.includes(name)));
   // A run of other checks must not replace the seed with which a check has failed.
-  const keepsSeed = last !== null && last.unpassed.some((name) => !selected.includes(name)) && seed === 0;
-  const save = (): void =>
-    writeRunRecord(RECORD, { seed: keepsSeed ? last.seed : seed, unpassed: [...unpassed], failed: [...failed] });
+  const recordedSeed = seed === 0 && last?.unpassed.some((name) => !selected.includes(name)) ? last.seed : seed;
+  const save = (): void => writeRunRecord(RECORD, { seed: recordedSeed, unpassed: [...unpassed], failed: [...failed] });
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
   const failedNow: string[] = [];
