@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { setTimeout as delay } from 'node:timers/promises';
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { createNodePool, parseNodeUrls } from '../../client/node-pool.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
 import { tryParseJson } from '../../try-parse-json.ts';
@@ -126,6 +126,8 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
       // import of 100,000 lines. It also does not follow redirects: a node never redirects, and the token must not leak
       // to another server.
       const { request: call } = await import('undici');
+      // After a long computation, such as parsing a task file, undici must first see that its idle connection expired.
+      await nextTurn();
       const response = await call(`${server}${toNamespacedPath(request.path)}`, {
         method: request.method,
         headers,
