@@ -2,6 +2,7 @@ import type { Clock } from '../clock.ts';
 import { PRECLAIM_POLL_INTERVAL_MS } from '../delivery/limits.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { Replica } from '../replication/replica.ts';
+import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection, RunRef } from '../store/state/projection.ts';
 import { decidePreclaimDue } from '../tasks/claim.ts';
@@ -48,7 +49,8 @@ export class PreclaimMarker implements LeaderService {
       const execution = await projection.readExecution(taskId, run);
       const holder = execution?.attempts.at(-1);
       if (execution === undefined || holder === undefined || signal.aborted) return;
-      const decision = scheduler.senders.isLost(holder) ? null : decidePreclaimDue(execution, clock.nowMs());
+      if (scheduler.senders.isSilentFor(holder, NODE_LOST_TIMEOUT_MS)) return;
+      const decision = decidePreclaimDue(execution, clock.nowMs());
       if (decision !== null) replica.propose(decision, () => {});
     };
     await Promise.all(Array.from(claims, mark));

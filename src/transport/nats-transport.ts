@@ -88,8 +88,8 @@ class NatsTransport implements Transport {
   #isCacheClearQueued = false;
   #connectCount = 0;
   #connectedAtMs = 0;
-  /** The most recently probed peer, and the token that identifies the probe's response. */
-  #pendingProbe: { readonly peer: MemberId; readonly token: string } | null = null;
+  /** The token that identifies the response to the latest probe of each peer. */
+  readonly #probeTokens = new Map<MemberId, string | undefined>();
   readonly #duplicateDetector: DuplicateProcessDetector;
   #positionReportedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -126,8 +126,8 @@ class NatsTransport implements Transport {
     const { clock } = this.#options;
     // After a NATS outage, nodes reconnect at different times, so at first an absent peer is not necessarily dead.
     const isPastReconnectGrace = clock.monotonicMs() - this.#connectedAtMs >= RECONNECT_GRACE_MS;
-    this.#pendingProbe = isPastReconnectGrace ? { peer, token: randomUUID() } : null;
-    this.#sendBatch('raft', peer, batch, this.#pendingProbe?.token);
+    this.#probeTokens.set(peer, isPastReconnectGrace ? randomUUID() : undefined);
+    this.#sendBatch('raft', peer, batch, this.#probeTokens.get(peer));
   }
 
   broadcast(broadcast: DiscoveryMessage): void {
@@ -268,10 +268,8 @@ class NatsTransport implements Transport {
       if (data.length > 0) return;
       this.#duplicateDetector.onNoResponders(token);
       // Ignore responses to earlier probes.
-      if (token !== this.#pendingProbe?.token) return;
-      const { peer } = this.#pendingProbe;
-      this.#pendingProbe = null;
-      this.#listener?.absent(peer);
+      for (const [peer, latest] of this.#probeTokens)
+        if (token === latest && this.#probeTokens.delete(peer)) this.#listener?.absent(peer);
       return;
     }
     this.#counts.receivedMessages += 1;

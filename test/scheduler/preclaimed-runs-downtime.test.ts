@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { by, committedTaskIdOf } from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
+import { LOOK_AHEAD_MS, startMemoryCluster } from '../support/memory-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Tests of preclaimed runs when all nodes are down or suspended around the due time. */
@@ -22,7 +21,7 @@ async function startClusterWithTask(names: readonly string[], changes: Partial<T
   const cluster = startMemoryCluster(
     names,
     clock,
-    DEFAULT_LOOK_AHEAD_MS,
+    LOOK_AHEAD_MS,
     level,
     level,
     undefined,

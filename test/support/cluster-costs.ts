@@ -1,12 +1,11 @@
 import type { NodeMetrics } from '../../src/node/api.ts';
-import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { draft } from '../tasks/scenario.ts';
 import { by, committedTaskIdOf, leaderOf } from './cluster-actions.ts';
 import { countStatements } from './count-statements.ts';
-import { type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
+import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
 /**
@@ -75,7 +74,7 @@ interface Driver {
 async function createAndRunOnce({ nowMs, create, measure, measureRuns }: Driver): Promise<void> {
   await measure(() => create(1, () => YEARLY));
   await measure(() => create(CLIENTS, () => YEARLY));
-  const firstMs = nowMs() + 3 * DEFAULT_LOOK_AHEAD_MS;
+  const firstMs = nowMs() + 3 * LOOK_AHEAD_MS;
   await create(CLIENTS, (nth) => ({ schedule: new Date(firstMs + nth * RUN_INTERVAL_MS).toISOString() }));
   await measureRuns(firstMs, firstMs + (OPERATIONS + 10) * RUN_INTERVAL_MS);
 }
@@ -96,7 +95,7 @@ async function measureWorkload(
   const random = createRandom(1, 'counts');
   const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
   const reproducible = { random: () => random.next(), writesAfterSends: true };
-  const cluster = startMemoryCluster(names, clock, DEFAULT_LOOK_AHEAD_MS, ENTRY_VERSION, ENTRY_VERSION, reproducible);
+  const cluster = startMemoryCluster(names, clock, LOOK_AHEAD_MS, ENTRY_VERSION, ENTRY_VERSION, reproducible);
 
   async function passUntil(isDone: () => boolean, turnMs = LOOP_TURN_MS): Promise<void> {
     while (!isDone()) {
@@ -137,7 +136,7 @@ async function measureWorkload(
   }
 
   async function measureRuns(firstMs: number, endMs: number): Promise<void> {
-    await idleUntil(firstMs - DEFAULT_LOOK_AHEAD_MS - RUN_INTERVAL_MS);
+    await idleUntil(firstMs - LOOK_AHEAD_MS - RUN_INTERVAL_MS);
     const sentBefore = cluster.sent.length;
     await measure(() => passUntil(() => clock.nowMs() >= endMs));
     const sent = cluster.sent.length - sentBefore;

@@ -15,7 +15,6 @@ import {
 } from '../../src/raft/types.ts';
 import { createDeferredLogWriter, type LogWriter } from '../../src/replication/write-queue.ts';
 import { refused } from '../../src/result.ts';
-import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
@@ -85,6 +84,9 @@ export interface MemoryCluster {
   stop(): Promise<void>;
 }
 
+/** Look-ahead is on unless a test chooses otherwise, because it has more ways to fail. */
+export const LOOK_AHEAD_MS = 2_000;
+
 const clusterId = 'c1' as ClusterId;
 
 /** Options for tests whose costs must be the same on every machine. */
@@ -104,7 +106,7 @@ export interface DeterminismOptions {
 export function startMemoryCluster(
   names: readonly string[],
   clock: Clock = systemClock,
-  lookAheadMs = DEFAULT_LOOK_AHEAD_MS,
+  lookAheadMs: number | 'default' = LOOK_AHEAD_MS,
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
   { random, writesAfterSends, deliver, maxInFlight }: DeterminismOptions & { readonly maxInFlight?: number } = {

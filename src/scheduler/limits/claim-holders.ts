@@ -1,4 +1,4 @@
-import type { ClaimHolder } from '../../tasks/event.ts';
+import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../../tasks/event.ts';
 
 /** The number of open claims of one node incarnation. */
 export interface HolderClaimCount extends ClaimHolder {
@@ -7,6 +7,12 @@ export interface HolderClaimCount extends ClaimHolder {
 
 export const formatHolderKey = ({ nodeId, instance, incarnation }: ClaimHolder): string =>
   `${nodeId}/${instance ?? ''}/${incarnation}`;
+
+/** Whether the event may come from a lost node, which can still send the attempt until its lease expires. */
+export const mayBeFromLostNode = (event: TaskEvent): event is AttemptLost | ExecutionDoubted | JobAwaited =>
+  event.type === 'AttemptLost' ||
+  event.type === 'ExecutionDoubted' ||
+  (event.type === 'JobAwaited' && event.accepted === undefined);
 
 /** Counts open claims per node incarnation. */
 export class OpenClaimCounter {

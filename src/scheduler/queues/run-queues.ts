@@ -224,6 +224,10 @@ export class RunQueues {
     return queue !== undefined && this.#headAtMs(queue) <= this.#nowMs;
   }
 
+  hasDueInPool(pool: string): boolean {
+    return (this.#pools.get(pool)?.due.size ?? 0) > 0;
+  }
+
   sizeOf(key: QueueKey): number {
     return this.#byKey.get(formatQueueId(key))?.runs.size ?? 0;
   }

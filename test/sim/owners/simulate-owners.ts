@@ -1,10 +1,9 @@
-import { DEFAULT_LOOK_AHEAD_MS } from '../../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/command.ts';
 import type { SchedulePlanner } from '../../../src/tasks/due-times.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
-import { type MemoryCluster, startMemoryCluster } from '../../support/memory-cluster.ts';
+import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../../support/memory-cluster.ts';
 import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { type ClusterTimeline, findViolations, type SchedulingGap } from './expected-runs.ts';
@@ -50,7 +49,7 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
   const cluster = startMemoryCluster(
     ['n1', 'n2', 'n3'],
     clock,
-    random.chance(0.8) ? DEFAULT_LOOK_AHEAD_MS : 0,
+    random.chance(0.8) ? LOOK_AHEAD_MS : 0,
     ENTRY_VERSION,
     ENTRY_VERSION,
     {
