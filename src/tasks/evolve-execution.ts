@@ -1,8 +1,11 @@
 import { castDraft, produce } from 'immer';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type {
+  AttemptClaimed,
   AttemptFailed,
+  AttemptLost,
   AttemptMeasurement,
+  AttemptWithheld,
   ClaimHolder,
   ExecutionFailed,
   ExecutionRequested,
@@ -119,17 +122,20 @@ const planOf = ({ sinceMs, left, again }: BackfillPlan): BackfillPlan =>
 export function claimAttempt(
   execution: Execution,
   task: Task,
-  number: number,
-  sender: ClaimHolder,
+  claim: AttemptClaimed,
   atMs: number,
+  version: number,
 ): Execution {
   return produce(execution, (draft) => {
     draft.state = transitionExecution(execution.state, 'CLAIM');
     draft.nextAttemptAtMs = null;
     delete draft.backfill;
     if (isUnsentPreclaim(execution) && atMs - execution.scheduledAtMs > LATE_AFTER_MS) draft.late = true;
-    draft.attempts.push(castDraft(openAttempt(task, number, sender, atMs)));
-    if (draft.attempts.length > RETAINED_ATTEMPTS_MAX) draft.attempts.shift();
+    draft.attempts.push(castDraft(openAttempt(task, claim.attempt, claim, atMs)));
+    if (draft.attempts.length <= RETAINED_ATTEMPTS_MAX) return;
+    // Returned claims must not displace the failures, which the retry policy reads, or the run's first claim.
+    const returned = execution.attempts.findIndex(({ result }, index) => index > 0 && result === 'withheld');
+    draft.attempts.splice(returned > 0 && version >= FEATURE_LEVELS.returnedClaims ? returned : 0, 1);
   });
 }
 
@@ -200,17 +206,19 @@ export function markJobRunning(
 /** Requeues the execution after an attempt was lost or released, which is not the target's fault. */
 export function requeueExecution(
   execution: Execution,
-  transition: 'LOSE' | 'RELEASE',
-  nextAttemptAtMs: number,
+  { type, nextAttemptAtMs }: AttemptLost | AttemptWithheld,
   atMs: number,
+  version: number,
 ): Execution {
+  const transition = type === 'AttemptLost' ? 'LOSE' : 'RELEASE';
   return produce(execution, (draft) => {
     draft.state = transitionExecution(execution.state, transition);
     draft.nextAttemptAtMs = nextAttemptAtMs;
     const attempt = draft.attempts.at(-1);
     if (attempt !== undefined) {
       attempt.result = transition === 'LOSE' ? 'lost' : 'withheld';
-      if (transition === 'RELEASE' && attempt.isPolled === true) draft.withheld = (draft.withheld ?? 0) + 1;
+      const isCounted = attempt.isPolled === true || version >= FEATURE_LEVELS.returnedClaims;
+      if (transition === 'RELEASE' && isCounted) draft.withheld = (draft.withheld ?? 0) + 1;
       attempt.endedAtMs = atMs;
     }
   });

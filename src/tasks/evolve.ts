@@ -232,7 +232,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'AttemptClaimed': {
       const task = requireTask(state, event.taskId);
       const execution = requireRun(state, event.taskId, event.run);
-      state.putExecution(recordWaits(claimAttempt(execution, task, event.attempt, event, atMs), event, version));
+      state.putExecution(recordWaits(claimAttempt(execution, task, event, atMs, version), event, version));
       if (execution.backfill === undefined) return;
       const ran = { fromMs: execution.backfill.sinceMs, throughMs: execution.scheduledAtMs };
       const opened =
@@ -270,14 +270,10 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.putExecution(markJobRunning(requireReportedRun(state, event, version), event, atMs));
       return;
     case 'AttemptLost':
-      state.putExecution(
-        requeueExecution(requireRun(state, event.taskId, event.run), 'LOSE', event.nextAttemptAtMs, atMs),
-      );
+      state.putExecution(requeueExecution(requireRun(state, event.taskId, event.run), event, atMs, version));
       return;
     case 'AttemptWithheld':
-      state.putExecution(
-        requeueExecution(requireReportedRun(state, event, version), 'RELEASE', event.nextAttemptAtMs, atMs),
-      );
+      state.putExecution(requeueExecution(requireReportedRun(state, event, version), event, atMs, version));
       return;
     case 'ExecutionsWithdrawn': {
       const transition = event.isSkipped === true ? 'SKIP' : 'CANCEL';

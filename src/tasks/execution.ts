@@ -86,14 +86,14 @@ export interface Execution {
   /** Whether the execution started more than LATE_AFTER_MS after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
-  /** The newest attempts, at most RETAINED_ATTEMPTS_MAX. */
+  /** At most RETAINED_ATTEMPTS_MAX attempts. Withheld ones are dropped first, so the numbers can have gaps. */
   readonly attempts: readonly Attempt[];
   /**
    * The number of failed attempts that count for the retry policy. Attempts that were lost with a node, or never sent,
    * do not count.
    */
   readonly failures: number;
-  /** The number of claims for workers that poll that were never handed out. Since entry version 10. */
+  /** The number of claims that were returned unsent. Entry version 10 counts only those for workers that poll. */
   readonly withheld?: number;
   /** When the next attempt is due. While the target is working on the run, this is the deadline for its next report. */
   readonly nextAttemptAtMs: number | null;
@@ -118,6 +118,10 @@ export interface Execution {
 /** The time that the schedule names for this run, before a workday move and jitter. */
 export const nominalMsOf = ({ scheduledAtMs, shiftMs = 0 }: Pick<Execution, 'scheduledAtMs' | 'shiftMs'>): number =>
   scheduledAtMs - shiftMs;
+
+/** The number of claims that were not returned unsent. The target receives it as `xcron-attempt`. */
+export const countAttempts = ({ attempts, withheld = 0 }: Execution): number =>
+  (attempts.at(-1)?.number ?? 0) - withheld;
 
 export const formatScheduledExecutionId = (taskId: TaskId, scheduledAtMs: number): ExecutionId =>
   `${taskId}-${scheduledAtMs}` as ExecutionId;

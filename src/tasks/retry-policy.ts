@@ -1,6 +1,6 @@
 import { runExpiresAtMs } from './due-times.ts';
 import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from './event.ts';
-import type { Attempt, Execution } from './execution.ts';
+import { type Attempt, countAttempts, type Execution } from './execution.ts';
 import {
   BACKOFF_FACTOR,
   DEFAULT_RETRY_POLICY,
@@ -162,25 +162,29 @@ function streakOf(execution: Execution, kind: FailureKind, nowMs: number) {
     if (isSameKind) streak.sinceMs = Math.min(streak.sinceMs, attempt.endedAtMs ?? nowMs);
     streak[earlier === 'unreachable' ? 'unreachable' : 'reached'] += 1;
   }
-  // Older attempts are not retained.
-  const [oldest] = execution.attempts;
-  const isTruncated = oldest !== undefined && oldest.number > 1 && oldest.claimedAtMs >= (execution.revivedAtMs ?? 0);
-  return isSameKind && isTruncated
+  return isSameKind && countDroppedAttempts(execution) > 0
     ? { ...streak, sinceMs: Math.min(streak.sinceMs, runStartedAtMs(execution)) }
     : streak;
+}
+
+/** Returns an upper bound for the attempts since the run started that are no longer retained, without withheld ones. */
+function countDroppedAttempts(execution: Execution): number {
+  const [oldest] = execution.attempts;
+  if (oldest === undefined || oldest.claimedAtMs < (execution.revivedAtMs ?? 0)) return 0;
+  const retained = execution.attempts.filter(({ result }) => result !== 'withheld');
+  return Math.min(oldest.number - 1, countAttempts(execution) - retained.length);
 }
 
 /**
  * Returns an upper bound for the spare attempts used: earlier attempts that did not count, minus those that are known
  * not to have reached the target.
  */
-function sparesUsed({ attempts, failures, revivedAtMs = 0 }: Execution): number {
+function sparesUsed(execution: Execution): number {
+  const { attempts, failures, revivedAtMs = 0 } = execution;
   const before = attempts.findLast(({ claimedAtMs }) => claimedAtMs < revivedAtMs)?.number ?? 0;
-  const unsent = attempts.filter(
-    (attempt) =>
-      attempt.number > before && (attempt.result === 'withheld' || classifyTargetFailure(attempt) === 'unreachable'),
-  );
-  return (attempts.at(-1)?.number ?? 1) - 1 - before - failures - unsent.length;
+  const made = attempts.filter(({ number, result }) => number > before && result !== 'withheld');
+  const reached = made.filter((attempt) => classifyTargetFailure(attempt) !== 'unreachable');
+  return countDroppedAttempts(execution) + reached.length - 1 - failures;
 }
 
 /** When the previous failed attempt (before the current one) was claimed. */

@@ -2,13 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import type { TaskDraft } from '../../src/tasks/command.ts';
-import { DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY } from '../../src/tasks/limits.ts';
+import { countAttempts } from '../../src/tasks/execution.ts';
+import { DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY, RETAINED_ATTEMPTS_MAX } from '../../src/tasks/limits.ts';
 import { classifyTargetFailure } from '../../src/tasks/outage.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
 import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retry-policy.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
 import { randomizedTest } from '../randomized.ts';
-import { responseOutcome, Scenario, START_MS } from './scenario.ts';
+import { errorOutcome, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 1_440 * MINUTE_MS;
@@ -28,6 +29,8 @@ interface Step {
   readonly isRouteDown?: boolean;
   /** The trigger that tries to send the next attempt early. */
   readonly wokenBy?: 'success' | 'operator' | null;
+  /** How often the claim is returned unsent before this attempt. */
+  readonly returns?: number;
 }
 
 function createRun(changes: Partial<TaskDraft> = {}): Scenario {
@@ -53,6 +56,10 @@ function failToTheEnd(given: Scenario, steps: readonly Step[]): readonly (Step &
   for (let index = 0; index < ATTEMPTS_MAX; index += 1) {
     const step = steps[index % steps.length] ?? assert.fail('no steps');
     if (step.failure !== 'connect_refused') requests.push({ ...step, atMs: given.nowMs });
+    for (let left = step.returns ?? 0; left > 0; left -= 1) {
+      given.outcome(1, { kind: 'withheld', changed: true });
+      assert.ok(given.claimAttempt(1));
+    }
     fail(given, step);
     const { task, sender, taskId } = given;
     const run = given.run(1);
@@ -66,6 +73,38 @@ function failToTheEnd(given: Scenario, steps: readonly Step[]): readonly (Step &
   }
   return assert.fail('the run never ends');
 }
+
+describe('claims that are returned unsent', () => {
+  for (const failure of [500, 502, 'total_timeout'] as const)
+    test(`change neither the number nor the times of the retries after ${failure}`, () => {
+      const [plain, returned] = [createRun(), createRun()];
+      const expected = failToTheEnd(plain, [{ failure }]).map(({ atMs }) => atMs);
+      const actual = failToTheEnd(returned, [{ failure, returns: RETAINED_ATTEMPTS_MAX + 1 }]).map(({ atMs }) => atMs);
+      assert.deepEqual(actual, expected);
+      assert.equal(countAttempts(returned.run(1)), expected.length);
+    });
+
+  test('are omitted from the attempt count from entry version 11, unlike lost attempts and failed connections', () => {
+    const given = createRun();
+    const countAfter = (version: number, outcome: AttemptOutcome): number => {
+      given.version = version;
+      given.outcome(1, outcome);
+      assert.ok(given.after(MINUTE_MS).claimAttempt(1));
+      return countAttempts(given.run(1));
+    };
+    assert.equal(countAfter(10, { kind: 'withheld', changed: true }), 2);
+    assert.equal(countAfter(11, { kind: 'withheld', changed: true }), 2);
+    assert.equal(countAfter(11, { kind: 'lost' }), 3);
+    assert.equal(countAfter(11, errorOutcome(false)), 4);
+  });
+
+  test('displace older failures in entries of version 10, as they do on older members', () => {
+    const given = createRun();
+    given.version = 10;
+    failToTheEnd(given, [{ failure: 500, returns: RETAINED_ATTEMPTS_MAX }]);
+    assert.equal(given.run(1).attempts.filter(({ result }) => result === 'failed').length, 1);
+  });
+});
 
 const randoms = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
 const createSteps = (failures: readonly Failure[], random: fc.Arbitrary<number> = randoms) =>

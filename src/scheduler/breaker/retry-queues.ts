@@ -1,7 +1,7 @@
 import type { DuePosition } from '../../store/state/projection.ts';
 import { supersededAtMs } from '../../tasks/backlog-policy.ts';
 import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import type { Execution } from '../../tasks/execution.ts';
+import { countAttempts, type Execution } from '../../tasks/execution.ts';
 import { type BacklogAlert, getBacklogAlert } from '../../tasks/notification.ts';
 import { classifyTargetFailure } from '../../tasks/outage.ts';
 import {
@@ -167,7 +167,7 @@ export class RetryQueues {
 
   /** Updates failure counts and slow start with the result of a retry. Call it before `TargetHealthTracker.record`. */
   onResult(task: Task, execution: Execution, { kind }: AttemptResult, nowMs: number): void {
-    const use = execution.attempts.length > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
+    const use = countAttempts(execution) > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
     if (use === undefined) return;
     const key = formatPositionKey({ dueAtMs: 0, ...execution });
     const before = this.#ownFailures.get(key) ?? 0;

@@ -33,11 +33,11 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     atMs = Math.max(atMs, toMs);
   };
   const { attempts, queued, next_attempt_at: nextAttemptAt, ended_at: endedAt } = run;
-  for (const attempt of attempts) {
+  for (const [index, attempt] of attempts.entries()) {
     const { waits = [], result, number, claimed_at, started_at, ended_at } = attempt;
     const sentMs = Date.parse(started_at ?? (result === 'withheld' ? ended_at : null) ?? claimed_at);
     const [backoffs, others] = [true, false].map((is) => waits.filter(({ reason }) => (reason === 'backoff') === is));
-    if (attempt === attempts[0] && number > 1) skipTo(sentMs - sumDurations(waits), 'not_retained');
+    if (number > (attempts[index - 1]?.number ?? 0) + 1) skipTo(sentMs - sumDurations(waits), 'not_retained');
     const add = ({ reason, name, duration_ms }: Wait): void => {
       spans.push({ kind: 'wait', reason, name, fromMs: atMs, toMs: atMs + duration_ms });
       atMs += duration_ms;

@@ -6,6 +6,7 @@ import { hasOpenAttempt } from '../../../src/tasks/execution.ts';
 import { JOB_ERRORS, type JobReport } from '../../../src/tasks/job.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
+import { claimNumberOf } from './delivery-checker.ts';
 import type { NodeWorld } from './node-world.ts';
 
 /**
@@ -125,7 +126,7 @@ export class AsyncJobWorkload {
   #assertRecorded(job: Job, status: JobReport['status'], label: string): void {
     if (status === 'running') return;
     const attempts = this.#world.committed.execution(job.taskId, job.run)?.attempts;
-    const result = attempts?.find(({ number }) => number === job.request.attempt)?.result;
+    const result = attempts?.find(({ number }) => number === claimNumberOf(job.request))?.result;
     // Retention may have removed the run since.
     assertRule(
       result === undefined || result === status,
@@ -137,7 +138,7 @@ export class AsyncJobWorkload {
   #isOpen({ taskId, run, request }: Job): boolean {
     const execution = this.#world.committed.execution(taskId, run);
     const isWorking = hasOpenAttempt(execution) || execution?.state === 'running';
-    return isWorking && execution.attempts.at(-1)?.number === request.attempt;
+    return isWorking && execution.attempts.at(-1)?.number === claimNumberOf(request);
   }
 
   #handleEvent(event: TaskEvent): void {

@@ -24,6 +24,8 @@ export class CommittedTasks {
   readonly #taskIds = new Set<TaskId>();
   readonly #hashes = new Map<LogIndex, string>();
   readonly #listener: CommitListener;
+  /** The version of the newest entry with events. */
+  entryVersion = 0;
 
   constructor(listener: CommitListener) {
     this.#listener = listener;
@@ -70,7 +72,8 @@ export class CommittedTasks {
   #fold(entry: Entry): void {
     const decoded = decodeEntry(entry.data);
     assertRule(decoded.ok, 'State Machine Safety', () => `entry ${entry.index} cannot be read`);
-    const { pairs, atMs } = decoded.value;
+    const { pairs, atMs, v } = decoded.value;
+    this.entryVersion = v;
     const results = applyEntry(this.#state.entities, decoded.value);
     for (const [at, { events, by }] of pairs.entries()) {
       if (results[at]?.applied !== true) continue;

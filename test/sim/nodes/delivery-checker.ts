@@ -1,11 +1,15 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
+import type { AttemptWithheld, TaskEvent } from '../../../src/tasks/event.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { ExemptionCounter } from '../exemptions.ts';
 import type { CommittedTasks } from './committed-tasks.ts';
+
+/** The number of a request's claim. `request.attempt` is the header, which omits the claims that were returned. */
+export const claimNumberOf = ({ key }: CallbackRequest): number => Number(key.split('/')[2]);
 
 /**
  * Checks every request that reaches the target against the committed log and against the responses that clients
@@ -22,6 +26,8 @@ export class DeliveryChecker {
    * responds.
    */
   readonly #attempts = new Map<string, Map<number, number | null>>();
+  /** For each run, the claims that were returned unsent and that `xcron-attempt` must omit. */
+  readonly #returned = new Map<string, readonly number[]>();
   /** Tasks whose pause or cancellation was acknowledged to a client, with the reason. */
   readonly #forbidden = new Map<TaskId, string>();
   #allForbidden: string | null = null;
@@ -64,7 +70,8 @@ export class DeliveryChecker {
     latestMs: number,
   ): void {
     this.count += 1;
-    const { executionId, attempt } = request;
+    const { executionId } = request;
+    const attempt = claimNumberOf(request);
     const taskId = request.taskId as TaskId;
     const run = Number(request.key.split('/')[1]);
     const label = `attempt ${attempt} of ${executionId}, sent by ${nodeId} in its start ${incarnation},`;
@@ -107,11 +114,19 @@ export class DeliveryChecker {
     assertRule(!sent.has(attempt), 'Sent Once An Attempt', () => `${label} was sent before`);
     const delivery = this.#committed.task(taskId)?.definition.delivery;
     assertRule(sent.size === 0 || delivery !== 'at_most_once', 'At Most Once', () => `${label} is sent again`);
+    assertRule(claim.result !== 'withheld', 'Attempt Count', () => `${label} was returned as unsent`);
+    const returned = this.#returned.get(key)?.filter((number) => number < attempt) ?? [];
+    assertRule(
+      request.attempt === attempt - returned.length,
+      'Attempt Count',
+      () => `${label} has xcron-attempt ${request.attempt} after ${returned.length} returned claims`,
+    );
     sent.set(attempt, status);
     this.#attempts.set(key, sent);
     if (execution.trigger !== 'schedule') return;
-    if (this.#scheduledRequests.has(`${executionId}/${attempt}`)) this.#exemptions.record('withdrawnPreclaimRepeats');
-    this.#scheduledRequests.add(`${executionId}/${attempt}`);
+    if (this.#scheduledRequests.has(`${executionId}/${request.attempt}`))
+      this.#exemptions.record('withdrawnPreclaimRepeats');
+    this.#scheduledRequests.add(`${executionId}/${request.attempt}`);
   }
 
   /** Records the status that the handler of a polling worker returned. */
@@ -120,8 +135,18 @@ export class DeliveryChecker {
     this.#attempts.set(key, (this.#attempts.get(key) ?? new Map()).set(attempt, status));
   }
 
+  #recordReturned({ taskId, run, attempt }: AttemptWithheld): void {
+    const key = `${taskId}/${run}`;
+    const wasSent = this.#attempts.get(key)?.has(attempt) === true;
+    assertRule(!wasSent, 'Attempt Count', () => `claim ${attempt} of ${key} was sent, and is returned as unsent`);
+    const claim = this.#committed.execution(taskId, run)?.attempts.find(({ number }) => number === attempt);
+    if (claim?.isPolled === true || this.#committed.entryVersion >= FEATURE_LEVELS.returnedClaims)
+      this.#returned.set(key, [...(this.#returned.get(key) ?? []), attempt]);
+  }
+
   /** Checks a committed outcome: the recorded status must be the one that the target returned. */
   attach(event: TaskEvent): void {
+    if (event.type === 'AttemptWithheld') this.#recordReturned(event);
     if (event.type === 'ExecutionDoubted' && !this.#attempts.has(`${event.taskId}/${event.run}`)) {
       const isPolled = this.#committed.execution(event.taskId, event.run)?.attempts.at(-1)?.isPolled === true;
       if (!isPolled) this.#exemptions.record('unsentRunEndsUnknown');
