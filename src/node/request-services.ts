@@ -1,5 +1,6 @@
 import { type Clock, resolveWithin } from '../clock.ts';
 import { AdminService } from '../cluster/admin/admin-service.ts';
+import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { Leader } from '../leader/leader.ts';
 import type { RaftCore } from '../raft/core.ts';
@@ -57,6 +58,7 @@ interface RequestServicesOptions
   readonly leaderClient: LeaderClient;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
+  readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;
   /** Returns why writes are unavailable, or null if they are accepted. */
@@ -108,6 +110,7 @@ export class RequestServices {
       taskIdAt,
       level,
       waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.holdersOf(taskId)),
+      recallPreclaim: (execution) => options.dispatcher.recallPreclaim(execution),
     });
     const leaderForwarder = new LeaderForwarder({
       clock,

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import { type Clock, sleep } from '../clock.ts';
 import { invariant } from '../invariant.ts';
 import type { BulkItemOutcome, PutTaskResult, SubmitOutcome, UnavailableReason, WriteCommand } from '../node/api.ts';
 import type { LogIndex } from '../raft/types.ts';
@@ -38,11 +38,12 @@ import { parseResultTaskVersion } from '../tasks/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { isManualRunCommand } from '../tasks/manual-runs.ts';
 import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../tasks/namespaced-key.ts';
+import { isFutureRun, recallPreclaims } from '../tasks/preclaim.ts';
 import { planPut } from '../tasks/put.ts';
 import { nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
 import { YoungGenerationMap } from '../young-map.ts';
-import { DECISION_ATTEMPTS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
+import { DECISION_ATTEMPTS_MAX, PRECLAIM_RECALL_RETRY_MS, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import { type QuotaReservation, revivesTask, type TaskQuotaGuard } from './task-quota.ts';
 
 /**
@@ -63,6 +64,7 @@ interface CommandHandlerOptions {
    * this node can no longer determine that. With a null task id, it waits for all claims.
    */
   readonly waitForSenders: (index: LogIndex, taskId: TaskId | null) => Promise<boolean>;
+  readonly recallPreclaim: (execution: Execution) => boolean;
 }
 
 export class CommandHandler {
@@ -260,7 +262,7 @@ export class CommandHandler {
     commandId: CommandId | null,
     originalCommand: Command = command,
   ): Promise<SubmitOutcome | null> {
-    const { projection, quotas, waitForSenders } = this.#options;
+    const { projection, quotas, clock, waitForSenders, recallPreclaim } = this.#options;
     const { taskId } = command;
     if (command.type === 'RunTask' && (await this.#hasIdempotencyRecord(command))) return this.#replay(command);
     const open = task === undefined ? [] : await this.#readRunsFor(command, task);
@@ -271,6 +273,9 @@ export class CommandHandler {
     const context = this.contextOf(by);
     const decided = decideChange(command, task, open, context, owner?.taskId);
     if (!decided.ok) return refusedOutcome(decided.error);
+    const futureRuns = open.filter((execution) => isFutureRun(execution, context.nowMs));
+    const confirmed = recallPreclaims(decided.value, futureRuns, recallPreclaim);
+    if (confirmed === null) return sleep(clock, PRECLAIM_RECALL_RETRY_MS).then(() => null);
     const namespace = task?.finishedAtMs == null ? undefined : task.definition.namespace;
     const reserved =
       quotas.hasQuota(namespace) && decided.value.events.some(revivesTask) ? await quotas.reserve(namespace) : null;
@@ -290,7 +295,7 @@ export class CommandHandler {
       if (invalidatesClaims(command) && (withdraws || command.type !== 'SkipRun'))
         sendersStopped = waitForSenders(index, taskId);
     };
-    const decision = withCommandResult(decided.value, commandId, result);
+    const decision = withCommandResult(confirmed, commandId, result);
     const outcome = await this.#propose(decision, onApplied, 'doubt', reserved?.value);
     if ((await sendersStopped) === false) return { outcome: 'unknown', taskId };
     if (outcome.kind === 'applied') return committedOutcome(taskId, resultingTask, false);

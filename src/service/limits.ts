@@ -8,6 +8,8 @@ export const TARGET_LIST_MAX = 100;
 export const TARGET_LIST_BYTES_MAX = 256 * 1_024;
 /** How many times a decision is attempted when concurrent changes invalidate its preconditions. */
 export const DECISION_ATTEMPTS_MAX = 8;
+/** The delay between those attempts while another node holds a preclaim. Together they outlast LOOK_AHEAD_MAX_MS. */
+export const PRECLAIM_RECALL_RETRY_MS = 500;
 /** The retry delay that the node suggests to clients while it is unavailable. */
 export const UNAVAILABLE_RETRY_AFTER_MS = 1_000;
 /** The maximum number and total size of tasks in one bulk RPC to the leader. The leader decides them together. */

@@ -14,7 +14,7 @@ import type {
 import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState } from './execution.ts';
 import { transitionExecution } from './lifecycle.ts';
 import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from './limits.ts';
-import { isUnsentPreclaim } from './preclaim.ts';
+import { areClaimsReturned, isUnsentPreclaim } from './preclaim.ts';
 import type { Task } from './task.ts';
 import { type StoredWait, sumWaits, type WithheldCause } from './waits.ts';
 
@@ -245,6 +245,11 @@ function correctAttemptTimes(attempt: Attempt, atMs: number): Attempt {
     endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
     ...(word === undefined ? {} : { word: { ...word, atMs: Math.min(word.atMs, atMs) } }),
   };
+}
+
+export function cancelExecution(execution: Execution, atMs: number, version: number): Execution {
+  const closed = closeExecution(execution, 'CANCEL', null, atMs);
+  return version < FEATURE_LEVELS.returnedClaims || areClaimsReturned(closed) ? closed : { ...closed, mayBeSent: true };
 }
 
 export function closeExecution(

@@ -143,7 +143,7 @@ export function outcomeOfRun({ state, attempts }: Execution): StoredOutcome {
   return state === 'succeeded' || state === 'unknown' ? state : 'cancelled';
 }
 
-/** Records the end of a run. A run that ends before its due time was only preclaimed, and has no outcome. */
+/** Records the end of a run. A preclaim that is withdrawn unsent before its due time has no outcome. */
 export function recordRunEnd(
   state: EntityStore,
   task: Task,
@@ -151,12 +151,12 @@ export function recordRunEnd(
   outcome: StoredOutcome,
   atMs: number,
 ): Task {
-  const { trigger, attempts, scheduledAtMs, isRepeat } = execution;
+  const { trigger, attempts, scheduledAtMs, isRepeat, mayBeSent } = execution;
   const succeeded =
     outcome === 'succeeded' && task.definition.expect !== undefined && scheduledAtMs > (task.succeededDueMs ?? 0)
       ? { ...task, succeededDueMs: scheduledAtMs }
       : task;
-  const isUnstarted = attempts.length === 0 || (execution.state === 'cancelled' && atMs < scheduledAtMs);
+  const isUnstarted = attempts.length === 0 || (execution.state === 'cancelled' && atMs < scheduledAtMs && !mayBeSent);
   const hasLedger = task.definition.schedule.kind !== 'once' || task.ledger !== undefined;
   if (trigger === 'manual' || isUnstarted || !hasLedger) return succeeded;
   const span = { ...toSingleSpan(nominalMsOf(execution)), outcome };

@@ -26,6 +26,7 @@ import {
 } from './evolve-cluster.ts';
 import {
   beginExecution,
+  cancelExecution,
   claimAttempt,
   closeExecution,
   correctExecutionTimes,
@@ -67,6 +68,7 @@ import {
 } from './named-limits.ts';
 import { getNamespacedKey } from './namespaced-key.ts';
 import { createTask } from './new-task.ts';
+import { isFutureRun } from './preclaim.ts';
 import {
   applyObservedOutages,
   applyTargetChanges,
@@ -142,7 +144,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'TaskCancelled': {
       let task = requireTask(state, event.taskId);
       for (const run of task.openRuns) {
-        const execution = closeExecution(requireRun(state, task.taskId, run), 'CANCEL', null, atMs);
+        const execution = cancelExecution(requireRun(state, task.taskId, run), atMs, version);
         state.putExecution(execution);
         if (hasOccurrences) task = recordRunEnd(state, task, execution, 'cancelled', atMs);
       }
@@ -172,8 +174,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'RunsReplaced':
       for (const run of event.runs) {
         const execution = requireRun(state, event.taskId, run);
-        if (execution.state === 'waiting')
-          endRun(state, closeExecution(execution, 'CANCEL', null, atMs), atMs, version);
+        if (execution.state === 'waiting') endRun(state, cancelExecution(execution, atMs, version), atMs, version);
         else state.putExecution({ ...execution, isReplaced: true });
       }
       return;
@@ -281,8 +282,14 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       const isRecorded = event.isSkipped !== true && event.takenThroughMs === null;
       const outcome = !isRecorded ? null : by === 'schedule' ? 'replaced' : 'paused';
       for (const run of event.runs) {
-        const execution = closeExecution(requireRun(state, event.taskId, run), transition, null, atMs);
-        endRun(state, execution, atMs, version, outcome);
+        const open = requireRun(state, event.taskId, run);
+        // The leader has taken back the claim of a future run before it withdraws the run (`recallPreclaims`).
+        const isRecalled = open.isReplaced !== true && isFutureRun(open, atMs);
+        const mayHaveStarted = isRecorded && !isRecalled;
+        const ended = mayHaveStarted
+          ? cancelExecution(open, atMs, version)
+          : closeExecution(open, transition, null, atMs);
+        endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
       }
       if (event.takenThroughMs !== null)
         state.putTask(rewindLastScheduled(requireTask(state, event.taskId), event.takenThroughMs));

@@ -109,6 +109,8 @@ export interface Execution {
   readonly isRepeat?: true;
   /** The task was moved to another instant, so this run is not retried. */
   readonly isReplaced?: true;
+  /** The run was cancelled after a claim that its holder did not return. Since entry version 11. */
+  readonly mayBeSent?: true;
   /** Present only while a backfill run is waiting to start. */
   readonly backfill?: BackfillPlan;
   /** The result of a succeeded run, as JSON text. Since entry version 10. */

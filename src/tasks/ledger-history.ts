@@ -5,7 +5,7 @@ import { isEnded } from './evolve-execution.ts';
 import { outcomeOfRun, toSingleSpan } from './evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from './execution.ts';
 import { clipSpan, LEDGER_RETENTION_MS, openLedger, readLedger, type StoredOutcome } from './ledger.ts';
-import { becameDueWhilePaused, findUnsentReason, wasWithdrawnUnsent } from './preclaim.ts';
+import { areClaimsReturned, becameDueWhilePaused, findUnsentReason, wasWithdrawnUnsent } from './preclaim.ts';
 import { splitOverdue } from './schedule-change.ts';
 import type { Task } from './task.ts';
 
@@ -103,7 +103,8 @@ export function buildOccurrenceHistory(
 }
 
 function outcomeOfOpenRun(task: Task, execution: Execution, nowMs: number): Outcome {
-  if (task.state === 'paused' && becameDueWhilePaused(task, execution, nowMs)) return 'paused';
+  if (task.state === 'paused' && areClaimsReturned(execution) && becameDueWhilePaused(task, execution, nowMs))
+    return 'paused';
   return findUnsentReason(execution) === null ? 'in_flight' : 'waiting';
 }
 

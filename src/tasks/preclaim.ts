@@ -1,3 +1,4 @@
+import type { LogDecision } from './entry.ts';
 import type { Execution } from './execution.ts';
 import { PRECLAIM_RELEASE_MS } from './limits.ts';
 import type { Task, TaskDefinition } from './task.ts';
@@ -37,9 +38,14 @@ function isVersion8Preclaim(execution: Execution): boolean {
   return claimedAtMs < scheduledAtMs && !becameDueByWrongClock(execution);
 }
 
-/** Whether no request was sent for a scheduled run: every claim was released, or was lost before the due time. */
-const isUnsent = ({ trigger, failures, attempts, scheduledAtMs }: Execution): boolean =>
+/** Whether it is certain that no request was sent. A node that has lost its claim may not know that yet. */
+export const areClaimsReturned = ({ attempts }: Execution): boolean =>
+  attempts.every(({ result }) => result === 'withheld');
+
+/** Whether a scheduled run has not started: every claim was returned, or was lost before the due time. */
+const isUnsent = ({ trigger, failures, attempts, scheduledAtMs, mayBeSent }: Execution): boolean =>
   trigger === 'schedule' &&
+  mayBeSent !== true &&
   failures === 0 &&
   attempts.length > 0 &&
   attempts.every(({ result, endedAtMs }) => result === 'withheld' || (endedAtMs !== null && endedAtMs < scheduledAtMs));
@@ -52,6 +58,28 @@ export const isFutureRun = (execution: Execution, nowMs: number): boolean =>
   execution.scheduledAtMs > nowMs &&
   (isPreclaimed(execution) ||
     (execution.state === 'waiting' && isUnsent(execution) && !becameDueByWrongClock(execution)));
+
+/**
+ * Takes back the preclaims that a decision ends, or their holder could send them while it is being committed. Returns
+ * null if the decision has to wait, because another node may still send a run that it withdraws. A cancellation never
+ * waits: such a run stays in the history.
+ */
+export function recallPreclaims(
+  decision: LogDecision,
+  futureRuns: readonly Execution[],
+  recall: (execution: Execution) => boolean,
+): LogDecision | null {
+  const withdrawn = decision.events.flatMap((event) => (event.type === 'ExecutionsWithdrawn' ? event.runs : []));
+  const claimed = futureRuns.filter((execution) => !areClaimsReturned(execution));
+  if (!decision.events.some(({ type }) => type === 'TaskCancelled'))
+    return claimed.filter(({ run }) => withdrawn.includes(run)).every(recall) ? decision : null;
+  const [requires, events] = [[...decision.requires], [...decision.events]];
+  for (const { taskId, run, scheduledAtMs } of claimed.filter(isPreclaimed).filter(recall)) {
+    requires.push({ type: 'attempt-open', taskId, run, attempt: 1 });
+    events.unshift({ type: 'AttemptWithheld', taskId, run, attempt: 1, nextAttemptAtMs: scheduledAtMs });
+  }
+  return { ...decision, requires, events };
+}
 
 /** Whether the run was cancelled or skipped before any request was sent for it. */
 export const wasWithdrawnUnsent = (execution: Execution): boolean =>
@@ -69,6 +97,7 @@ export function isVisibleToClients(execution: Execution, nowMs: number): boolean
   const { state, attempts, scheduledAtMs } = execution;
   if (isPreclaimed(execution)) return scheduledAtMs <= nowMs;
   if ((state !== 'waiting' && state !== 'cancelled') || !isUnsent(execution)) return true;
+  if (state === 'waiting' && !areClaimsReturned(execution)) return scheduledAtMs <= nowMs;
   return attempts.some(({ endedAtMs }) => (endedAtMs ?? nowMs) >= scheduledAtMs);
 }
 
@@ -79,7 +108,7 @@ export function isVisibleToClients(execution: Execution, nowMs: number): boolean
 export function findUnsentReason(execution: Execution): 'given_back' | 'node_lost' | null {
   const { state, trigger, failures, attempts, scheduledAtMs } = execution;
   if (state !== 'waiting' || trigger !== 'schedule' || failures > 0 || attempts.length === 0) return null;
-  if (isUnsent(execution)) return 'given_back';
+  if (isUnsent(execution)) return areClaimsReturned(execution) ? 'given_back' : 'node_lost';
   const mayBeUnsent = attempts.every(
     ({ result, claimedAtMs }) => result === 'withheld' || (result === 'lost' && claimedAtMs < scheduledAtMs),
   );

@@ -52,11 +52,6 @@ export const EXEMPTIONS = {
 
   // Callbacks
 
-  /** Two runs of one due time may each send the same attempt. */
-  withdrawnPreclaimRepeats: {
-    symptom: 'After a schedule change, a callback arrives twice as the same attempt',
-    harnesses: ['nodes'],
-  },
   oldRateAfterChange: { symptom: 'A lowered rate limit applies a few seconds late', harnesses: ['nodes'] },
   /** A healthy task may lose runs because of a poison task on its route. */
   atMostOnceRunsPause: { symptom: '`at_most_once` runs to a healthy URL are late', harnesses: ['scheduler'] },

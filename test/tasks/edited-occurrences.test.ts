@@ -8,6 +8,7 @@ import { nominalMsOf } from '../../src/tasks/execution.ts';
 import { listLedgerPageKeys } from '../../src/tasks/ledger.ts';
 import { buildOccurrenceHistory } from '../../src/tasks/ledger-history.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
+import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
 import { listOverdueOccurrences } from '../../src/tasks/schedule-change.ts';
 import { checkSuccessDeadline, decideSuccessDeadline } from '../../src/tasks/success-deadline.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
@@ -184,12 +185,31 @@ test('a backfill does not reuse the due time, and with it the id, of an earlier 
   assert.deepEqual(planBackfill(given, january(6), january(7)).spans, []);
 });
 
-test('a preclaimed run that becomes due during a pause is reported as paused', () => {
+test('a preclaimed run that becomes due during a pause is reported as paused once it is returned', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 1' }).at(january(4, 9) - 400);
   assert.ok(given.claim(500));
   assert.equal(given.when({ type: 'PauseTask', version: null }), null);
-  assert.deepEqual(listOutcomes(given.after(500)), ['paused']);
+  assert.deepEqual(listOutcomes(given.after(500)), ['in_flight']);
+  given.outcome(1, { kind: 'withheld', changed: true });
+  assert.deepEqual(listOutcomes(given), ['paused']);
 });
+
+for (const [version, type, afterMs, expected] of [
+  [10, 'ResumeTask', 500, ['paused']],
+  [11, 'ResumeTask', 500, ['cancelled']],
+  [10, 'CancelTask', 100, []],
+  [11, 'CancelTask', 100, ['cancelled']],
+] as const)
+  test(`${type} records a lost preclaim as [${expected}] in entry version ${version}`, () => {
+    const given = new Scenario().create({ schedule: '0 9 * * 1' }).at(january(4, 9) - 400);
+    given.version = version;
+    assert.ok(given.claim(500));
+    assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+    given.outcome(1, { kind: 'lost' });
+    assert.equal(given.after(afterMs).when({ type, version: null }), null);
+    assert.deepEqual(listOutcomes(given.after(500)), expected);
+    assert.equal(isVisibleToClients(given.run(1), given.nowMs), version === 11);
+  });
 
 for (const command of [
   { type: 'ResumeTask', version: null },

@@ -20,6 +20,7 @@ export type SimulationRule =
   | 'One Live Claim'
   | 'Claimed Before Sent'
   | 'Sent Once An Attempt'
+  | 'Sent Is Recorded'
   | 'At Most Once'
   | 'Silence Once Acknowledged'
   | 'One Living Task Per Key'

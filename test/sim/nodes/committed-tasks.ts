@@ -1,8 +1,10 @@
 import type { Entry, LogIndex } from '../../../src/raft/types.ts';
+import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import { applyEntry } from '../../../src/tasks/entry.ts';
 import { decodeEntry } from '../../../src/tasks/entry-codec.ts';
 import type { TaskEvent } from '../../../src/tasks/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
+import { listLedgerPageKeys } from '../../../src/tasks/ledger.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import { openMemoryProjection } from '../memory/memory-projection.ts';
@@ -46,6 +48,10 @@ export class CommittedTasks {
   }
   execution(taskId: TaskId, run: number): Execution | undefined {
     return this.#state.entities.execution(taskId, run);
+  }
+
+  ledgerPages(task: Task): readonly IdempotencyRecord[] {
+    return [...listLedgerPageKeys(task)].flatMap((key) => this.#state.entities.key(key) ?? []);
   }
 
   /** Called when a node applies an entry. */

@@ -3,10 +3,26 @@ import type { Schedule } from '../../../src/schedule/types.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
 import type { AttemptWithheld, TaskEvent } from '../../../src/tasks/event.ts';
+import { nominalMsOf } from '../../../src/tasks/execution.ts';
+import { clipSpan } from '../../../src/tasks/ledger.ts';
+import { buildOccurrenceHistory, type Outcome } from '../../../src/tasks/ledger-history.ts';
+import { isVisibleToClients } from '../../../src/tasks/preclaim.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { ExemptionCounter } from '../exemptions.ts';
 import type { CommittedTasks } from './committed-tasks.ts';
+
+/** The outcomes that tell a client that no request was made. */
+const UNSENT_OUTCOMES: readonly Outcome[] = [
+  'paused',
+  'manual',
+  'excluded',
+  'overlap',
+  'no_sender',
+  'no_room',
+  'changed',
+  'calendar_changed',
+];
 
 /** The number of a request's claim. `request.attempt` is the header, which omits the claims that were returned. */
 export const claimNumberOf = ({ key }: CallbackRequest): number => Number(key.split('/')[2]);
@@ -28,6 +44,8 @@ export class DeliveryChecker {
   readonly #attempts = new Map<string, Map<number, number | null>>();
   /** For each run, the claims that were returned unsent and that `xcron-attempt` must omit. */
   readonly #returned = new Map<string, readonly number[]>();
+  /** The scheduled runs that the target has received, until they have ended. */
+  readonly #sentOpenRuns = new Map<TaskId, Set<number>>();
   /** Tasks whose pause or cancellation was acknowledged to a client, with the reason. */
   readonly #forbidden = new Map<TaskId, string>();
   #allForbidden: string | null = null;
@@ -107,8 +125,6 @@ export class DeliveryChecker {
       'Claimed Before Sent',
       () => `${label} is no claim of its; claimed: ${JSON.stringify(claim)}`,
     );
-    // Key by run, not by execution id: a due time may be withdrawn with its schedule just as it is sent, and recur
-    // under the next schedule.
     const key = `${taskId}/${run}`;
     const sent = this.#attempts.get(key) ?? new Map();
     assertRule(!sent.has(attempt), 'Sent Once An Attempt', () => `${label} was sent before`);
@@ -124,9 +140,39 @@ export class DeliveryChecker {
     sent.set(attempt, status);
     this.#attempts.set(key, sent);
     if (execution.trigger !== 'schedule') return;
-    if (this.#scheduledRequests.has(`${executionId}/${request.attempt}`))
-      this.#exemptions.record('withdrawnPreclaimRepeats');
-    this.#scheduledRequests.add(`${executionId}/${request.attempt}`);
+    const headers = `${executionId}/${request.attempt}`;
+    assertRule(!this.#scheduledRequests.has(headers), 'Sent Once An Attempt', () => `${label} repeats another run`);
+    this.#scheduledRequests.add(headers);
+    this.#sentOpenRuns.set(taskId, (this.#sentOpenRuns.get(taskId) ?? new Set<number>()).add(run));
+    this.#checkRecorded(taskId);
+  }
+
+  /** A run that the target has received must be in the run history and in the report. */
+  #checkRecorded(taskId: TaskId): void {
+    const task = this.#committed.task(taskId);
+    const runs = this.#sentOpenRuns.get(taskId) ?? new Set();
+    for (const run of runs) {
+      const execution = this.#committed.execution(taskId, run);
+      if (execution?.endedAtMs !== null) runs.delete(run);
+      if (task === undefined || execution === undefined) continue;
+      const nowMs = Math.max(this.#committed.logTimeMs, execution.scheduledAtMs);
+      const describe = (problem: string): string => `a run was sent, but ${problem}: ${JSON.stringify(execution)}`;
+      assertRule(isVisibleToClients(execution, nowMs), 'Sent Is Recorded', () => describe('is not listed'));
+      // Older entries write no ledger.
+      if (this.#committed.entryVersion < FEATURE_LEVELS.occurrences) continue;
+      const pages = this.#committed.ledgerPages(task);
+      const { spans } = buildOccurrenceHistory(task, pages, [execution], { nowMs, planner: schedulePlanner });
+      const nominalMs = nominalMsOf(execution);
+      const outcomes = spans
+        .filter((span) => span.fromMs <= nominalMs && nominalMs <= span.throughMs)
+        .filter((span) => span.isApproximate === true || clipSpan(span, nominalMs, nominalMs + 1).length > 0)
+        .map(({ outcome }) => outcome);
+      assertRule(
+        outcomes.some((outcome) => !UNSENT_OUTCOMES.includes(outcome)),
+        'Sent Is Recorded',
+        () => describe(`is reported as [${outcomes}]`),
+      );
+    }
   }
 
   /** Records the status that the handler of a polling worker returned. */
@@ -146,6 +192,7 @@ export class DeliveryChecker {
 
   /** Checks a committed outcome: the recorded status must be the one that the target returned. */
   attach(event: TaskEvent): void {
+    if ('taskId' in event) this.#checkRecorded(event.taskId);
     if (event.type === 'AttemptWithheld') this.#recordReturned(event);
     if (event.type === 'ExecutionDoubted' && !this.#attempts.has(`${event.taskId}/${event.run}`)) {
       const isPolled = this.#committed.execution(event.taskId, event.run)?.attempts.at(-1)?.isPolled === true;

@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { createRandom } from '../../src/sim/random.ts';
+import type { ChangeCommand } from '../../src/tasks/command.ts';
+import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
+import { createManualClock } from '../sim/year/manual-clock.ts';
+import { by, committedTaskIdOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
+import { LOOK_AHEAD_MS, startMemoryCluster } from '../support/memory-cluster.ts';
+
+/** Changes to a task whose next run is preclaimed. */
+
+const DUE_MS = Date.UTC(2027, 0, 1, 10);
+const MESSAGE_DELAY_MS = 20;
+
+type Change = (taskId: TaskId) => ChangeCommand;
+const cancel: Change = (taskId) => ({ type: 'CancelTask', taskId, version: null });
+const skip: Change = (taskId) => ({ type: 'SkipRun', taskId, version: null, dueAtMs: DUE_MS });
+const moveTo =
+  (schedule: string): Change =>
+  (taskId) => ({ type: 'UpdateTask', taskId, version: null, changes: { schedule } });
+
+async function start(t: TestContext, schedule: string) {
+  const clock = createManualClock(DUE_MS - 8_000);
+  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock, LOOK_AHEAD_MS, undefined, undefined, {
+    random: createRandom(1, 'node').next,
+    writesAfterSends: false,
+    deliver: (run) => void clock.setTimer(MESSAGE_DELAY_MS, run),
+  });
+  t.after(() => {
+    for (const node of cluster.nodes()) node.kill();
+  });
+  const advanceTo = (atMs: number) => clock.advance(atMs - clock.nowMs());
+  await advanceTo(DUE_MS - 4_000);
+  const created = submitCreateTask(leaderOf(cluster), schedule);
+  await advanceTo(DUE_MS - 1_400);
+  const taskId = committedTaskIdOf(await created);
+  assert.equal((await leaderOf(cluster).state.readExecution(taskId, 1))?.state, 'held');
+  return {
+    cluster,
+    /** Returns the attempt headers that the target has received, and the states of the runs that clients see. */
+    async changeAt(atMs: number, change: Change) {
+      await advanceTo(atMs);
+      const { node, state } = leaderOf(cluster);
+      const submitted = node.submit(change(taskId), by);
+      await advanceTo(DUE_MS + 6_000);
+      committedTaskIdOf(await submitted);
+      assert.deepEqual(cluster.failures, []);
+      const runs = await Promise.all([1, 2].map((run) => state.readExecution(taskId, run)));
+      return {
+        sent: cluster.sent.map(({ request }) => request.attempt),
+        listed: runs.flatMap((run) => (run !== undefined && isVisibleToClients(run, clock.nowMs()) ? run.state : [])),
+      };
+    },
+  };
+}
+
+describe('a change that is decided before the due time and committed after it', () => {
+  // The read barrier and the commit take one round trip each.
+  const atMs = DUE_MS - 3 * MESSAGE_DELAY_MS;
+
+  for (const [name, schedule, change] of [
+    ['a cancellation', String(DUE_MS), cancel],
+    ['a new instant', String(DUE_MS), moveTo(String(DUE_MS + 60_000))],
+    ['a skip', '0 * * * *', skip],
+  ] as const)
+    test(`stops the request: ${name}`, async (t) => {
+      const { changeAt } = await start(t, schedule);
+      assert.deepEqual(await changeAt(atMs, change), { sent: [], listed: [] });
+    });
+
+  test('sends a due time of both schedules once', async (t) => {
+    const { changeAt } = await start(t, '0 * * * *');
+    assert.deepEqual(await changeAt(atMs, moveTo('0,30 * * * *')), { sent: [1], listed: ['succeeded'] });
+  });
+});
+
+describe('a preclaim that a former leader has not returned', () => {
+  test('stays in the history if its task is cancelled', async (t) => {
+    const { cluster, changeAt } = await start(t, String(DUE_MS));
+    leaderOf(cluster).kill();
+    assert.deepEqual(await changeAt(DUE_MS - 100, cancel), { sent: [], listed: ['cancelled'] });
+  });
+
+  test('is not withdrawn by a new schedule, so attempt 1 cannot arrive twice', async (t) => {
+    const { cluster, changeAt } = await start(t, '0 * * * *');
+    leaderOf(cluster).kill();
+    assert.deepEqual(await changeAt(DUE_MS - 100, moveTo('0,30 * * * *')), { sent: [2], listed: ['succeeded'] });
+  });
+});
