@@ -930,7 +930,8 @@ type dispatcher struct {
 	polls          map[*poll]bool
 	pollCount      int
 	reports        []pollReport
-	cursor         int // Selects the node, and increases with each failover.
+	hasBacklog     bool // Whether the last offer got a job for every slot.
+	cursor         int  // Selects the node, and increases with each failover.
 	failures       int
 	resumeAt       time.Time
 	reportedErrors map[string]bool
@@ -1045,7 +1046,12 @@ func (d *dispatcher) offerSlots() {
 			d.startPoll(&poll{take: 1, isUpgrade: true})
 		}
 	case offers < offersMax:
-		p := &poll{take: free, wait: pollWait, reports: d.takeReports()}
+		p := &poll{take: free, wait: pollWait}
+		// A node responds only after it has committed a poll's results. During a backlog they travel separately,
+		// so that the next jobs need not wait for that, unless the jobs outrun the commits.
+		if !d.hasBacklog || len(d.reports) >= reportsMax {
+			p.reports = d.takeReports()
+		}
 		if free > batchMax {
 			p.take = batchMax
 		}
@@ -1212,6 +1218,9 @@ func (d *dispatcher) finishPoll(p *poll, resp pollResponse, err *Error) {
 func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 	d.resetFailures()
 	d.probeAt = time.Time{}
+	if p.take > 0 {
+		d.hasBacklog = len(resp.Jobs) == p.take
+	}
 	for other := range d.polls {
 		if other.isUpgrade {
 			other.abort()

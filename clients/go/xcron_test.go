@@ -472,6 +472,36 @@ func TestWorkerFailsOverAndRecoversLostJobsAndResults(t *testing.T) {
 	equal(t, []any{droppedJob.Load(), droppedResult.Load(), <-attempts, len(attempts)}, []any{true, true, 1, 0})
 }
 
+func TestBacklogContinuesWhileResultsAreUnconfirmed(t *testing.T) {
+	var started, offeredWithResults atomic.Int32
+	confirm := make(chan struct{})
+	// This proxy holds the requests that have results.
+	address := serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body)
+		var poll struct {
+			Take    int32
+			Results []any
+		}
+		if json.Unmarshal(body, &poll) == nil && len(poll.Results) > 0 {
+			offeredWithResults.Add(poll.Take)
+			<-confirm
+		}
+		request.Body = io.NopCloser(bytes.NewReader(body))
+		newProxy().ServeHTTP(response, request)
+	})
+	tasks := make([]Task, 4)
+	for index := range tasks {
+		tasks[index] = enqueue("xcron://backlog/", NewTask{})
+	}
+	startWorker(t, address, Worker{Name: "backlog", Handler: func(Run) error { started.Add(1); return nil }})
+	until(t, func() bool { return int(started.Load()) == len(tasks) || offeredWithResults.Load() > 0 })
+	close(confirm)
+	equal(t, offeredWithResults.Load(), int32(0))
+	for _, task := range tasks {
+		waitForLastRun(t, task, "succeeded")
+	}
+}
+
 func TestWorkerUsesTheUpgradeProtocolUntilTheNodesSupportPolling(t *testing.T) {
 	defer func(interval time.Duration) { probeInterval = interval }(probeInterval)
 	probeInterval = 50 * time.Millisecond

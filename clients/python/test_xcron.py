@@ -438,6 +438,28 @@ class Workers(unittest.TestCase):
                 until(lambda: last_state(task) == "succeeded")
         self.assertEqual((dropped, [run.attempt for run in runs]), ({"job", "result"}, [1]))
 
+    def test_backlog_continues_while_results_are_unconfirmed(self) -> None:
+        confirm = threading.Event()
+        takes_with_results: set[int] = set()
+        runs: list[xcron.Run] = []
+
+        class Proxy(SilentHandler):
+            """Holds the requests that have results."""
+
+            def do_POST(self) -> None:
+                body = self.read_body()
+                if "results" in (poll := json.loads(body)) and not confirm.is_set():
+                    takes_with_results.add(poll["take"])
+                    confirm.wait()
+                self.respond(*self.forward(body))
+
+        tasks = [enqueue("backlog") for _ in range(4)]
+        with serving(Proxy) as proxy, working("backlog", runs.append, proxy):
+            until(lambda: any(takes_with_results) or (takes_with_results and len(runs) == len(tasks)))
+            confirm.set()
+            until(lambda: all(last_state(task) == "succeeded" for task in tasks))
+        self.assertEqual(takes_with_results, {0})
+
     def test_rejected_token_is_reported(self) -> None:
         errors: list[object] = []
 

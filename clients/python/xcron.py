@@ -588,6 +588,7 @@ class Receiver:
         self._jobs: set[_Job] = set()
         self._polls: set[_Poll] = set()
         self._reports: list[_Report] = []
+        self._has_backlog = False  # Whether the last offer got a job for every slot.
         self._idle_connections: list[tuple[HTTPConnection, float]] = []  # To the current node, with the time of use.
         self._cursor = 0  # Selects the node, and increases with each failover.
         self._failures = 0
@@ -672,7 +673,10 @@ class Receiver:
             for _ in range(free):
                 self._start_poll(_Poll(take=1, is_upgrade=True))
         elif len(offers) < _OFFERS_MAX:
-            reports = self._take_reports()
+            # A node responds only after it has committed a poll's results. During a backlog they travel separately,
+            # so that the next jobs need not wait for that, unless the jobs outrun the commits.
+            is_separate = self._has_backlog and len(self._reports) < _REPORTS_MAX
+            reports = () if is_separate else self._take_reports()
             # Only the response confirms the reports, so a poll that contains some is short.
             wait = min([1, *(report.lease_seconds / 4 for report in reports)]) if reports else _POLL_WAIT_SECONDS
             self._start_poll(_Poll(take=min(free, _BATCH_MAX), wait=wait, reports=reports))
@@ -844,6 +848,8 @@ class Receiver:
                 self._idle_connections.append((connection, time.monotonic()))
             self._finish(poll, is_confirmed=True)
             self._reset_failures()
+            if poll.take > 0:
+                self._has_backlog = len(jobs) == poll.take
             if self._probe_at is not None:
                 self._probe_at = None
                 for upgrade in [one for one in self._polls if one.is_upgrade]:

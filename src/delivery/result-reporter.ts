@@ -325,7 +325,7 @@ class ProgressThrottle {
  * Batches results that arrive close together. Each alone would cost the leader a turn, a log entry and a flush, plus
  * messages to every node. An isolated result is reported immediately.
  */
-export class ResultBatcher {
+class ResultBatcher {
   readonly #clock: Clock;
   #waiting: (() => void)[] = [];
   #timer: Timer | null = null;

@@ -23,7 +23,14 @@ import { startWorker } from '../../src/client/worker.ts';
 import { serveInProcess, type TestNode } from './in-process-node.ts';
 import { until } from './node-process.ts';
 
-type ProxyMode = 'forward' | 'freeze' | 'lose-jobs' | 'lose-results' | 'route_not_found' | 'feature_level_too_low';
+type ProxyMode =
+  | 'forward'
+  | 'freeze'
+  | 'lose-jobs'
+  | 'lose-results'
+  | 'hold-results'
+  | 'route_not_found'
+  | 'feature_level_too_low';
 
 /** A proxy whose mode decides what happens to polls. It always forwards upgrades. */
 async function startProxy(t: TestContext, target: string, mode: ProxyMode = 'forward') {
@@ -35,7 +42,7 @@ async function startProxy(t: TestContext, target: string, mode: ProxyMode = 'for
     });
     await new Promise((resolve) => incoming.once('end', resolve));
     proxy.polls.push(body);
-    if (proxy.mode === 'freeze') return;
+    if (proxy.mode === 'freeze' || (proxy.mode === 'hold-results' && body.includes('"status"'))) return;
     if (proxy.mode === 'route_not_found' || proxy.mode === 'feature_level_too_low') {
       response.writeHead(proxy.mode === 'route_not_found' ? 404 : 409).end(JSON.stringify({ code: proxy.mode }));
       return;
@@ -113,6 +120,21 @@ describe('a polling worker', { concurrency: true }, () => {
   const hasResponse = (run: Execution): boolean => typeof run.attempts[0]?.status === 'number';
   const summarize = ({ state, attempts }: Execution) => [state, ...attempts.map(({ status }) => status)];
   const aborted = async (signal: AbortSignal): Promise<void> => void (signal.aborted || (await once(signal, 'abort')));
+
+  test('works through a backlog while its results are unconfirmed, and resends them', async (t) => {
+    const proxy = await startProxy(t, node.url, 'hold-results');
+    const ids = await Promise.all(Array.from({ length: 4 }, () => enqueue('backlog/')));
+    let started = 0;
+    start(t, { name: 'backlog', url: proxy.url, concurrency: 1 }, () => void started++);
+    const listOffersWithResults = () =>
+      proxy.polls.map((body) => JSON.parse(body)).filter(({ take, results }) => take > 0 && results.length > 0);
+    await waitFor(() => started === ids.length || listOffersWithResults().length > 0);
+    assert.deepEqual(listOffersWithResults(), []);
+    proxy.mode = 'forward';
+    proxy.cutConnections();
+    for (const id of ids) assert.equal((await waitForRun(id)).state, 'succeeded');
+    assert.equal(started, ids.length);
+  });
 
   for (const mode of ['forward', 'route_not_found', 'feature_level_too_low'] as const)
     test(`maps thrown errors to statuses and reports their stacks (${mode})`, async (t) => {
