@@ -22,7 +22,7 @@ export type ExecutionLifecycleEvent =
   | { type: 'SUCCEED' }
   /** The attempt failed and will be retried. */
   | { type: 'RETRY' }
-  /** The request was not sent, because the task was paused or updated after the claim. */
+  /** The request was not sent, because the task had changed since the claim, or no worker has started the job. */
   | { type: 'RELEASE' }
   /** The node that held the claim was lost, and the run will be retried. */
   | { type: 'LOSE' }
@@ -69,6 +69,7 @@ export const executionMachine = createMachine({
         AWAIT: 'running',
         SUCCEED: 'succeeded',
         RETRY: 'waiting',
+        RELEASE: 'waiting',
         FAIL: 'failed',
         DOUBT: 'unknown',
         CANCEL: 'cancelled',

@@ -7,7 +7,7 @@ import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { decideJobOutcome, type JobOutcome } from '../tasks/job.ts';
-import { decideLeaseReport, type LeaseReport } from '../tasks/lease.ts';
+import { decideLeaseReport, isLeaseReport, type LeaseReport } from '../tasks/lease.ts';
 import { addNotifications } from '../tasks/notification.ts';
 import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
 import type { TargetHealthView } from '../tasks/retry-policy.ts';
@@ -97,7 +97,7 @@ export function createOutcomeDecider(
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJobOutcome(task, execution, outcome, context)]
-        : outcome.kind === 'heartbeat' || outcome.kind === 'result'
+        : isLeaseReport(outcome)
           ? decideLeaseReport(task, execution, outcome, context)
           : decideOutcome(task, execution, outcome, context);
     return pairs.map((pair) => appendNotifications(pair, task, execution));

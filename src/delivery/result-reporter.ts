@@ -9,7 +9,7 @@ import type { CommandId } from '../tasks/command.ts';
 import { buildRunEntityRefs } from '../tasks/entry.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { progressThrottleMs } from '../tasks/job.ts';
-import { findLeasedAttempt } from '../tasks/lease.ts';
+import { findLeasedAttempt, isLeaseReport } from '../tasks/lease.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { RECORDED_WAIT_MIN_MS, totalWaitMs, type WithheldCause } from '../tasks/waits.ts';
 import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
@@ -236,13 +236,15 @@ export class ResultHandler {
       const found = this.#findAndRelease(report);
       if (found === null || this.#deferProgress(report, found.task, found.execution)) return resolve(true);
       const pairs = decideResult(found.task, found.execution, report.outcome);
+      if (pairs.length === 0) return resolve(true);
       const outcomes: ProposeOutcome[] = [];
       const settle = (outcome: ProposeOutcome): void => {
         if (outcomes.push(outcome) < pairs.length) return;
         // Another execution of the task ended concurrently and changed its notification state first. Decide again after
         // the whole entry is applied.
-        // A result is also decided again if a renewal of its lease came first.
-        const isOvertaken = report.outcome.kind === 'result' && outcomes[0]?.kind === 'not-applied';
+        // A result or a release is also decided again if a renewal of its lease came first.
+        const { kind } = report.outcome;
+        const isOvertaken = (kind === 'result' || kind === 'released') && outcomes[0]?.kind === 'not-applied';
         if (isOvertaken || outcomes.some(isNotificationConflict))
           resolve(Promise.resolve().then(() => this.#decide(report)));
         else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
@@ -272,10 +274,9 @@ export class ResultHandler {
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
     // The task may have been cancelled or removed, or the attempt reclaimed as lost.
-    const acceptsReport =
-      outcome.kind === 'heartbeat' || outcome.kind === 'result'
-        ? findLeasedAttempt(execution, attempt) !== undefined
-        : hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
+    const acceptsReport = isLeaseReport(outcome)
+      ? findLeasedAttempt(execution, attempt) !== undefined
+      : hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
     if (task === undefined || execution === undefined || !acceptsReport) return null;
     const lastAttempt = execution.attempts.at(-1);
     if (lastAttempt?.number !== attempt) return null;

@@ -38,6 +38,7 @@ const openAttempt = (task: Task, number: number, sender: ClaimHolder, atMs: numb
   ...(sender.instance === undefined ? {} : { instance: sender.instance }),
   ...(sender.isPolled === undefined ? {} : { isPolled: true }),
   ...(sender.isPolled && task.definition.timeoutMs !== undefined && { leaseMs: task.definition.timeoutMs }),
+  ...(sender.poll === undefined ? {} : { poll: sender.poll }),
   version: task.version,
   claimedAtMs: atMs,
   result: 'open',
@@ -155,6 +156,8 @@ export const resetForRetry = (execution: Execution, atMs: number, version: numbe
 type TerminalTransition = 'SUCCEED' | 'FAIL';
 type MeasuredEvent = AttemptMeasurement | AttemptFailed | ExecutionFailed;
 
+const omitPoll = ({ poll: _, ...attempt }: Attempt): Attempt => attempt;
+
 export function endAttempt(
   execution: Execution,
   measured: MeasuredEvent,
@@ -175,7 +178,16 @@ export function endAttempt(
         ? []
         : [
             ...execution.attempts.slice(0, -1),
-            { ...attempt, result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure },
+            {
+              ...(attempt.poll ? omitPoll(attempt) : attempt),
+              result,
+              startedAtMs,
+              endedAtMs,
+              status,
+              error,
+              excerpt,
+              ...targetFailure,
+            },
           ],
     failures: execution.failures + (transition === 'SUCCEED' || isFree ? 0 : 1),
   };
@@ -217,6 +229,7 @@ export function requeueExecution(
     const attempt = draft.attempts.at(-1);
     if (attempt !== undefined) {
       attempt.result = transition === 'LOSE' ? 'lost' : 'withheld';
+      delete attempt.poll;
       const isCounted = attempt.isPolled === true || version >= FEATURE_LEVELS.returnedClaims;
       if (transition === 'RELEASE' && isCounted) draft.withheld = (draft.withheld ?? 0) + 1;
       attempt.endedAtMs = atMs;
@@ -268,6 +281,7 @@ export function closeExecution(
       attempt.result = 'lost';
       attempt.endedAtMs = atMs;
       attempt.error = error;
+      delete attempt.poll;
     }
   });
 }

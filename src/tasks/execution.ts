@@ -52,6 +52,8 @@ export interface Attempt {
   readonly isPolled?: true;
   /** The task's `timeout` at the time of such a claim, if it had one. The worker does not learn of later edits. */
   readonly leaseMs?: number;
+  /** The ids of the only poll that may get the attempt, while it is open. Since entry version 11. */
+  readonly poll?: readonly string[];
   /** What the attempt waited for before it was sent. Absent if nothing was recorded. Since entry version 10. */
   readonly waits?: readonly StoredWait[];
   /** Why a `withheld` attempt was not sent. Since entry version 10. */

@@ -1,4 +1,5 @@
 import type { LogDecision } from './entry.ts';
+import { FEATURE_LEVELS } from './entry-version.ts';
 import { type Attempt, type Execution, hasOpenAttempt } from './execution.ts';
 import { attemptDeadlineAtMs, createJobAwaited, getLeaseMs, requireOpenJob } from './job.ts';
 import { decideOutcome } from './outcome.ts';
@@ -11,7 +12,13 @@ import type { Task } from './task.ts';
  */
 export type LeaseReport =
   /** `startedAtMs` is when the job was handed out, if the leader knows that. */
-  { readonly kind: 'heartbeat'; readonly startedAtMs?: number } | ({ readonly kind: 'result' } & WorkerResult);
+  | { readonly kind: 'heartbeat'; readonly startedAtMs?: number }
+  | ({ readonly kind: 'result' } & WorkerResult)
+  /** The worker will not start the job, or has lost the poll that the claim names. */
+  | { readonly kind: 'released' };
+
+export const isLeaseReport = (outcome: { readonly kind: string }): outcome is LeaseReport =>
+  outcome.kind === 'heartbeat' || outcome.kind === 'result' || outcome.kind === 'released';
 
 export interface WorkerResult {
   /** It means what the status of an HTTP response means. */
@@ -43,12 +50,12 @@ export function classifyLease(
 ): 'valid' | 'renew' | 'ended' {
   const attempt = findLeasedAttempt(execution, number);
   if (task === undefined || attempt === undefined) return 'ended';
-  const deadlineAtMs = attemptDeadlineAtMs(task, { ...attempt, startedAtMs: attempt.startedAtMs ?? handedOutAtMs });
+  // After a failover, the first heartbeat shows that the job has reached a worker.
+  if (attempt.startedAtMs === null && handedOutAtMs === null) return 'renew';
+  const deadlineAtMs = attemptDeadlineAtMs(task, attempt, handedOutAtMs ?? nowMs);
   if (nowMs >= deadlineAtMs) return 'ended';
   const leaseMs = getLeaseMs(attempt);
   const expiresAtMs = execution?.nextAttemptAtMs ?? attempt.claimedAtMs + leaseMs;
-  // After a failover, the first heartbeat shows that the job has reached a worker.
-  if (execution?.state === 'running' && attempt.startedAtMs === null) return 'renew';
   return expiresAtMs < deadlineAtMs && expiresAtMs - nowMs < (1 - RENEW_AFTER_SHARE) * leaseMs ? 'renew' : 'valid';
 }
 
@@ -58,19 +65,25 @@ export function decideLeaseReport(
   report: LeaseReport,
   context: OutcomeContext,
 ): readonly LogDecision[] {
-  const { nowMs } = context;
+  const { nowMs, level = 0 } = context;
   const requires = [requireOpenJob(execution)];
   const attempt = execution.attempts.at(-1) as Attempt;
   if (report.kind === 'heartbeat') {
-    const startedAtMs = attempt.startedAtMs ?? report.startedAtMs ?? attempt.claimedAtMs;
-    const deadlineAtMs = attemptDeadlineAtMs(task, { ...attempt, startedAtMs });
+    const startedAtMs = attempt.startedAtMs ?? report.startedAtMs ?? nowMs;
+    const deadlineAtMs = attemptDeadlineAtMs(task, attempt, startedAtMs);
     const silentAtMs = Math.min(nowMs + getLeaseMs(attempt), deadlineAtMs);
     const event = { ...createJobAwaited(task, execution, nowMs, {}), silentAtMs, leasedAtMs: startedAtMs };
     return [{ requires, events: [event], by: 'job' }];
   }
+  if (report.kind === 'released') {
+    if (attempt.startedAtMs !== null || (execution.state === 'running' && level < FEATURE_LEVELS.boundClaims))
+      return [];
+    const withheld = { kind: 'withheld', changed: true, cause: 'worker_declined' } as const;
+    return decideOutcome(task, execution, withheld, context).map((decision) => ({ ...decision, requires }));
+  }
   const { tookMs, ...result } = report;
   const isAccepted = task.definition.completion === 'report' && result.status < 300;
-  const startedAtMs = attempt.startedAtMs ?? Math.min(nowMs, Math.max(attempt.claimedAtMs, nowMs - tookMs));
+  const startedAtMs = Math.min(attempt.startedAtMs ?? nowMs, Math.max(attempt.claimedAtMs, nowMs - tookMs));
   const outcome = { ...result, kind: 'response', startedAtMs, endedAtMs: nowMs } as const;
   const decisions = decideOutcome(task, execution, isAccepted ? { ...outcome, isAccepted } : outcome, context);
   return decisions.map((decision, at) => (at === 0 ? { ...decision, requires } : decision));

@@ -1,7 +1,8 @@
 import type { LatencyLane, PathLatencyTracker } from '../../delivery/http/slots.ts';
 import type { DuePosition, TaskRouting } from '../../store/state/projection.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../tasks/limits.ts';
 import { isReceiverUrl, resolveCallbackUrl } from '../../tasks/receiver.ts';
-import type { TaskId } from '../../tasks/task.ts';
+import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
 import { ORIGIN_CACHE_SIZE_MAX } from '../limits.ts';
 import type { QueueKind, WaitReason } from './queue-kinds.ts';
 
@@ -22,7 +23,7 @@ export interface QueueKey {
   /**
    * Whether the runs need a free slot because they must not wait in a sender's local queue. If that node is lost, the
    * leader cannot know whether it sent an `at_most_once` run, and would wait for the report of a job until its
-   * deadline.
+   * deadline, or for the heartbeat of a worker until its `timeout`.
    */
   readonly needsFreeSlot: boolean;
   /** Set for the runs of a task that has used up its share of the target's slots. */
@@ -124,12 +125,13 @@ export class QueueRouter {
     this.#monotonicMs = monotonicMs;
   }
 
-  slotKey(routing: TaskRouting, kind: 'first_attempt' | 'retry'): TargetQueueKey {
-    const { namespace = null, limit = null, callback, delivery, completion } = routing;
+  slotKey(routing: TaskRouting & Pick<TaskDefinition, 'timeoutMs'>, kind: 'first_attempt' | 'retry'): TargetQueueKey {
+    const { namespace = null, limit = null, callback, delivery, completion, timeoutMs = 0 } = routing;
     const target = resolveTaskTarget(routing);
     const hasLanes = limit === null && !isReceiverUrl(target);
     const lane = hasLanes ? (this.#speeds.laneOf(target, callback.url, this.#monotonicMs()) ?? null) : null;
-    const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined;
+    const hasLongLease = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS && isReceiverUrl(target);
+    const needsFreeSlot = delivery !== 'at_least_once' || completion !== undefined || hasLongLease;
     return { namespace, target, limit, lane, kind, gate: null, needsFreeSlot, taskId: null };
   }
 
