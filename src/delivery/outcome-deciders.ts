@@ -21,6 +21,7 @@ interface DeciderOptions {
   readonly random: () => number;
   readonly meta: () => StateMeta;
   readonly group: number;
+  readonly isEmbedded?: boolean | undefined;
   readonly secrets?: SecretStore | undefined;
   readonly onFailureUrl?: string | null;
   readonly onTargetUrl?: string | null;
@@ -84,7 +85,7 @@ export function createOutcomeDecider(
   options: DeciderOptions,
   appendNotifications: NotificationAppender,
 ): OutcomeDecider {
-  const { core, clock, random, health } = options;
+  const { core, clock, random, health, isEmbedded } = options;
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
     const jitter = random();
@@ -92,8 +93,8 @@ export function createOutcomeDecider(
     // Until all members support outages, a failed run only uses its retries.
     const context =
       level < FEATURE_LEVELS.outages
-        ? { nowMs, random: jitter, level }
-        : { nowMs, random: jitter, level, target: health.viewOf(task.definition) };
+        ? { nowMs, random: jitter, level, isEmbedded }
+        : { nowMs, random: jitter, level, isEmbedded, target: health.viewOf(task.definition) };
     const pairs =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJobOutcome(task, execution, outcome, context)]

@@ -326,7 +326,7 @@ class ProgressThrottle {
  * Batches results that arrive close together. Each alone would cost the leader a turn, a log entry and a flush, plus
  * messages to every node. An isolated result is reported immediately.
  */
-class ResultBatcher {
+export class ResultBatcher {
   readonly #clock: Clock;
   #waiting: (() => void)[] = [];
   #timer: Timer | null = null;

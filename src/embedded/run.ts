@@ -75,6 +75,7 @@ async function runInDirectory(
   const open = async (httpPort: number): Promise<ComposedNode> => {
     const opened = await composeNode({
       values: { ...values, httpPort },
+      isEmbedded: true,
       peering: settings.peering,
       certificate: settings.certificate,
       log,

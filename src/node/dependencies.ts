@@ -65,6 +65,8 @@ export interface NodeDeps {
   readonly maxInFlight?: number;
   /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
+  /** Whether the node shares its process with an application, which a callback can crash. */
+  readonly isEmbedded?: boolean | undefined;
   /** The secrets that tasks may reference. */
   readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */

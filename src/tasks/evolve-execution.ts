@@ -169,26 +169,12 @@ export function endAttempt(
   const isFree = 'isFree' in measured;
   const targetFailure = 'isAway' in measured ? ({ isAway: true } as const) : {};
   const result = transition === 'SUCCEED' ? 'succeeded' : 'failed';
+  const measurement = { result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure } as const;
   const attempt = execution.attempts.at(-1);
   const ended: Execution = {
     ...execution,
     state: transitionExecution(execution.state, transition),
-    attempts:
-      attempt === undefined
-        ? []
-        : [
-            ...execution.attempts.slice(0, -1),
-            {
-              ...(attempt.poll ? omitPoll(attempt) : attempt),
-              result,
-              startedAtMs,
-              endedAtMs,
-              status,
-              error,
-              excerpt,
-              ...targetFailure,
-            },
-          ],
+    attempts: attempt === undefined ? [] : execution.attempts.with(-1, { ...omitPoll(attempt), ...measurement }),
     failures: execution.failures + (transition === 'SUCCEED' || isFree ? 0 : 1),
   };
   return transition === 'RETRY'

@@ -91,8 +91,8 @@ export interface Execution {
   /** At most RETAINED_ATTEMPTS_MAX attempts. Withheld ones are dropped first, so the numbers can have gaps. */
   readonly attempts: readonly Attempt[];
   /**
-   * The number of failed attempts that count for the retry policy. Attempts that were lost with a node, or never sent,
-   * do not count.
+   * The number of failed attempts that count for the retry policy. Attempts that were never sent do not count, and
+   * those that were lost with a node rarely do (lost-attempts.ts).
    */
   readonly failures: number;
   /** The number of claims that were returned unsent. Entry version 10 counts only those for workers that poll. */

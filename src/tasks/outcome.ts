@@ -5,8 +5,10 @@ import type { AttemptMeasurement, TaskEvent } from './event.ts';
 import type { Execution } from './execution.ts';
 import { createJobAwaited } from './job.ts';
 import { NO_FREE_SLOT_RETRY_MS, RETRY_AFTER_MAX_MS } from './limits.ts';
+import { decideLostAttempt } from './lost-attempts.ts';
 import { isTargetFailure } from './outage.ts';
 import { isPreclaimed } from './preclaim.ts';
+import { isReceiverUrl } from './receiver.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
 import { decideRetry, type OutcomeContext } from './retry-policy.ts';
 import { RESULT_INVALID_ERROR, validateResult } from './run-result.ts';
@@ -104,7 +106,7 @@ function toOutcomeEvent(
   context: OutcomeContext,
 ): TaskEvent {
   const { nowMs } = context;
-  const { delivery } = task.definition;
+  const { delivery, callback } = task.definition;
   const notBeforeMs = isPreclaimed(execution) ? execution.scheduledAtMs : 0;
   // Members with entry version 8 do not support this flag.
   const targetFailure = context.target !== undefined && isTargetFailure(outcome) ? ({ isAway: true } as const) : {};
@@ -123,7 +125,9 @@ function toOutcomeEvent(
         return createJobAwaited(task, execution, nowMs, {});
       if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...attemptRef, error: 'node_lost' };
       // A preclaimed run keeps its due time, so that it is sent before later runs that were missed with it.
-      return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: isPreclaimed(execution) ? notBeforeMs : nowMs };
+      if (isPreclaimed(execution)) return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: notBeforeMs };
+      if (context.isEmbedded || isReceiverUrl(callback.url)) return decideLostAttempt(task, execution, context);
+      return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: nowMs };
     case 'response': {
       const { status, excerpt, startedAtMs, endedAtMs, retryAfterMs } = outcome;
       if (outcome.isAccepted === true)

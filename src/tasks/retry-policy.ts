@@ -31,6 +31,8 @@ export interface OutcomeContext {
   readonly random: number;
   /** Absent until all members support outages. */
   readonly target?: TargetHealthView;
+  /** Whether the node shares its process with an application, which a callback can crash. */
+  readonly isEmbedded?: boolean | undefined;
 }
 
 /** What the leader knows about the target, and about the route in the task's namespace. */
@@ -102,7 +104,7 @@ function planRetry(
   task: Task,
   execution: Execution,
   { kind, startMs, backoffMs }: { readonly kind: FailureKind; readonly startMs: number; readonly backoffMs: number },
-  { nowMs, random, target }: Required<Omit<OutcomeContext, 'level'>>,
+  { nowMs, random, target }: Required<Pick<OutcomeContext, 'nowMs' | 'random' | 'target'>>,
 ): { readonly delayMs: number; readonly isFree: boolean } | null {
   const { retry } = task.definition;
   const streak = streakOf(execution, kind, nowMs);

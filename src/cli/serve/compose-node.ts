@@ -53,6 +53,7 @@ interface ComposeNodeOptions {
   readonly restartHooks: RestartHooks;
   /** Overrides the clock that determines when tasks are due. */
   readonly clock?: Clock;
+  readonly isEmbedded?: boolean;
 }
 
 export interface ComposedNode {
@@ -146,6 +147,7 @@ async function openResources(
     // A manually advanced clock stops at each due time, so it needs no look-ahead.
     lookAheadMs: options.clock === undefined ? (values.lookAhead ?? 'default') : 0,
     maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
+    isEmbedded: options.isEmbedded,
     stopTimeoutMs: values.stopTimeout,
     signature: values.signature,
     traceContext: values.traceContext,

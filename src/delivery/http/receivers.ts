@@ -33,7 +33,7 @@ export class ReceiverRegistry {
   readonly #open = new Map<string, Set<WorkerConnection>>();
   /** Per name: since when at least one worker has been connected. */
   readonly #sinceMs = new Map<string, number>();
-  #isClosed = false;
+  isClosed = false;
   readonly #listeners: WorkersListener[] = [];
 
   constructor(clock: Clock) {
@@ -74,9 +74,7 @@ export class ReceiverRegistry {
   hasCapacityFor(receiver: string): boolean {
     let connections = 0;
     for (const all of this.#open.values()) connections += all.size;
-    return (
-      !this.#isClosed && connections < CONNECTIONS_MAX && (this.#open.has(receiver) || this.#open.size < NAMES_MAX)
-    );
+    return !this.isClosed && connections < CONNECTIONS_MAX && (this.#open.has(receiver) || this.#open.size < NAMES_MAX);
   }
 
   /**
@@ -85,7 +83,7 @@ export class ReceiverRegistry {
    */
   join(receiver: string, socket: Duplex, isAllowed: () => boolean = () => true): () => void {
     // Workers reconnect while this node is shutting down, and a connection would keep the process alive.
-    if (this.#isClosed) {
+    if (this.isClosed) {
       socket.destroy();
       return () => {};
     }
@@ -159,7 +157,7 @@ export class ReceiverRegistry {
 
   /** Closes each connection after its current callback, so that its worker can connect to another node. */
   close(): void {
-    this.#isClosed = true;
+    this.isClosed = true;
     for (const all of [...this.#open.values()]) for (const worker of [...all]) this.#closeWhenIdle(worker);
   }
 }

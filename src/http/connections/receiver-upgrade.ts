@@ -21,6 +21,7 @@ export interface ReceiverConnections {
   join(receiver: string, socket: Duplex, isAllowed: () => boolean): () => void;
   /** Whether this node can accept another connection for the receiver. */
   hasCapacityFor(receiver: string): boolean;
+  readonly isClosed: boolean;
 }
 
 /** The Upgrade protocol that receivers request: HTTP/1.1 with the client and server roles reversed. */
@@ -71,7 +72,7 @@ export function handleReceiverUpgrades({
     }
     const error =
       authorizeReceiver(authResult, name, namespace) ??
-      gate.check() ??
+      (receivers.isClosed ? STOPPING_ERROR : gate.check()) ??
       (receivers.hasCapacityFor(receiver) ? null : AT_CAPACITY_ERROR);
     if (error !== null) {
       closeWithError(socket, error);
@@ -103,6 +104,7 @@ export function handleReceiverUpgrades({
 }
 
 const KEEP_ALIVE_MS = 60_000;
+const STOPPING_ERROR = apiError('stopping', 'this node is shutting down: connect to another node');
 const AT_CAPACITY_ERROR = apiError(
   'too_many_connections',
   'this node has reached its limit of worker connections: connect to another node',

@@ -70,6 +70,7 @@ export interface StartNodeOptions extends OpenStoresOptions {
   readonly maxInFlight?: number;
   /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
+  readonly isEmbedded?: boolean | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
   /** Whether a run without a parent starts a trace. Absent: `always`. */
@@ -216,6 +217,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     traceContext: options.traceContext,
     onFailureUrl: options.onFailureUrl ?? null,
     onTargetUrl: options.onTargetUrl ?? null,
+    isEmbedded: options.isEmbedded,
     heartbeatUrl: options.heartbeatUrl ?? null,
     notificationFormat: options.notificationFormat ?? 'json',
     log,

@@ -21,6 +21,7 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
   cancelled: 'the request was cancelled',
   result_invalid: 'the result was too large or not JSON',
   job_failed: 'the target reported a failure',
+  node_lost: 'its node failed',
   job_silent: 'the target did not report in time',
   target_down: 'the target was down for too long',
   given_up: 'the run did not succeed within the task’s time limit',
