@@ -7,7 +7,7 @@ import { until } from './node-process.ts';
 const RUNS = 30;
 const CONCURRENCY = 3;
 
-test('no run is delivered twice while a worker connected to a follower is replaced repeatedly and the leader dies', async () => {
+test('each run is delivered once while a worker connected to a follower is replaced repeatedly and the leader dies', async () => {
   const cluster = await openNatsCluster(['n1', 'n2', 'n3']);
   try {
     const leader = await cluster.leader();
@@ -21,12 +21,11 @@ test('no run is delivered twice while a worker connected to a follower is replac
     const schedule = new Date(Date.now() + 1_000);
     const task = {
       schedule,
-      timeout: '10s',
       delivery: 'at_most_once',
       callback: { url: 'xcron://shop/order' },
     } as const;
     const ids = (await Promise.all(Array.from({ length: RUNS }, () => client.create(task)))).map(({ id }) => id);
-    for (let done = 3; done <= RUNS - 2 * CONCURRENCY; done += 3) {
+    for (let done = 3; done <= RUNS; done += 3) {
       await until(
         () => received.size >= done,
         () => `${received.size} of ${RUNS}`,
@@ -38,17 +37,11 @@ test('no run is delivered twice while a worker connected to a follower is replac
     }
     const states = async () => Promise.all(ids.map(async (id) => (await client.get(id))?.last_run?.state));
     await until(
-      async () => (await states()).every((state) => state === 'succeeded' || state === 'unknown'),
+      async () => (await states()).every((state) => state === 'succeeded'),
       async () => `${await states()}`,
     );
     await receiver.stop();
-    assert.deepEqual(new Set(received.values()), new Set([1]));
-    // The leader's claims for the free slots of the two workers may die with it, before any handler starts.
-    assert.ok(received.size >= RUNS - 2 * CONCURRENCY, `${received.size} of ${RUNS}`);
-    assert.deepEqual(
-      await states(),
-      ids.map((id) => (received.has(id) ? 'succeeded' : 'unknown')),
-    );
+    assert.deepEqual([...received.values()], Array(RUNS).fill(1));
   } finally {
     await cluster.close();
   }

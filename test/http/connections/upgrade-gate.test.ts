@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { UPGRADE_GATE_POLL_INTERVAL_MS, UPGRADE_UNREADY_GRACE_MS } from '../../../src/http/limits.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
@@ -8,14 +9,17 @@ import { createTestServer } from '../test-server.ts';
 
 async function setUp(t: TestContext) {
   const clock = createSteppedClock(0);
-  const state = { ready: true, drained: false, closed: 0 };
+  const state = { ready: true, drained: false, isStopping: false, closed: 0 };
   const closeWhenIdle = (): void => {
     state.closed += 1;
   };
   const { http, node } = createTestServer({
     clock,
     receivers: {
-      hasCapacityFor: () => true,
+      hasCapacityFor: () => !state.isStopping,
+      get isClosed() {
+        return state.isStopping;
+      },
       join(_receiver, socket) {
         t.after(() => socket.destroy());
         return closeWhenIdle;
@@ -33,14 +37,15 @@ async function setUp(t: TestContext) {
   }));
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(http.stopAccepting);
-  const upgrade = async (): Promise<number> => {
+  const connect = async () => {
     const headers = { connection: 'upgrade', upgrade: 'xcron' };
     const sent = request(`http://127.0.0.1:${port}/v1/receivers/billing`, { headers, agent: false }).end();
     const [response, socket] = await Promise.race([once(sent, 'upgrade'), once(sent, 'response')]);
     t.after(() => (socket ?? response).destroy());
-    return response.statusCode;
+    return response;
   };
-  return { clock, state, upgrade };
+  const upgrade = async (): Promise<number> => (await connect()).statusCode;
+  return { clock, state, connect, upgrade };
 }
 
 test('a drained node rejects upgrades and closes its worker connections, until it is undrained', async (t) => {
@@ -65,4 +70,10 @@ test('a node keeps its workers through short unready periods, but not through fi
   assert.deepEqual([await upgrade(), state.closed], [503, 1]);
   state.ready = true;
   assert.equal(await upgrade(), 101);
+});
+
+test('a stopping node tells a worker that it is stopping, not that it is full', async (t) => {
+  const { state, connect } = await setUp(t);
+  state.isStopping = true;
+  assert.equal((await json(await connect())).code, 'stopping');
 });
