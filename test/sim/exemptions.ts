@@ -16,35 +16,6 @@ interface Exemption {
 export const EXEMPTIONS = {
   // Polls and lost attempts
 
-  /** A poll that takes jobs gets its response while one of its results is not committed. */
-  resultAcknowledgedBeforeCommit: { symptom: 'After a failover, a quick job runs again', harnesses: ['polling'] },
-  /** An attempt whose handler has started does not count toward the retry policy. */
-  startedAttemptIsFree: {
-    symptom: 'A job that crashes an embedded application runs again after every restart',
-    harnesses: ['polling'],
-  },
-  /** A poison job kills its worker, but never a node. */
-  poisonJobSparesNode: {
-    symptom: 'A job that crashes an embedded application runs again after every restart',
-    harnesses: ['polling'],
-  },
-  /** `xcron-attempt` counts a claim that no node has put into a response. */
-  undeliveredClaimCounts: {
-    symptom: 'After a failover, a job waits for its `timeout` and starts as attempt 2',
-    harnesses: ['polling'],
-  },
-  /** `xcron-attempt` counts a job that was put into a response, but never started. */
-  unstartedJobCounts: { symptom: 'An attempt fails with `job_silent`, but no handler started', harnesses: ['polling'] },
-  unstartedJobEndsUnknown: {
-    symptom: 'An `at_most_once` job ends as `unknown`, but no handler started',
-    harnesses: ['polling'],
-  },
-  deadlineCountsFromClaim: {
-    symptom: 'After a failover, a job is stopped before its `deadline`',
-    harnesses: ['polling'],
-  },
-  /** With node or network faults, a poll that lists a cancelled job may end late, or without `stop`. */
-  cancelledJobStopsLate: { symptom: 'A cancelled job keeps running during a failover', harnesses: ['polling'] },
   unsentRunEndsUnknown: {
     symptom: 'An unsent `at_most_once` run ends as `unknown`',
     harnesses: ['nodes', 'owners', 'faults'],

@@ -35,6 +35,8 @@ export type SimulationRule =
   | 'Renewed Lease Holds'
   | 'Attempt Count'
   | 'Slot Limit'
+  | 'Bound To Its Poll'
+  | 'Unstarted Job Is Released'
   | 'True Waits'
   | 'Cancellation Stops The Job'
   | 'Audit As Told'

@@ -22,6 +22,8 @@ export interface PollingWorkerOptions {
   readonly id: string;
   /** The probability of each lost request, lost response and hanging handler. */
   readonly faultChance: () => number;
+  /** Called when a poison job has killed the worker. */
+  readonly onPoisoned: () => void;
 }
 
 interface Handler {
@@ -43,6 +45,8 @@ export class PollingWorker {
   state: 'working' | 'stopping' | 'exited' = 'working';
   readonly #options: PollingWorkerOptions;
   readonly #concurrency: number;
+  /** Whether reports travel in separate polls, as with the SDKs during a backlog. */
+  readonly #separatesReports: boolean;
   readonly #handlers = new Map<string, Handler>();
   readonly #open = new Set<OpenPoll>();
   readonly #unsent = { results: [] as WorkerPoll['results'][number][], released: [] as string[], lost: [] as string[] };
@@ -51,6 +55,7 @@ export class PollingWorker {
   constructor(options: PollingWorkerOptions) {
     this.#options = options;
     this.#concurrency = options.random.pick([1, 2, 4, 8]);
+    this.#separatesReports = options.random.chance(0.5);
     this.#pollIfNeeded();
   }
 
@@ -89,8 +94,9 @@ export class PollingWorker {
   #pollIfNeeded(): void {
     const offered = [...this.#open].reduce((sum, { poll }) => sum + poll.take, 0);
     const take = this.state === 'working' ? this.#concurrency - this.#handlers.size - offered : 0;
+    const hasReports = Object.values(this.#unsent).some(({ length }) => length > 0);
+    if (hasReports && (take === 0 || this.#separatesReports)) this.#send(0, 0);
     if (take > 0) this.#send(take, Math.round(this.#options.random.between(500, WAIT_MS_MAX)));
-    else if (Object.values(this.#unsent).some(({ length }) => length > 0)) this.#send(0, 0);
     else if (this.state === 'stopping' && this.#handlers.size + this.#open.size === 0) this.state = 'exited';
   }
 
@@ -183,8 +189,10 @@ export class PollingWorker {
     const tookMs = isHanging ? HANG_MS : random.between(0, random.chance(0.2) ? LONG_JOB_MS_MAX : 20);
     const status = random.chance(0.85) ? 204 : random.pick([422, 429, 500]);
     this.#after(tookMs, () => {
-      const isFatal = path === POISON_PATH && this.#handlers.has(lease);
-      if (world.exemptions.excuse('poisonJobSparesNode', isFatal)) return this.crash();
+      if (path === POISON_PATH && this.#handlers.has(lease)) {
+        this.crash();
+        return this.#options.onPoisoned();
+      }
       this.#finish(lease, status);
       this.#pollIfNeeded();
     });

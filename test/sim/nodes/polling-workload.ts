@@ -2,7 +2,7 @@ import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { Command } from '../../../src/tasks/command.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
-import type { LeaseChecker } from './lease-checker.ts';
+import type { Disruption, LeaseChecker } from './lease-checker.ts';
 import type { NodeWorld } from './node-world.ts';
 import { POISON_PATH, PollingWorker } from './polling-worker.ts';
 import { buildCreateTask } from './random-actor.ts';
@@ -13,15 +13,28 @@ const LEASES_MS = [3_000, 3_000, 600];
 const DEADLINES_MS = [10_000, 10_000, 2_500];
 const ATTEMPTS = 3;
 const BURST_MAX = 12;
+const LEADER_PAUSE_CHANCE = 0.015;
+const LEADER_PAUSE_MS_MAX = 7_000;
+const RESTART_MS_MAX = 2_000;
 
 /** Creates, edits and cancels tasks for polling workers, and crashes and replaces those workers. */
 export class PollingWorkload {
-  readonly counts = { tasks: 0, edits: 0, cancellations: 0, crashes: 0, replacements: 0, deadLetters: 0 };
+  readonly counts = {
+    tasks: 0,
+    edits: 0,
+    cancellations: 0,
+    crashes: 0,
+    replacements: 0,
+    deadLetters: 0,
+    poisonedNodes: 0,
+    leaderPauses: 0,
+  };
   /** While `draining`, there are no new tasks or faults, and only exited workers are replaced. */
   #phase: 'faulty' | 'draining' | 'stopped' = 'faulty';
   readonly #world: NodeWorld;
   readonly #checker: LeaseChecker;
   readonly #random: Random;
+  readonly #disruption: Disruption;
   readonly #faultChance: number;
   readonly #workers: PollingWorker[];
   readonly #poisoned: TaskId[] = [];
@@ -29,7 +42,8 @@ export class PollingWorkload {
   readonly #changing = new Set<TaskId>();
   #workerCount = 0;
 
-  constructor(world: NodeWorld, checker: LeaseChecker, seed: number) {
+  constructor(world: NodeWorld, checker: LeaseChecker, seed: number, disruption: Disruption) {
+    this.#disruption = disruption;
     this.#world = world;
     this.#checker = checker;
     this.#random = createRandom(seed, 'polling workers');
@@ -61,8 +75,27 @@ export class PollingWorkload {
     this.#workerCount += 1;
     return new PollingWorker({
       ...{ world: this.#world, checker: this.#checker, random: this.#random, receiver, id: `w${this.#workerCount}` },
-      faultChance: () => (this.#phase === 'faulty' ? this.#faultChance : 0),
+      faultChance: () => (this.#phase === 'faulty' && this.#disruption !== 'planned' ? this.#faultChance : 0),
+      onPoisoned: () => this.#crashLeader(),
     });
+  }
+
+  /** A poison job kills the leader too, as if both ran in an embedded application. */
+  #crashLeader(): void {
+    const world = this.#world;
+    const { leader } = world;
+    if (leader === null || this.#disruption !== 'faults') return;
+    this.counts.poisonedNodes += 1;
+    world.stop(leader, 0);
+    world.queue.after(this.#random.between(1, RESTART_MS_MAX), () => world.start(leader));
+  }
+
+  #pauseLeader(): void {
+    const { leader, queue } = this.#world;
+    if (leader === null) return;
+    this.counts.leaderPauses += 1;
+    leader.pause();
+    queue.after(this.#random.between(1, LEADER_PAUSE_MS_MAX), () => leader.resume());
   }
 
   #act(): void {
@@ -79,6 +112,7 @@ export class PollingWorkload {
       if (worker.state !== 'working' && random.chance(0.3)) this.#workers[at] = this.#startWorker(RECEIVERS[at] ?? '');
     }
     if (this.#phase !== 'faulty') return;
+    if (this.#disruption === 'faults' && random.chance(LEADER_PAUSE_CHANCE)) this.#pauseLeader();
     if (random.chance(0.3)) this.#change();
     else for (let left = random.chance(0.1) ? random.below(BURST_MAX) : 1; left > 0; left -= 1) this.#create();
   }

@@ -4,10 +4,10 @@ import { createTraceFile } from '../../../src/sim/trace-file.ts';
 import { FaultInjector } from '../fault-injector.ts';
 import { waitUntil } from '../healing.ts';
 import { type SimulationOptions, type SimulationReport, toSimulationFailure } from '../simulate.ts';
-import { LeaseChecker } from './lease-checker.ts';
+import { type Disruption, LeaseChecker } from './lease-checker.ts';
 import { findLeakedWork, healNodes } from './node-liveness.ts';
 import { NodeWorld } from './node-world.ts';
-import { planOperations } from './operations.ts';
+import { type PlannedOperation, planOperations } from './operations.ts';
 import { SimulatedOperator } from './operator.ts';
 import { PollingWorkload } from './polling-workload.ts';
 import { countExemptions, flushPromises, planNodeFaults } from './simulate-nodes.ts';
@@ -17,9 +17,9 @@ import { countExemptions, flushPromises, planNodeFaults } from './simulate-nodes
  * workers until the nodes are idle.
  */
 
-/** In one run out of three, only the workers have faults, which allows stricter checks. */
-const hasNodeFaults = (seed: number): boolean => seed % 3 !== 0;
-
+/** In half of the runs, the nodes have no faults, which allows stricter checks. */
+const DISRUPTIONS: readonly Disruption[] = ['none', 'faults', 'faults', 'planned'];
+const PLANNED_INTERVAL_MS = 4_000;
 const OPERATIONS_UNTIL_MS = 300_000;
 const DRAIN_MS_MAX = 180_000;
 const IDLE_MS_MAX = 40_000;
@@ -30,15 +30,14 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   const world = new NodeWorld({ seed, file });
   // The released version has no polling.
   for (const host of world.hosts) host.isReleased = false;
-  const planned = hasNodeFaults(seed) ? planNodeFaults(seed, world.shape.nodes) : [];
+  const disruption = DISRUPTIONS[seed % DISRUPTIONS.length] ?? 'faults';
+  const planned = disruption === 'faults' ? planNodeFaults(seed, world.shape.nodes) : [];
   const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));
-  const operations = planOperations(createRandom(seed, 'operations'), world.shape.nodes, OPERATIONS_UNTIL_MS).filter(
-    ({ kind }) => hasNodeFaults(seed) && kind !== 'remove',
-  );
+  const operations = planDisruptions(disruption, seed, world.shape.nodes);
   const operator = new SimulatedOperator(world, seed, operations, planned.length, keepFaults ?? null);
-  if (!hasNodeFaults(seed)) world.network.heal();
-  const checker = new LeaseChecker(world, hasNodeFaults(seed));
-  const workload = new PollingWorkload(world, checker, seed);
+  if (disruption !== 'faults') world.network.heal();
+  const checker = new LeaseChecker(world, disruption);
+  const workload = new PollingWorkload(world, checker, seed, disruption);
   let steps = 0;
   let failure: SimulationReport['failure'] = null;
   function* runPhases(): Generator<void, void> {
@@ -79,6 +78,19 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,
   };
+}
+
+function planDisruptions(disruption: Disruption, seed: number, nodes: number): readonly PlannedOperation[] {
+  const random = createRandom(seed, 'operations');
+  if (disruption === 'none') return [];
+  if (disruption === 'faults')
+    return planOperations(random, nodes, OPERATIONS_UNTIL_MS).filter(({ kind }) => kind !== 'remove');
+  return Array.from({ length: OPERATIONS_UNTIL_MS / PLANNED_INTERVAL_MS }, (_, index) => ({
+    kind: random.pick(['transfer', 'drain', 'restart'] as const),
+    target: random.below(nodes),
+    atMs: (index + 1) * PLANNED_INTERVAL_MS,
+    forMs: PLANNED_INTERVAL_MS / 8,
+  }));
 }
 
 function findUnfinishedTask({ committed, leader }: NodeWorld): string | null {
