@@ -15,8 +15,6 @@ import { createShiftableClock, createTaskOn, startReadyNode } from '../support/r
 const HOUR_MS = 3_600_000;
 /** The maximum skew of a signed callback's timestamp, according to Standard Webhooks. */
 const TOLERANCE_MS = 5 * 60_000;
-/** Enough tasks for each node to send at least one. */
-const TASKS = 12;
 
 test('a node with a skewed clock uses cluster time for the webhook timestamp', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-clock-'));
@@ -61,17 +59,16 @@ test('a node with a skewed clock uses cluster time for the webhook timestamp', a
     const callback = { url: `http://127.0.0.1:${port}/`, method: 'POST', headers: {}, body: null } as const;
     const [node] = nodes;
     assert.ok(node !== undefined);
-    // A node that stalls on a busy machine gets no claims, so repeat until every node has sent a callback.
-    for (let round = 0; round < 10 && timestamps.size < names.length; round += 1) {
-      const schedule = String(Math.floor(Date.now() / 1_000) + 2);
-      const taskIds = await Promise.all(
-        Array.from({ length: TASKS }, () => createTaskOn(node, { schedule, callback })),
-      );
-      // The runs must also have ended in the log. A stopping node waits for that, and it requires two nodes.
+    // Only the leader sends. A transfer can fail on a busy machine, so repeat until every node has sent a callback.
+    for (let round = 0; round < 20 && timestamps.size < names.length; round += 1) {
+      const to = names.find((name) => !timestamps.has(name)) ?? null;
+      await node.operate({ type: 'transfer-leadership', to }, { by: 'test' }, null);
+      const taskId = await createTaskOn(node, { schedule: new Date(Date.now() + 200).toISOString(), callback });
+      // The run must also have ended in the log. A stopping node waits for that, and it requires two nodes.
       await until(
         async () => {
-          const tasks = await Promise.all(taskIds.map((taskId) => node.readTask(taskId)));
-          return tasks.every((task) => task.ok && task.value?.state === 'completed');
+          const task = await node.readTask(taskId);
+          return task.ok && task.value?.state === 'completed';
         },
         () => `callbacks came from ${[...timestamps.keys()].join(', ')}`,
       );

@@ -10,6 +10,7 @@ import {
   followerOf,
   leaderOf,
   submitCreateTask,
+  transferLeadership,
   waitUntilClusterReady,
   withCluster,
 } from '../support/cluster-actions.ts';
@@ -39,19 +40,6 @@ test('a task created on a follower is readable on every node and is sent exactly
     assert.equal(cluster.sent.length, 1);
   }));
 
-test('the leader distributes due runs across all nodes for sending', () =>
-  withCluster(async (cluster) => {
-    const atMs = Date.now() + 400;
-    for (let count = 0; count < 30; count += 1) await submitCreateTask(leaderOf(cluster), new Date(atMs).toISOString());
-    await until(
-      () => cluster.sent.length >= 30,
-      () => `${cluster.sent.length} of 30 were sent`,
-    );
-    assert.equal(new Set(cluster.sent.map(({ request }) => request.executionId)).size, 30);
-    assert.equal(new Set(cluster.sent.map(({ nodeId }) => nodeId)).size, 3);
-    // Look-ahead is disabled, because with it the leader would assign all claims to other nodes.
-  }, 0));
-
 test('after a leader failover, committed tasks survive, writes succeed and no due time is missed', () =>
   withCluster(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
@@ -74,7 +62,7 @@ test('after a leader failover, committed tasks survive, writes succeed and no du
     await waitUntilClusterReady(cluster);
   }));
 
-test('a paused task sends no callback after the pause is acknowledged, whichever node has claimed its runs', () =>
+test('a paused task sends no callback after the pause is acknowledged by a follower', () =>
   withCluster(async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '* * * * * *'));
     await until(
@@ -94,7 +82,7 @@ test('a paused task sends no callback after the pause is acknowledged, whichever
   }));
 
 test('a voter whose data directory was wiped rejoins from a snapshot and replaces its old member entry (known bug 32)', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, { until }) => {
     const ids: TaskId[] = [];
     for (let count = 0; count < 40; count += 1)
       ids.push(committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *')));
@@ -128,10 +116,11 @@ test('a voter whose data directory was wiped rejoins from a snapshot and replace
     // Creates two tasks, because a configuration takes effect before it is committed, and a joint configuration still
     // needs the old majority. Once the second task is committed, the joint configuration has ended.
     for (let count = 0; count < 2; count += 1) committedTaskIdOf(await submitCreateTask(again, '0 0 1 1 *'));
-    // The new member votes and sends callbacks.
+    // The new member votes, and sends callbacks once it leads.
     const other = cluster.nodes().find((one) => one.nodeId !== nodeId && one.nodeId !== leader.nodeId);
     other?.kill();
     committedTaskIdOf(await submitCreateTask(again, '0 0 1 1 *'));
+    await transferLeadership(cluster, again);
     await until(
       () => cluster.sent.some((one) => one.nodeId === nodeId && one.request.taskId === second),
       () => 'it is given nothing to send',
@@ -165,9 +154,9 @@ test('a member that lost the last entries of its log does not vote until it has 
   }));
 
 test('a restarted node does not send runs that it claimed before the restart, and the leader reclaims them (known bug 33)', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, { nowMs, sleep, until }) => {
     cluster.setTargetStatus(null);
-    const atMs = Date.now() + 300;
+    const atMs = nowMs() + 300;
     const submit = async (delivery: 'at_most_once' | 'at_least_once'): Promise<TaskId> => {
       const changes = { schedule: new Date(atMs).toISOString(), delivery };
       const command = { type: 'CreateTask', draft: draft(changes), idempotency: null } as const;
@@ -183,15 +172,18 @@ test('a restarted node does not send runs that it claimed before the restart, an
       () => cluster.sent.length === 12,
       () => `${cluster.sent.length} of 12 were sent`,
     );
-    const { nodeId, kill } = followerOf(cluster);
-    const heldBy = (ids: readonly TaskId[]): readonly TaskId[] =>
-      ids.filter((id) => cluster.sent.some((one) => one.nodeId === nodeId && one.request.taskId === id));
-    const [heldOnce, heldLeast] = [heldBy(once), heldBy(least)];
-    assert.ok(heldOnce.length > 0 && heldLeast.length > 0);
+    // The holder restarts in the middle of another node's term, and so quickly that it never looks silent.
+    const { nodeId, kill } = leaderOf(cluster);
+    await transferLeadership(cluster);
+    await sleep(1_000);
+    assert.deepEqual(
+      cluster.sent.map((one) => one.nodeId),
+      Array(12).fill(nodeId),
+    );
     kill();
     cluster.setTargetStatus(200);
     cluster.restart(nodeId);
-    for (const taskId of heldOnce) {
+    for (const taskId of once) {
       await until(
         async () => {
           const read = await leaderOf(cluster).node.readExecution(taskId, 1);
@@ -201,7 +193,7 @@ test('a restarted node does not send runs that it claimed before the restart, an
       );
       assert.equal(cluster.sent.filter(({ request }) => request.taskId === taskId).length, 1, 'it was sent again');
     }
-    for (const taskId of heldLeast) {
+    for (const taskId of least) {
       const requests = () => cluster.sent.filter(({ request }) => request.taskId === taskId).map((one) => one.request);
       await until(
         () => requests().length === 2,

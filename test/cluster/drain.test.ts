@@ -1,18 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
 import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
   followerOf,
   leaderOf,
+  nodeOf,
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
 } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { withSteppedCluster } from '../support/stepped-cluster.ts';
+import { draft } from '../tasks/scenario.ts';
 
 /** Runs `work` while this node is stopping and waits for its callbacks. */
 async function whileStopping(cluster: MemoryCluster, one: ClusterNode, work: () => Promise<void>): Promise<void> {
@@ -28,10 +29,6 @@ async function whileStopping(cluster: MemoryCluster, one: ClusterNode, work: () 
     finishCallbacks();
     await stopping;
   }
-}
-
-async function untilSent(cluster: MemoryCluster, count: number): Promise<void> {
-  while (cluster.sent.length < count && cluster.nodes().length > 0) await setImmediate();
 }
 
 const findOtherLeader = (cluster: MemoryCluster, excluded: ClusterNode): ClusterNode | undefined =>
@@ -50,36 +47,36 @@ test('a stopping leader transfers leadership before it waits for its callbacks, 
     });
   }));
 
-test('a stopping node is assigned no new runs, so no callback needs a second attempt', async (t) => {
-  // Look-ahead is off: a stopping node releases its preclaims, which are then sent on time as second attempts
-  // (look-ahead.test.ts). The clock is stepped, because a stalled process would lose its claims too.
-  const { cluster, passUntil, waitUntilAllReady, stop } = startSteppedCluster(['n1', 'n2', 'n3'], 0);
-  t.after(stop);
-  async function advanceThrough(pending) {
-    let isSettled = false;
-    const settled = pending.finally(() => {
-      isSettled = true;
-    });
-    await passUntil(
-      () => isSettled,
-      () => 'the operation did not finish',
-    );
-    return settled;
-  }
-  await waitUntilAllReady();
-  for (const one of [followerOf(cluster), leaderOf(cluster)]) {
-    const taskId = committedTaskIdOf(await advanceThrough(submitCreateTask(leaderOf(cluster), '* * * * * *')));
-    const before = cluster.sent.length;
-    await advanceThrough(whileStopping(cluster, one, () => untilSent(cluster, before + 4)));
-    assert.deepEqual(
-      cluster.sent.filter(({ request }) => request.taskId === taskId && request.attempt > 1),
-      [],
-    );
-    cluster.restart(one.nodeId);
-    await waitUntilAllReady();
-  }
-  assert.deepEqual(cluster.failures, []);
-});
+test('a stopping worker node or leader is assigned no new runs', () =>
+  withSteppedCluster(
+    async (cluster, time) => {
+      /** Runs tasks for several targets, and returns the holders of all their claims. */
+      async function findHolders({ node, state }: ClusterNode): Promise<string[]> {
+        const holders: string[] = [];
+        for (let index = 0; index < 8; index += 1) {
+          const callback = { ...draft().callback, url: `https://host-${index}.example/` };
+          const task = draft({ schedule: new Date(time.nowMs() + 20).toISOString(), callback });
+          const taskId = committedTaskIdOf(
+            await node.submit({ type: 'CreateTask', draft: task, idempotency: null }, by),
+          );
+          const read = () => state.readExecution(taskId, 1);
+          await time.until(
+            async () => (await read())?.state === 'succeeded',
+            async () => JSON.stringify(await read()),
+          );
+          holders.push(...((await read())?.attempts ?? []).map(({ nodeId }) => nodeId));
+        }
+        return holders;
+      }
+      const follower = followerOf(cluster);
+      for (const one of [nodeOf(cluster, 'w1'), leaderOf(cluster)]) {
+        assert.ok((await findHolders(follower)).includes(one.nodeId));
+        await whileStopping(cluster, one, async () => assert.ok(!(await findHolders(follower)).includes(one.nodeId)));
+      }
+    },
+    'default',
+    { workerNodes: ['w1'] },
+  ));
 
 test('a leader whose followers are down stops without waiting for them', () =>
   withCluster(async (cluster) => {

@@ -5,11 +5,10 @@ import { PeerStatusTracker } from '../../src/cluster/status.ts';
 import type { MemberId } from '../../src/raft/types.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../src/rpc/limits.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
-import { until } from '../e2e/node-process.ts';
-import { createTestRandom } from '../seeds.ts';
-import { by, leaderOf, waitUntilClusterReady } from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
+import { CLAIMS_PER_SLOT } from '../../src/scheduler/limits.ts';
+import { by, leaderOf } from '../support/cluster-actions.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
+import { withSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const [n1, n2, outsider] = ['n1/i', 'n2/i', 'n9/i'] as [MemberId, MemberId, MemberId];
@@ -57,33 +56,26 @@ test('a follower reports its in-flight limit to a new leader immediately and the
   assert.deepEqual(urgent, [true, false, true]);
 });
 
-test('the leader applies the followers’ in-flight limits, also after a failover', async (t) => {
-  const [maxInFlight, tasks] = [4, 40];
-  const options = { random: createTestRandom('limits').next, writesAfterSends: false, maxInFlight };
-  const cluster = startMemoryCluster(['n1', 'n2', 'n3'], undefined, 0, undefined, undefined, options, () => 50);
-  t.after(() => cluster.stop());
-  await waitUntilClusterReady(cluster);
-  const former = leaderOf(cluster);
-  former.kill();
-  await until(
-    () => cluster.leader() !== undefined && cluster.leader()?.nodeId !== former.nodeId,
-    () => 'no new leader',
-  );
-  const schedule = new Date(Date.now() + 1_000).toISOString();
-  const { node } = leaderOf(cluster);
-  await Promise.all(
-    Array.from({ length: tasks }, () =>
-      node.submit({ type: 'CreateTask', draft: draft({ schedule }), idempotency: null }, by),
-    ),
-  );
-  let claimsMax = 0;
-  await until(
-    () => {
-      claimsMax = Math.max(claimsMax, node.metrics().activeClaims);
-      return cluster.sent.length === tasks && node.metrics().activeClaims === 0;
+const MAX_IN_FLIGHT = 4;
+
+test('the leader applies the in-flight limit of a worker node, also after a failover', () =>
+  withSteppedCluster(
+    async (cluster, time) => {
+      leaderOf(cluster).kill();
+      await time.until(
+        () => cluster.leader() !== undefined,
+        () => 'no new leader',
+      );
+      cluster.setTargetStatus(null);
+      const schedule = new Date(time.nowMs() + 300).toISOString();
+      for (let index = 0; index < 40; index += 1) {
+        const task = draft({ schedule, callback: { ...draft().callback, url: `https://host-${index}.example/` } });
+        await leaderOf(cluster).node.submit({ type: 'CreateTask', draft: task, idempotency: null }, by);
+      }
+      await time.sleep(500);
+      const claims = cluster.sent.filter(({ nodeId }) => nodeId === 'w1').length;
+      assert.ok(claims > 0 && claims <= CLAIMS_PER_SLOT * MAX_IN_FLIGHT, `${claims} claims`);
     },
-    () => `${cluster.sent.length} requests`,
-  );
-  assert.ok(claimsMax > 0 && claimsMax <= 2 * 2 * maxInFlight, `${claimsMax} claims for two nodes`);
-  assert.deepEqual(cluster.failures, []);
-});
+    'default',
+    { workerNodes: ['w1'], maxInFlight: MAX_IN_FLIGHT },
+  ));

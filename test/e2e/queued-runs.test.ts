@@ -58,6 +58,5 @@ test('every node reports the runs beyond the concurrency of a target as queued, 
   await checkBurst(2, 6, 2);
   await cluster.kill([...cluster.nodes.keys()].find((nodeId) => nodeId !== leader) as string, 'SIGTERM');
   await checkBurst(2, 6, 2);
-  // These runs are preclaimed and wait on their nodes. The follower has half of the slots, and the leader a third.
-  await checkBurst(6, 12, 5);
+  await checkBurst(6, 12, 6);
 });

@@ -15,7 +15,7 @@ test('an idle cluster only exchanges heartbeats: it writes no log entries and do
   await pass(1_000 + IDLE_AFTER_HEARTBEATS * RAFT_HEARTBEAT_INTERVAL_MS);
   const before = cluster.nodes().map(({ node }) => node.metrics());
   const firedBefore = timersFired();
-  const senderSelections = t.mock.method(SenderPool.prototype, 'next');
+  const senderSelections = t.mock.getter(SenderPool.prototype, 'eligible');
   const readBarriers = t.mock.method(Replica.prototype, 'readBarrier');
   await pass(IDLE_MS);
   const heartbeats = IDLE_MS / (IDLE_HEARTBEAT_FACTOR * RAFT_HEARTBEAT_INTERVAL_MS);

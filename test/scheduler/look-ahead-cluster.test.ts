@@ -5,7 +5,14 @@ import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
 import { LOOK_AHEAD_MAX_MS } from '../../src/scheduler/limits.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { by, committedTaskIdOf, followerOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
+import {
+  by,
+  committedTaskIdOf,
+  followerOf,
+  leaderOf,
+  submitCreateTask,
+  transferLeadership,
+} from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
 import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
 
@@ -42,18 +49,18 @@ const waitForState = (
   run = 1,
 ): Promise<void> =>
   time.until(
-    async () => (await executionOf(leaderOf(cluster), taskId, run))?.state === state,
-    async () => JSON.stringify(await executionOf(leaderOf(cluster), taskId, run)),
+    async () => (await executionOf(followerOf(cluster), taskId, run))?.state === state,
+    async () => JSON.stringify(await executionOf(followerOf(cluster), taskId, run)),
   );
 
 const sentOf = (cluster: MemoryCluster, taskId: TaskId) =>
   cluster.sent.filter(({ request }) => request.taskId === taskId);
 
-test('a run is assigned to a follower before it is due, and is sent once at its due time', () =>
+test('a run is claimed by the leader before it is due, and is sent once at its due time', () =>
   withLookAhead(async (cluster, time) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), inMs(time, 2_000)));
     const { attempts, scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
-    assert.notEqual(attempts[0]?.nodeId, leaderOf(cluster).nodeId);
+    assert.equal(attempts[0]?.nodeId, leaderOf(cluster).nodeId);
     await waitForState(cluster, time, taskId, 'succeeded');
     const [sent] = sentOf(cluster, taskId);
     assert.equal(sent?.nodeId, attempts[0]?.nodeId);
@@ -92,6 +99,21 @@ test('when a node that claimed a run in advance is killed, another node sends th
     assert.deepEqual([...new Set(sentOf(cluster, taskId).map(({ request }) => request.executionId))], [executionId]);
   }));
 
+test('after a leadership transfer, the new leader sends a run that was claimed in advance, once and on time', () =>
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_500)));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
+    await transferLeadership(cluster);
+    await waitForState(cluster, time, taskId, 'succeeded');
+    const sent = sentOf(cluster, taskId);
+    assert.deepEqual(
+      sent.map(({ nodeId, request }) => [nodeId, request.attempt]),
+      [[leaderOf(cluster).nodeId, 1]],
+    );
+    const lateMs = (sent[0]?.atMs ?? 0) - scheduledAtMs;
+    assert.ok(lateMs >= 0 && lateMs < 20, `${lateMs} ms late`);
+  }));
+
 test('changing the schedule cancels a run that was claimed in advance, which is then not sent', () =>
   withLookAhead(async (cluster, time) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_000)));
@@ -109,7 +131,7 @@ test('changing the schedule cancels a run that was claimed in advance, which is 
     assert.deepEqual(sentOf(cluster, taskId), []);
   }));
 
-test('a pause releases a run that was claimed in advance, and after a resume it is sent on time as a new attempt', () =>
+test('a pause releases a run that was claimed in advance, and after a resume it is sent on time as the first attempt', () =>
   withLookAhead(async (cluster, time) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), inMs(time, 2_500)));
     const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
@@ -120,7 +142,7 @@ test('a pause releases a run that was claimed in advance, and after a resume it 
     await waitForState(cluster, time, taskId, 'succeeded');
     const [sent] = sentOf(cluster, taskId);
     assert.ok((sent?.atMs ?? 0) >= scheduledAtMs);
-    assert.equal(sent?.request.attempt, 2);
+    assert.equal(sent?.request.attempt, 1);
   }));
 
 test('pausing all scheduling also stops runs that were claimed in advance (I6)', () =>

@@ -92,6 +92,7 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
         core,
         meta: () => scenario.state.meta(),
         openClaimsOf,
+        checkAbsent: () => false,
         isDraining: () => false,
         reportedIncarnationOf: () => undefined,
       }),
@@ -136,7 +137,7 @@ test('the maximum look-ahead exceeds neither the send lease duration nor half th
   assert.ok(LOOK_AHEAD_MAX_MS <= SCAN_HORIZON_MS / 2);
 });
 
-test('runs due within the look-ahead window are claimed in advance, in order, and assigned to followers', async (t) => {
+test('runs due within the look-ahead window are claimed in advance, in order, and assigned to the leader', async (t) => {
   const { create, turn } = createLeader(t);
   await new Promise(setImmediate);
   create({ schedule: '* * * * * *' });
@@ -147,7 +148,7 @@ test('runs due within the look-ahead window are claimed in advance, in order, an
     claims.map(({ scheduledAtMs }) => scheduledAtMs - START_MS),
     [1_000, 2_000, 3_000, 1_500, 2_500],
   );
-  assert.ok(claims.every(({ nodeId }) => nodeId !== 'n1'));
+  assert.ok(claims.every(({ nodeId }) => nodeId === 'n1'));
   assert.deepEqual(turn(), []);
 });
 
@@ -202,7 +203,7 @@ test('due runs take priority: a scheduler pass that is filled by due runs claims
 test('runs claimed in advance leave half of all concurrency slots for due runs', async (t) => {
   const { create, turn, clock, scheduler } = createLeader(t);
   await new Promise(setImmediate);
-  const half = (3 * FALLBACK_MAX_IN_FLIGHT) / 2;
+  const half = FALLBACK_MAX_IN_FLIGHT / 2;
   const tasks = half + 100;
   for (let count = 0; count < tasks; count += 1) {
     create({ schedule: oneShotAt(START_MS + 1_000), callback: callbackAt(count) });
@@ -236,7 +237,7 @@ test('runs that are due close together are claimed in advance in a single schedu
   assert.equal(turn().length, 5);
 });
 
-test('runs claimed in advance are spread evenly over followers, even when mixed with runs that cannot be claimed early', async (t) => {
+test('runs that cannot be claimed in advance do not block those that can', async (t) => {
   const { create, turn, clock } = createLeader(t);
   await new Promise(setImmediate);
   const schedule = oneShotAt(START_MS + LOOK_AHEAD_MAX_MS);
@@ -245,30 +246,13 @@ test('runs claimed in advance are spread evenly over followers, even when mixed 
     create({ schedule });
   }
   clock.pass(BATCH_DELAY_MS);
-  assert.deepEqual(
-    turn()
-      .map(({ nodeId }) => nodeId)
-      .sort(),
-    ['n2', 'n2', 'n3', 'n3'],
-  );
-});
-
-test('runs that enter the look-ahead window one at a time are assigned to nodes round robin', async (t) => {
-  const { create, turn, clock } = createLeader(t);
-  await new Promise(setImmediate);
-  const holders: string[] = [];
-  for (let count = 0; count < 4; count += 1) {
-    create({ schedule: oneShotAt(clock.nowMs() + LOOK_AHEAD_MAX_MS) });
-    clock.pass(BATCH_DELAY_MS);
-    holders.push(...turn().map(({ nodeId }) => nodeId));
-  }
-  assert.deepEqual(holders.sort(), ['n2', 'n2', 'n3', 'n3']);
+  assert.equal(turn().length, 4);
 });
 
 test('runs claimed in advance count against their target’s limit, and more are claimed as its requests finish', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUED_CLAIMS_MAX;
+  const full = DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX;
   for (let count = 0; count < full; count += 1) create({ schedule: oneShotAt(START_MS + 1_000) });
   for (let count = 0; count < 10; count += 1) create({ schedule: oneShotAt(START_MS + 2_000) });
   const first = [turn(), turn(), turn()].flat();
@@ -289,10 +273,10 @@ test('runs claimed in advance count against their target’s limit, and more are
 test('a run reclaimed from a lost node is sent before unclaimed runs for the same target', async (t) => {
   const { create, turn, clock, scheduler, scenario } = createLeader(t, FEATURE_LEVELS.preclaims - 1);
   await new Promise(setImmediate);
-  const full = 3 * Math.floor(DEFAULT_TARGET_CONCURRENCY / 3) + TARGET_QUEUED_CLAIMS_MAX;
+  const full = DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX;
   for (let count = 0; count < full + 10; count += 1) create({ schedule: oneShotAt(START_MS + 100) });
   clock.pass(100);
-  assert.equal(turn().length + turn().length, full, 'a share for each node, plus the local queue');
+  assert.equal(turn().length + turn().length, full, 'the concurrency, plus the local queue');
   const [claimed] = [...scenario.state.executions.values()];
   const finish = (execution: typeof claimed, outcome: Parameters<Scenario['outcome']>[1]): void => {
     scenario.taskId = execution?.taskId ?? scenario.taskId;
@@ -332,7 +316,7 @@ test('during a burst of runs for one target, a task for another target is claime
   assert.equal(scheduler.parked, 1_001 - claims.length);
 });
 
-test('a finished request wakes the scheduler only once few enough runs for that target remain queued on the sending nodes', async (t) => {
+test('a finished request wakes the scheduler only once few enough runs for that target remain queued on its sender', async (t) => {
   const { turn, scheduler, wakes, last } = await createBurst(t);
   const claims = [turn(), turn(), turn()].flat().filter(({ taskId }) => taskId !== last);
   const before = wakes();

@@ -71,7 +71,7 @@ for (const overlap of ['allow', 'queue'] as const) {
     }));
 }
 
-test('skipping a run that another node has claimed in advance prevents it from being sent', () =>
+test('skipping a run that the leader has claimed in advance prevents it from being sent', () =>
   withSteppedCluster(async (cluster, time) => {
     const dueAtMs = time.nowMs() + 2_500;
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), new Date(dueAtMs).toISOString()));

@@ -39,6 +39,8 @@ export const followerOf = (cluster: MemoryCluster): ClusterNode => {
   assert.ok(follower !== undefined);
   return follower;
 };
+export const nodeOf = (cluster: MemoryCluster, name: string): ClusterNode =>
+  cluster.nodes().find(({ nodeId }) => nodeId === name) ?? assert.fail(`${name} does not run`);
 
 export const submitCreateTask = ({ node }: ClusterNode, schedule: string): Promise<SubmitOutcome> =>
   node.submit({ type: 'CreateTask', draft: draft({ schedule }), idempotency: null }, by);
@@ -46,4 +48,11 @@ export const submitCreateTask = ({ node }: ClusterNode, schedule: string): Promi
 export function committedTaskIdOf(outcome: SubmitOutcome): TaskId {
   assert.equal(outcome.outcome, 'committed', JSON.stringify(outcome));
   return outcome.outcome === 'committed' ? outcome.task.taskId : ('' as TaskId);
+}
+
+/** Transfers the leadership, and waits until the new leader has committed a write. */
+export async function transferLeadership(cluster: MemoryCluster, to = followerOf(cluster)): Promise<void> {
+  const result = await leaderOf(cluster).node.operate({ type: 'transfer-leadership', to: to.nodeId }, by, null);
+  assert.equal(result.outcome, 'done', JSON.stringify(result));
+  committedTaskIdOf(await submitCreateTask(to, '0 0 1 1 *'));
 }

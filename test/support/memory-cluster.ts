@@ -1,7 +1,7 @@
 import { type Clock, systemClock } from '../../src/clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/delivery/http/secrets.ts';
-import type { Sender } from '../../src/delivery/http/sender.ts';
+import type { Sender, SenderOptions } from '../../src/delivery/http/sender.ts';
 import { Node } from '../../src/node/node.ts';
 import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
 import {
@@ -31,13 +31,13 @@ import {
 import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-network.ts';
 import { collectFailures } from './ignored-events.ts';
 
-/** A callback that the in-memory cluster recorded instead of sending. */
 /** The value of the secret `api`, the only one that the nodes have. */
 export const API_SECRET = 'private-api-key';
 const CLUSTER_SECRETS: SecretStore = {
   read: (name) => (name === 'api' ? { ok: true, value: [API_SECRET] } : EMPTY_SECRET_STORE.read(name)),
 };
 
+/** A callback that the in-memory cluster recorded instead of sending. */
 export interface SentCallback {
   readonly nodeId: string;
   /** The send time, by the clock of this process. */
@@ -98,6 +98,16 @@ export interface DeterminismOptions {
   readonly deliver?: (run: () => void) => void;
 }
 
+export type SenderDeps = Required<Pick<SenderOptions, 'clock' | 'sharedBy' | 'targets'>>;
+
+export interface MemberOptions {
+  readonly maxInFlight?: number;
+  /** The members that have the role `worker`. The others are voters. */
+  readonly workerNodes?: readonly string[];
+  /** Replaces the recording sender, which has no queues and so enforces no concurrency. */
+  readonly createSender?: (nodeId: string, deps: SenderDeps) => Sender;
+}
+
 /**
  * Starts a cluster in this process, with in-memory disks and a network that can be partitioned. Callbacks are recorded
  * instead of sent. `featureLevel` is the highest level that the nodes can read, and `knownLevel` is the level that a
@@ -109,10 +119,14 @@ export function startMemoryCluster(
   lookAheadMs: number | 'default' = LOOK_AHEAD_MS,
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
-  { random, writesAfterSends, deliver, maxInFlight }: DeterminismOptions & { readonly maxInFlight?: number } = {
-    random: createTestRandom('memory cluster').next,
-    writesAfterSends: false,
-  },
+  {
+    random = createTestRandom('memory cluster').next,
+    writesAfterSends = false,
+    deliver,
+    maxInFlight,
+    workerNodes = [],
+    createSender,
+  }: Partial<DeterminismOptions> & MemberOptions = {},
   latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
   const network = createMemoryNetwork(deliver);
@@ -120,7 +134,7 @@ export function startMemoryCluster(
   const failures: Error[] = [];
   const members = names.map((name) => ({ nodeId: name as NodeId, instance: `i-${name}` as InstanceId }));
   const configuration: Configuration = {
-    members: members.map((member) => ({ ...member, kind: 'voter' as const })),
+    members: members.map((member) => ({ ...member, kind: workerNodes.includes(member.nodeId) ? 'worker' : 'voter' })),
     featureLevel: knownLevel,
   };
   const disks = new Map<
@@ -185,7 +199,12 @@ export function startMemoryCluster(
       durable();
     };
     const writer = writesAfterSends ? createDeferredLogWriter(log, transport) : writeSynchronously;
-    const node = new Node({
+    const senderDeps: SenderDeps = {
+      clock: killableClock,
+      sharedBy: () => node.sharing,
+      targets: () => projection.entities.meta().targets,
+    };
+    const node: Node = new Node({
       identity: { clusterId, nodeId, instance, incarnation: disk.starts as Incarnation },
       configurations: readRaftConfigurations(log),
       wants: 'learner',
@@ -197,14 +216,16 @@ export function startMemoryCluster(
       projection,
       snapshots,
       transport,
-      sender: createRecordingSender(
-        nodeId,
-        sent,
-        (request) => statusFor(request),
-        () => ended,
-        killableClock,
-        latencyMs,
-      ),
+      sender:
+        createSender?.(nodeId, senderDeps) ??
+        createRecordingSender(
+          nodeId,
+          sent,
+          (request) => statusFor(request),
+          () => ended,
+          killableClock,
+          latencyMs,
+        ),
       planner,
       secrets: CLUSTER_SECRETS,
       clock: killableClock,

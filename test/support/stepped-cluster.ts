@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Clock } from '../../src/clock.ts';
-import { type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
+import { type MemberOptions, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
 const STEP_MS = 1;
@@ -8,8 +8,16 @@ const READY_MS_MAX = 20_000;
 const POLL_INTERVAL_MS = 10;
 const WORK_MS_MAX = 120_000;
 
+export interface SteppedClusterOptions extends MemberOptions {
+  readonly featureLevel?: number;
+}
+
 /** Starts an in-memory cluster whose shared clock is advanced by the test. */
-export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'], lookAheadMs?: number) {
+export function startSteppedCluster(
+  voters: readonly string[] = ['n1', 'n2', 'n3'],
+  lookAheadMs?: number | 'default',
+  options: SteppedClusterOptions = {},
+) {
   const time = createSteppedClock(Date.UTC(2027, 0, 1));
   let timersFired = 0;
   const clock: Clock = {
@@ -20,7 +28,15 @@ export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'
         run();
       }),
   };
-  const cluster = startMemoryCluster(names, clock, lookAheadMs);
+  const { featureLevel, workerNodes = [] } = options;
+  const cluster = startMemoryCluster(
+    [...voters, ...workerNodes],
+    clock,
+    lookAheadMs,
+    featureLevel,
+    featureLevel,
+    options,
+  );
   async function pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       time.pass(STEP_MS);
@@ -50,7 +66,10 @@ export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'
       const stopped = cluster.stop().finally(() => {
         isStopped = true;
       });
-      while (!isStopped) await pass(10);
+      for (let waited = 0; !isStopped; waited += POLL_INTERVAL_MS) {
+        assert.ok(waited < WORK_MS_MAX, 'the cluster does not stop');
+        await pass(POLL_INTERVAL_MS);
+      }
       await stopped;
     },
   };
@@ -59,31 +78,34 @@ export function startSteppedCluster(names: readonly string[] = ['n1', 'n2', 'n3'
 /** The clock of a cluster in virtual time. */
 export interface VirtualTime {
   nowMs(): number;
+  sleep(ms: number): Promise<void>;
   /** Waits until the condition holds. The timeout is in virtual time. */
   until(condition: () => boolean | Promise<boolean>, describeFailure: () => string | Promise<string>): Promise<void>;
 }
 
 /**
- * Runs `work` with three ready nodes in virtual time, which advances with the iterations of the event loop. How much of
+ * Runs `work` with a ready cluster in virtual time, which advances with the iterations of the event loop. How much of
  * it an operation takes is therefore the same on every machine, provided that `work` waits for no real timer or I/O.
  */
 export async function withSteppedCluster(
   work: (cluster: MemoryCluster, time: VirtualTime) => Promise<void>,
-  lookAheadMs?: number,
+  lookAheadMs?: number | 'default',
+  options: SteppedClusterOptions & { readonly voters?: readonly string[] } = {},
 ): Promise<void> {
-  const { cluster, clock, pass, waitUntilAllReady, stop } = startSteppedCluster(undefined, lookAheadMs);
+  const { cluster, clock, pass, waitUntilAllReady, stop } = startSteppedCluster(options.voters, lookAheadMs, options);
   const { nowMs } = clock;
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
   const until: VirtualTime['until'] = async (condition, describeFailure) => {
     for (const deadlineMs = nowMs() + READY_MS_MAX; !(await condition()); ) {
       if (nowMs() >= deadlineMs) assert.fail(await describeFailure());
-      await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));
+      await sleep(POLL_INTERVAL_MS);
     }
   };
   try {
     await waitUntilAllReady();
     const deadlineMs = nowMs() + WORK_MS_MAX;
     let isDone = false;
-    const done = work(cluster, { nowMs, until });
+    const done = work(cluster, { nowMs, sleep, until });
     void Promise.allSettled([done]).then(() => {
       isDone = true;
     });
