@@ -396,7 +396,7 @@ export class ClientWorkload {
 
   cancel(host: NodeHost, taskId: TaskId): void {
     const tracked = this.#tasks.find((one) => one.taskId === taskId);
-    if (tracked === undefined) return;
+    if (tracked?.state !== 'scheduled' || tracked.isBusy || tracked.hasUnknownOutcome) return;
     this.#submitChange(host, tracked, { type: 'CancelTask', taskId, version: null }, () => {
       tracked.state = 'cancelled';
       this.#world.deliveries.forbid(taskId, 'cancelled');

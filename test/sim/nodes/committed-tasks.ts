@@ -1,4 +1,5 @@
-import type { Entry, LogIndex } from '../../../src/raft/types.ts';
+import { allMemberIds } from '../../../src/raft/membership.ts';
+import type { Entry, LogIndex, MemberId } from '../../../src/raft/types.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import { applyEntry } from '../../../src/tasks/entry.ts';
 import { decodeEntry } from '../../../src/tasks/entry-codec.ts';
@@ -35,6 +36,14 @@ export class CommittedTasks {
 
   get index(): LogIndex {
     return this.#entries.length;
+  }
+  /** The term of the last entry. */
+  get term(): number {
+    return this.#entries.at(-1)?.term ?? 0;
+  }
+  isMember(member: MemberId): boolean {
+    const entry = this.#entries.findLast(({ kind }) => kind === 'configuration');
+    return entry !== undefined && allMemberIds(JSON.parse(entry.data)).includes(member);
   }
   get logTimeMs(): number {
     return this.#state.entities.meta().logTimeMs;

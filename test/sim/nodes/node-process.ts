@@ -48,6 +48,7 @@ export interface NodeProcessDeps {
   readonly receivers: LocalWorkers;
   readonly applied: (index: LogIndex, entry: Entry, process: NodeProcess) => void;
   readonly events: NodeEvents;
+  readonly onAbsent?: (peer: MemberId) => void;
   readonly onWrite: (entries: readonly Entry[]) => void;
 }
 
@@ -61,11 +62,13 @@ export class NodeProcess implements HostedProcess {
   readonly #log: LogStore;
   readonly #slow: SlowLog;
   #listener: TransportListener | null = null;
+  readonly #onAbsent: NodeProcessDeps['onAbsent'];
   #isAlive = true;
   isStopping = false;
 
   constructor(host: NodeHost, world: NodeProcessDeps) {
     const { disk } = host;
+    this.#onAbsent = world.onAbsent;
     disk.starts += 1;
     disk.highestIncarnation = Math.max(disk.highestIncarnation, disk.starts);
     const opened = openMemoryProjection({
@@ -161,6 +164,7 @@ export class NodeProcess implements HostedProcess {
     this.#listener?.unreachable(peer);
   }
   absent(peer: MemberId): void {
+    this.#onAbsent?.(peer);
     this.#listener?.absent(peer);
   }
 

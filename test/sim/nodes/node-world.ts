@@ -1,4 +1,5 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { Sender } from '../../../src/delivery/http/sender.ts';
 import type { NodeEvents } from '../../../src/node/dependencies.ts';
 import { allMemberIds } from '../../../src/raft/membership.ts';
 import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
@@ -19,6 +20,7 @@ import type { PeerBatch } from '../../../src/transport/transport.ts';
 import { IGNORED_EVENTS } from '../../support/ignored-events.ts';
 import { assertRule, SafetyBroken } from '../checks/rule.ts';
 import { ExemptionCounter } from '../exemptions.ts';
+import { ClaimLeaseChecker } from './claim-lease-checker.ts';
 import { CommittedTasks } from './committed-tasks.ts';
 import { DeliveryChecker } from './delivery-checker.ts';
 import { DueTimeChecker } from './due-time-checker.ts';
@@ -61,6 +63,7 @@ export class NodeWorld implements FaultyWorld {
   readonly dueTimes = new DueTimeChecker(this.exemptions);
   readonly executedOnce = new ExecutedOnceChecker();
   readonly deliveries: DeliveryChecker;
+  readonly claimLeases = new ClaimLeaseChecker(this);
   readonly #waits: WaitChecker;
   removing: FaultyWorld['removing'] = null;
   keptDown: NodeHost | null = null;
@@ -120,6 +123,7 @@ export class NodeWorld implements FaultyWorld {
   /** Called when a request has reached the target. */
   onArrived: (request: CallbackRequest, status: number | null) => void = () => {};
 
+  wrapSender: (host: NodeHost, sender: Sender) => Sender = (_, sender) => sender;
   onTimerSet: () => void = () => {};
 
   /** True time. */
@@ -198,7 +202,9 @@ export class NodeWorld implements FaultyWorld {
         send: (to, batch) => this.#send(host, to, { kind: 'batch', from: member, to, batch }),
         probe: (peer, batch) => {
           this.#send(host, peer, { kind: 'batch', from: member, to: peer, batch });
-          pingPeer(this, host, peer, this.#random);
+          // A leader probes a silent node many times. If each probe could err, no claim lease would run to its end.
+          const isReliable = this.isHealed || (host.process?.role === 'leader' && this.#random.chance(0.95));
+          pingPeer({ hosts: this.hosts, isHealed: isReliable }, host, peer, this.#random);
         },
         broadcast: (payload) => {
           for (const { number } of this.hosts) {
@@ -206,7 +212,11 @@ export class NodeWorld implements FaultyWorld {
           }
         },
       },
-      sender: this.target.sender({ nodeId, incarnation: starts }, later, () => clock.nowMs(), receivers),
+      sender: this.wrapSender(
+        host,
+        this.target.sender({ nodeId, incarnation: starts }, later, () => clock.nowMs(), receivers),
+      ),
+      onAbsent: (peer) => this.claimLeases.onAbsent(host, peer),
       applied: (index, entry, process) => this.#applied(host, index, entry, process),
       onWrite: (entries) => this.#recordConfigurations(host, entries),
       events: this.#events(host),
@@ -219,6 +229,7 @@ export class NodeWorld implements FaultyWorld {
       healthChanged: ({ state }) => this.note(host, state, 0, 0),
       roleChanged: (role, term) => {
         if (role === 'leader') this.counts.elections += 1;
+        if (role === 'leader') this.claimLeases.onElected(host, term);
         this.note(host, role, term, 0);
       },
       duplicateProcessDetected: () => {
@@ -336,6 +347,7 @@ export class NodeWorld implements FaultyWorld {
   #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
     this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
     this.deliveries.attach(event);
+    this.claimLeases.onCommitted(event, atMs);
     this.#waits.onEvent(event, atMs);
     this.onCommitted(event);
     if (!this.isStable) return;
@@ -375,7 +387,10 @@ export class NodeWorld implements FaultyWorld {
     const key = `${host.member} ${from}`;
     if (incarnation < (this.#latestIncarnations.get(key) ?? 0)) return;
     this.#latestIncarnations.set(key, incarnation);
-    host.now(() => process.listener?.received(from, batch, incarnation));
+    host.now(() => {
+      this.claimLeases.onReceived(from, batch.raft);
+      process.listener?.received(from, batch, incarnation);
+    });
   }
 
   #applied(host: NodeHost, index: LogIndex, entry: Entry, { projection }: NodeProcess): void {

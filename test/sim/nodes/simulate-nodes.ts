@@ -13,6 +13,7 @@ import { checkAudit } from './audit-checker.ts';
 import { BulkCreateWorkload } from './bulk-create-workload.ts';
 import { ClientWorkload } from './client-workload.ts';
 import { scheduleClusterClockJumps, scheduleNodeClockJumps } from './clock-jumps.ts';
+import { ConcurrencyWorkload } from './concurrency-workload.ts';
 import { KeyedTaskWorkload } from './keyed-task-workload.ts';
 import { ManualRunWorkload } from './manual-run-workload.ts';
 import { checkNodesRecover, checkQuiescence, healNodes } from './node-liveness.ts';
@@ -54,6 +55,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
   const tokenUsers = new TokenWorkload(world, seed);
   const bulkCreates = new BulkCreateWorkload(world, seed);
   const rateLimited = ['mail', 'orders'].map((name) => new RateLimitWorkload(world, seed, name));
+  const narrowTarget = new ConcurrencyWorkload(world, seed);
   const operations = planOperations(createRandom(seed, 'operations'), world.shape.nodes, untilMs);
   const operator = new SimulatedOperator(world, seed, operations, planned.length, keepFaults ?? null);
   let isStopped = false;
@@ -88,6 +90,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
     tokenUsers.stop();
     bulkCreates.stop();
     for (const tasks of rateLimited) tasks.stop();
+    narrowTarget.stop();
     operator.stop();
     const lost = world.hosts.find((host) => faults.mayLoseData(host));
     if (lost !== undefined && createRandom(seed, 'kept down').chance(0.3)) {
@@ -121,6 +124,8 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
       ...manualRuns.counts,
       ...tokenUsers.counts,
       ...bulkCreates.counts,
+      ...narrowTarget.counts,
+      claimLeasesExpired: world.claimLeases.expiredCount,
       ratedSent: rateLimited.reduce((sum, { counts }) => sum + counts.sent, 0),
       histories,
       sent: world.deliveries.count,

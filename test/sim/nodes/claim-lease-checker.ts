@@ -1,0 +1,93 @@
+import type { Message } from '../../../src/raft/messages.ts';
+import type { MemberId } from '../../../src/raft/types.ts';
+import type { TaskEvent } from '../../../src/tasks/event.ts';
+import { assertRule } from '../checks/rule.ts';
+import type { NodeHost } from './node-process.ts';
+import type { NodeWorld } from './node-world.ts';
+
+/** The documented five seconds, less the clock drift that leases allow for. */
+const LEASE_MS_MIN = 4_500;
+/** The silence after which a node that NATS reports as absent loses its claims, less the same drift. */
+const ABSENT_MS_MIN = 450;
+
+interface Contact {
+  readonly atMs: number;
+  /** When the last silence ended that was long enough to cost the node its claims. */
+  readonly lapsedAtMs: number;
+}
+
+interface Term {
+  readonly leader: NodeHost;
+  readonly startedAtMs: number;
+  readonly contacts: Map<MemberId, Contact>;
+}
+
+/**
+ * Checks invariant D5 against the messages that each leader has received: a running member loses a due claim only after
+ * a whole lease of silence, or after a shorter silence in which it was absent.
+ */
+export class ClaimLeaseChecker {
+  /** The number of claims that running members have lost. */
+  expiredCount = 0;
+  readonly #world: NodeWorld;
+  readonly #terms = new Map<number, Term>();
+  /** When each host was last told that a peer is absent. */
+  readonly #absentAtMs = new Map<string, number>();
+  /** When each open claim was committed, and whether it is a preclaim. */
+  readonly #claims = new Map<string, { readonly atMs: number; readonly isPreclaim: boolean }>();
+
+  constructor(world: NodeWorld) {
+    this.#world = world;
+  }
+
+  onElected(leader: NodeHost, term: number): void {
+    this.#terms.set(term, { leader, startedAtMs: this.#world.nowMs, contacts: new Map() });
+  }
+
+  onAbsent(host: NodeHost, peer: MemberId): void {
+    this.#absentAtMs.set(`${host.nodeId} ${peer}`, this.#world.nowMs);
+  }
+
+  onReceived(from: MemberId, messages: readonly Message[]): void {
+    const response = messages.find(({ type }) => type === 'appended' || type === 'heartbeat-answer');
+    const term = response && this.#terms.get(response.term);
+    term?.contacts.set(from, { atMs: this.#world.nowMs, lapsedAtMs: this.#lapsedAtMs(term, from) });
+  }
+
+  #lapsedAtMs({ leader, startedAtMs, contacts }: Term, peer: MemberId): number {
+    const { nowMs } = this.#world;
+    const { atMs, lapsedAtMs = -Infinity } = contacts.get(peer) ?? {};
+    // The silence of a former leader begins before the term.
+    const sinceMs = atMs ?? startedAtMs - 2 * ABSENT_MS_MIN;
+    const wasAbsent = (this.#absentAtMs.get(`${leader.nodeId} ${peer}`) ?? -Infinity) >= sinceMs;
+    const hasLapsed = wasAbsent ? nowMs - sinceMs >= ABSENT_MS_MIN : nowMs - (atMs ?? startedAtMs) >= LEASE_MS_MIN;
+    return hasLapsed ? nowMs : lapsedAtMs;
+  }
+
+  onCommitted(event: TaskEvent, atMs: number): void {
+    if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
+      const scheduledAtMs = this.#world.committed.execution(event.taskId, event.run)?.scheduledAtMs ?? 0;
+      this.#claims.set(`${event.taskId}/${event.run}`, { atMs: this.#world.nowMs, isPreclaim: scheduledAtMs > atMs });
+    }
+    const isLoss = event.type === 'AttemptLost' || (event.type === 'ExecutionDoubted' && event.error === 'node_lost');
+    if (!isLoss) return;
+    const { committed, hosts } = this.#world;
+    const execution = committed.execution(event.taskId, event.run);
+    const claim = execution?.attempts.find(({ number }) => number === event.attempt);
+    const term = this.#terms.get(committed.term);
+    const holder = hosts.find(({ nodeId }) => nodeId === claim?.nodeId);
+    if (execution === undefined || claim === undefined || term === undefined || holder === undefined) return;
+    const isRunning =
+      holder.process !== null && holder.disk.starts === claim.incarnation && holder.instance === claim.instance;
+    if (!isRunning || holder.isOutdated || !committed.isMember(holder.member)) return;
+    const claimed = this.#claims.get(`${event.taskId}/${event.run}`);
+    // Whether a preclaim fell due during the silence depends on the leader's clock, which may be wrong here.
+    if (claimed === undefined || claimed.isPreclaim) return;
+    this.expiredCount += 1;
+    assertRule(
+      this.#lapsedAtMs(term, holder.member) >= claimed.atMs,
+      'Claim Lease',
+      () => `${holder.nodeId} is running and was not silent for long, but loses ${JSON.stringify(event)}`,
+    );
+  }
+}
