@@ -16,13 +16,13 @@ interface Exemption {
 export const EXEMPTIONS = {
   // Polls and lost attempts
 
-  unsentRunEndsUnknown: {
-    symptom: 'An unsent `at_most_once` run ends as `unknown`',
-    harnesses: ['nodes', 'owners', 'faults'],
-  },
-
   // Callbacks
 
+  /** An unsent `at_most_once` run is lost with a node other than the leader that claimed it. */
+  claimGoesToFailedNode: {
+    symptom: 'After a worker node fails, an unsent `at_most_once` run ends as `unknown`',
+    harnesses: ['nodes'],
+  },
   oldRateAfterChange: { symptom: 'A lowered rate limit applies a few seconds late', harnesses: ['nodes'] },
   /** A healthy task may lose runs because of a poison task on its route. */
   atMostOnceRunsPause: { symptom: '`at_most_once` runs to a healthy URL are late', harnesses: ['scheduler'] },
