@@ -1,4 +1,3 @@
-import { ExemptionCounter, formatExemptions } from '../../test/sim/exemptions.ts';
 import { describeLateCallback, type Finding, INCONCLUSIVE_MESSAGE, isInconclusive } from './checker.ts';
 import type { SoakReport } from './soak.ts';
 
@@ -14,8 +13,6 @@ export function formatSoakReport(report: SoakReport): readonly string[] {
   const { judgement, faults, failoversMs, outcomes, broken } = report;
   const count = (...names: readonly Finding['fault'][]): number =>
     judgement.findings.filter(({ fault }) => names.includes(fault)).length;
-  const exemptions = new ExemptionCounter();
-  exemptions.record('unsentRunEndsUnknown', judgement.endedUnknown);
   return [
     `seed ${report.seed}, ${(report.lastedMs / 1_000).toFixed(0)} s, ${report.brokers === 'one' ? 'one broker' : 'a broker for each node'}`,
     `faults: ${formatCounts(faults)}`,
@@ -28,7 +25,6 @@ export function formatSoakReport(report: SoakReport): readonly string[] {
     `calls: ${formatCounts(outcomes)}`,
     `histories: ${judgement.histories} tasks, ${judgement.calls} calls, ${count('not linearizable', 'undecided') === 0 ? 'linearizable' : 'NOT LINEARIZABLE'}`,
     `states: ${report.states}`,
-    formatExemptions('faults', [exemptions.counts]),
     ...judgement.findings.slice(0, FINDINGS_MAX).map(({ fault, what }) => `FOUND ${fault}: ${what}`),
     ...(judgement.findings.length > FINDINGS_MAX ? [`and ${judgement.findings.length - FINDINGS_MAX} more`] : []),
     ...[...broken, ...(isInconclusive(judgement) ? [INCONCLUSIVE_MESSAGE] : [])].map((what) => `FOUND ${what}`),

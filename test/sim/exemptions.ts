@@ -14,8 +14,6 @@ interface Exemption {
 }
 
 export const EXEMPTIONS = {
-  // Polls and lost attempts
-
   // Callbacks
 
   /** An unsent `at_most_once` run is lost with a node other than the leader that claimed it. */

@@ -1,6 +1,6 @@
 import type { Message } from '../../../src/raft/messages.ts';
 import type { MemberId } from '../../../src/raft/types.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { ExecutionDoubted, TaskEvent } from '../../../src/tasks/event.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
@@ -14,6 +14,13 @@ interface Contact {
   readonly atMs: number;
   /** When the last silence ended that was long enough to cost the node its claims. */
   readonly lapsedAtMs: number;
+}
+
+interface Claim {
+  /** When the claim was committed. */
+  readonly atMs: number;
+  readonly isPreclaim: boolean;
+  readonly isForLeader: boolean;
 }
 
 interface Term {
@@ -33,8 +40,7 @@ export class ClaimLeaseChecker {
   readonly #terms = new Map<number, Term>();
   /** When each host was last told that a peer is absent. */
   readonly #absentAtMs = new Map<string, number>();
-  /** When each open claim was committed, and whether it is a preclaim. */
-  readonly #claims = new Map<string, { readonly atMs: number; readonly isPreclaim: boolean }>();
+  readonly #claims = new Map<string, Claim>();
 
   constructor(world: NodeWorld) {
     this.#world = world;
@@ -64,10 +70,20 @@ export class ClaimLeaseChecker {
     return hasLapsed ? nowMs : lapsedAtMs;
   }
 
+  /** A leader can fail between its claim and the request, which at-most-once delivery cannot avoid. */
+  onUnsentRunLost({ taskId, run }: ExecutionDoubted): void {
+    if (this.#claims.get(`${taskId}/${run}`)?.isForLeader !== true)
+      this.#world.exemptions.record('claimGoesToFailedNode');
+  }
+
   onCommitted(event: TaskEvent, atMs: number): void {
     if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
       const scheduledAtMs = this.#world.committed.execution(event.taskId, event.run)?.scheduledAtMs ?? 0;
-      this.#claims.set(`${event.taskId}/${event.run}`, { atMs: this.#world.nowMs, isPreclaim: scheduledAtMs > atMs });
+      this.#claims.set(`${event.taskId}/${event.run}`, {
+        atMs: this.#world.nowMs,
+        isPreclaim: scheduledAtMs > atMs,
+        isForLeader: this.#terms.get(this.#world.committed.term)?.leader.nodeId === event.nodeId,
+      });
     }
     const isLoss = event.type === 'AttemptLost' || (event.type === 'ExecutionDoubted' && event.error === 'node_lost');
     if (!isLoss) return;

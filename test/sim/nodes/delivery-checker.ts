@@ -2,14 +2,13 @@ import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
-import type { AttemptWithheld, TaskEvent } from '../../../src/tasks/event.ts';
+import type { AttemptWithheld, ExecutionDoubted, TaskEvent } from '../../../src/tasks/event.ts';
 import { nominalMsOf } from '../../../src/tasks/execution.ts';
 import { clipSpan } from '../../../src/tasks/ledger.ts';
 import { buildOccurrenceHistory, type Outcome } from '../../../src/tasks/ledger-history.ts';
 import { isVisibleToClients } from '../../../src/tasks/preclaim.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
-import type { ExemptionCounter } from '../exemptions.ts';
 import type { CommittedTasks } from './committed-tasks.ts';
 
 /** The outcomes that tell a client that no request was made. */
@@ -34,7 +33,7 @@ export const claimNumberOf = ({ key }: CallbackRequest): number => Number(key.sp
 export class DeliveryChecker {
   count = 0;
   readonly #committed: CommittedTasks;
-  readonly #exemptions: ExemptionCounter;
+  readonly #onUnsentRunLost: (event: ExecutionDoubted) => void;
   /** The execution id and attempt of each request of a scheduled run. */
   readonly #scheduledRequests = new Set<string>();
   /**
@@ -54,9 +53,9 @@ export class DeliveryChecker {
   /** A task's schedule after an acknowledged update. It applies to due times after `afterMs`. */
   readonly #schedules = new Map<TaskId, { readonly schedule: Schedule; readonly afterMs: number }>();
 
-  constructor(committed: CommittedTasks, exemptions: ExemptionCounter) {
+  constructor(committed: CommittedTasks, onUnsentRunLost: (event: ExecutionDoubted) => void) {
     this.#committed = committed;
-    this.#exemptions = exemptions;
+    this.#onUnsentRunLost = onUnsentRunLost;
   }
 
   forbid(taskId: TaskId, reason: string): void {
@@ -196,7 +195,12 @@ export class DeliveryChecker {
     if (event.type === 'AttemptWithheld') this.#recordReturned(event);
     if (event.type === 'ExecutionDoubted' && !this.#attempts.has(`${event.taskId}/${event.run}`)) {
       const isPolled = this.#committed.execution(event.taskId, event.run)?.attempts.at(-1)?.isPolled === true;
-      if (!isPolled) this.#exemptions.record('unsentRunEndsUnknown');
+      assertRule(
+        isPolled || event.error === 'node_lost',
+        'At Most Once',
+        () => `nothing was sent for ${JSON.stringify(event)}`,
+      );
+      if (!isPolled) this.#onUnsentRunLost(event);
     }
     if (event.type !== 'ExecutionSucceeded' && event.type !== 'ExecutionFailed' && event.type !== 'AttemptFailed')
       return;

@@ -102,7 +102,7 @@ export class NodeWorld implements FaultyWorld {
       onEvent: (event, atMs, by) => this.#onCommittedEvent(event, atMs, by),
     });
     this.#waits = new WaitChecker(this.committed, this.exemptions, 5_000);
-    this.deliveries = new DeliveryChecker(this.committed, this.exemptions);
+    this.deliveries = new DeliveryChecker(this.committed, (event) => this.claimLeases.onUnsentRunLost(event));
     this.target = new SimulatedTarget(createRandom(seed, 'target'), (nodeId, incarnation, request, status) =>
       this.#onRequestArrived(nodeId, incarnation, request, status),
     );

@@ -22,7 +22,7 @@ export interface ReceivedCallback {
 
 export interface ClusterTimeline {
   readonly gaps: readonly SchedulingGap[];
-  /** The times at which single nodes were lost. */
+  /** The times at which a leader was lost. The loss of a follower costs nothing. */
   readonly losses: readonly number[];
   readonly endedMs: number;
   /** By how much the offset of MOVED_ZONE changed, and since when. */
@@ -205,7 +205,8 @@ function expectationFor(
   );
   // The run may have been skipped because the previous one is being resent.
   if (wasLost && overlap !== 'allow') return 'may';
-  if (wasLost && delivery === 'at_most_once') return { exemption: 'unsentRunEndsUnknown' };
+  // The leader may have failed between the claim and the request.
+  if (delivery === 'at_most_once' && losses.some((atMs) => Math.abs(atMs - dueAtMs) <= CLOCK_SKEW_MS)) return 'may';
   // After a schedule change, the previous run may have started just before.
   const isBusy =
     overlap !== 'allow' && dues.some((ms) => isBetween(ms, dueAtMs - owner.responseTimeMs - CLOCK_SKEW_MS, dueAtMs));

@@ -182,7 +182,7 @@ async function runScenario(fixture: Fixture, owners: readonly TaskOwner[]): Prom
       atMs: faultAtMs,
       run: async () => {
         const lost = random.pick(cluster.nodes());
-        losses.push(clock.nowMs());
+        if (lost.node.status().role === 'leader') losses.push(clock.nowMs());
         lost.kill();
         await clock.advance(faultMs);
         cluster.restart(lost.nodeId);
