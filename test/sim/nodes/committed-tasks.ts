@@ -1,4 +1,4 @@
-import { allMemberIds } from '../../../src/raft/membership.ts';
+import { memberIdOf } from '../../../src/raft/quorum.ts';
 import type { Entry, LogIndex, MemberId } from '../../../src/raft/types.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import { applyEntry } from '../../../src/tasks/entry.ts';
@@ -41,9 +41,10 @@ export class CommittedTasks {
   get term(): number {
     return this.#entries.at(-1)?.term ?? 0;
   }
+  /** A member that a joint configuration is removing does not count. */
   isMember(member: MemberId): boolean {
     const entry = this.#entries.findLast(({ kind }) => kind === 'configuration');
-    return entry !== undefined && allMemberIds(JSON.parse(entry.data)).includes(member);
+    return entry !== undefined && JSON.parse(entry.data).members.map(memberIdOf).includes(member);
   }
   get logTimeMs(): number {
     return this.#state.entities.meta().logTimeMs;
