@@ -454,9 +454,9 @@ export class DueTimeChecker {
   }
 
   /** Describes an unclaimed due time before `beforeMs`, or returns null if there is none. */
-  overdue(beforeMs: number): string | null {
+  overdue(beforeMs: number, except: readonly TaskId[] = []): string | null {
     for (const [taskId, { state, definition, nextAtMs }] of this.#tasks) {
-      if (state !== 'scheduled' || nextAtMs === null) continue;
+      if (state !== 'scheduled' || nextAtMs === null || except.includes(taskId)) continue;
       // With the `queue` overlap policy, a due time waits until the previous run has finished.
       if (definition.overlap === 'queue' && [...this.#open.values()].some((one) => one.taskId === taskId)) continue;
       // Use the schedule as well as the stored next time, which a wrong clock may have affected.

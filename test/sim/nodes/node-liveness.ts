@@ -78,7 +78,15 @@ export function* checkNodesRecover(
     () => world.dueTimes.findStuckExecution(Math.max(healedMs, world.nowMs - RETRIES_DONE_MS)),
     'has a stuck execution',
   );
-  yield* waitUntil(world, RESPONSE_MS_MAX, () => world.dueTimes.overdue(world.nowMs - DUE_MS_MAX), 'is late');
+  // A rate limit bounds how fast its tasks catch up, so they get time in proportion to their backlog.
+  const { committed, dueTimes, nowMs } = world;
+  const limited = committed.liveTaskIds().filter((taskId) => committed.task(taskId)?.definition.limit !== undefined);
+  const backlogMs = limited.reduce(
+    (sum, taskId) => sum + Math.max(0, nowMs - (committed.task(taskId)?.nextAtMs ?? nowMs)),
+    0,
+  );
+  yield* waitUntil(world, RESPONSE_MS_MAX, () => dueTimes.overdue(world.nowMs - DUE_MS_MAX, limited), 'is late');
+  yield* waitUntil(world, RESPONSE_MS_MAX + backlogMs, () => dueTimes.overdue(world.nowMs - DUE_MS_MAX), 'is late');
 }
 
 function whyNoLeader(world: NodeWorld): string | null {
