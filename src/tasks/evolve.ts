@@ -271,8 +271,6 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.putExecution(markJobRunning(requireReportedRun(state, event, version), event, atMs));
       return;
     case 'AttemptLost':
-      state.putExecution(requeueExecution(requireRun(state, event.taskId, event.run), event, atMs, version));
-      return;
     case 'AttemptWithheld':
       state.putExecution(requeueExecution(requireReportedRun(state, event, version), event, atMs, version));
       return;
@@ -284,11 +282,8 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       for (const run of event.runs) {
         const open = requireRun(state, event.taskId, run);
         // The leader has taken back the claim of a future run before it withdraws the run (`recallPreclaims`).
-        const isRecalled = open.isReplaced !== true && isFutureRun(open, atMs);
-        const mayHaveStarted = isRecorded && !isRecalled;
-        const ended = mayHaveStarted
-          ? cancelExecution(open, atMs, version)
-          : closeExecution(open, transition, null, atMs);
+        const isDue = isRecorded && (open.isReplaced === true || !isFutureRun(open, atMs));
+        const ended = isDue ? cancelExecution(open, atMs, version) : closeExecution(open, transition, null, atMs);
         endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
       }
       if (event.takenThroughMs !== null)

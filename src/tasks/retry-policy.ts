@@ -164,9 +164,8 @@ function streakOf(execution: Execution, kind: FailureKind, nowMs: number) {
     if (isSameKind) streak.sinceMs = Math.min(streak.sinceMs, attempt.endedAtMs ?? nowMs);
     streak[earlier === 'unreachable' ? 'unreachable' : 'reached'] += 1;
   }
-  return isSameKind && countDroppedAttempts(execution) > 0
-    ? { ...streak, sinceMs: Math.min(streak.sinceMs, runStartedAtMs(execution)) }
-    : streak;
+  if (!isSameKind || countDroppedAttempts(execution) === 0) return streak;
+  return { ...streak, sinceMs: Math.min(streak.sinceMs, runStartedAtMs(execution)) };
 }
 
 /** Returns an upper bound for the attempts since the run started that are no longer retained, without withheld ones. */
@@ -177,10 +176,7 @@ function countDroppedAttempts(execution: Execution): number {
   return Math.min(oldest.number - 1, countAttempts(execution) - retained.length);
 }
 
-/**
- * Returns an upper bound for the spare attempts used: earlier attempts that did not count, minus those that are known
- * not to have reached the target.
- */
+/** Returns an upper bound for the spare attempts used: those that may have reached the target, but did not count. */
 function sparesUsed(execution: Execution): number {
   const { attempts, failures, revivedAtMs = 0 } = execution;
   const before = attempts.findLast(({ claimedAtMs }) => claimedAtMs < revivedAtMs)?.number ?? 0;
