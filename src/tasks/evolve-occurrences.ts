@@ -169,5 +169,9 @@ export function recordRunEnd(
 }
 
 /** Builds the `occurrences` field of a `DueTimesSkipped` event that ends a claimed run. */
-export const describeSkippedRun = (task: Task, execution: Execution): Pick<DueTimesSkipped, 'occurrences'> =>
-  task.definition.schedule.kind === 'once' ? {} : { occurrences: [toSingleSpan(nominalMsOf(execution))] };
+export function describeSkippedRun(task: Task, execution: Execution): Pick<DueTimesSkipped, 'occurrences'> {
+  const { schedule } = task.definition;
+  // The report reads a skipped instant from the task's history, but a run of an earlier schedule from the ledger.
+  const isInstant = schedule.kind === 'once' && (!task.ledger || execution.scheduledAtMs === schedule.atMs);
+  return isInstant ? {} : { occurrences: [toSingleSpan(nominalMsOf(execution))] };
+}

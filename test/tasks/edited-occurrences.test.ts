@@ -194,6 +194,15 @@ test('a preclaimed run that becomes due during a pause is reported as paused onc
   assert.deepEqual(listOutcomes(given), ['paused']);
 });
 
+test('a run that is skipped after its task has become a one-time task stays in the report', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 1' }).at(january(4, 9) - 400);
+  assert.ok(given.claim(500));
+  update(given.after(500), { schedule: String(january(4, 9) + 60_000) });
+  given.after(HOUR_MS).outcome(1, { kind: 'lost' });
+  assert.ok(given.skipMissedRun(1));
+  assert.deepEqual(listOutcomes(given), ['node_lost', 'waiting']);
+});
+
 for (const [version, type, afterMs, expected] of [
   [10, 'ResumeTask', 500, ['paused']],
   [11, 'ResumeTask', 500, ['cancelled']],
