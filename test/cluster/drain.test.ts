@@ -12,7 +12,7 @@ import {
   withCluster,
 } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Runs `work` while this node is stopping and waits for its callbacks. */
@@ -29,6 +29,23 @@ async function whileStopping(cluster: MemoryCluster, one: ClusterNode, work: () 
     finishCallbacks();
     await stopping;
   }
+}
+
+/** Runs tasks for several targets, and returns the holders of all their claims. */
+async function findHolders({ node, state }: ClusterNode, time: VirtualTime): Promise<string[]> {
+  const holders: string[] = [];
+  for (let index = 0; index < 8; index += 1) {
+    const callback = { ...draft().callback, url: `https://host-${index}.example/` };
+    const task = draft({ schedule: new Date(time.nowMs() + 20).toISOString(), callback });
+    const taskId = committedTaskIdOf(await node.submit({ type: 'CreateTask', draft: task, idempotency: null }, by));
+    const read = () => state.readExecution(taskId, 1);
+    await time.until(
+      async () => (await read())?.state === 'succeeded',
+      async () => JSON.stringify(await read()),
+    );
+    holders.push(...((await read())?.attempts ?? []).map(({ nodeId }) => nodeId));
+  }
+  return holders;
 }
 
 const findOtherLeader = (cluster: MemoryCluster, excluded: ClusterNode): ClusterNode | undefined =>
@@ -50,29 +67,26 @@ test('a stopping leader transfers leadership before it waits for its callbacks, 
 test('a stopping worker node or leader is assigned no new runs', () =>
   withSteppedCluster(
     async (cluster, time) => {
-      /** Runs tasks for several targets, and returns the holders of all their claims. */
-      async function findHolders({ node, state }: ClusterNode): Promise<string[]> {
-        const holders: string[] = [];
-        for (let index = 0; index < 8; index += 1) {
-          const callback = { ...draft().callback, url: `https://host-${index}.example/` };
-          const task = draft({ schedule: new Date(time.nowMs() + 20).toISOString(), callback });
-          const taskId = committedTaskIdOf(
-            await node.submit({ type: 'CreateTask', draft: task, idempotency: null }, by),
-          );
-          const read = () => state.readExecution(taskId, 1);
-          await time.until(
-            async () => (await read())?.state === 'succeeded',
-            async () => JSON.stringify(await read()),
-          );
-          holders.push(...((await read())?.attempts ?? []).map(({ nodeId }) => nodeId));
-        }
-        return holders;
-      }
       const follower = followerOf(cluster);
       for (const one of [nodeOf(cluster, 'w1'), leaderOf(cluster)]) {
-        assert.ok((await findHolders(follower)).includes(one.nodeId));
-        await whileStopping(cluster, one, async () => assert.ok(!(await findHolders(follower)).includes(one.nodeId)));
+        assert.ok((await findHolders(follower, time)).includes(one.nodeId));
+        await whileStopping(cluster, one, async () =>
+          assert.ok(!(await findHolders(follower, time)).includes(one.nodeId)),
+        );
       }
+    },
+    'default',
+    { workerNodes: ['w1'] },
+  ));
+
+test('a drained worker node is assigned no runs until it is undrained', () =>
+  withSteppedCluster(
+    async (cluster, time) => {
+      const leader = leaderOf(cluster);
+      await leader.node.operate({ type: 'drain-node', nodeId: 'w1', acceptNoSender: false }, by, null);
+      assert.deepEqual(new Set(await findHolders(leader, time)), new Set([leader.nodeId]));
+      await leader.node.operate({ type: 'undrain-node', nodeId: 'w1' }, by, null);
+      assert.deepEqual(new Set(await findHolders(leader, time)), new Set([leader.nodeId, 'w1']));
     },
     'default',
     { workerNodes: ['w1'] },

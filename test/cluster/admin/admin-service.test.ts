@@ -91,48 +91,6 @@ test('scheduling stays paused after a failover', () =>
     assert.equal(cluster.sent.length, sent);
   }));
 
-test('a drained node is assigned no runs until it is undrained', () =>
-  withCluster(async (cluster) => {
-    const drained = followerOf(cluster);
-    const { node } = leaderOf(cluster);
-    const { nodeId } = drained;
-    assert.deepEqual(await node.operate({ type: 'drain-node', nodeId, acceptNoSender: false }, by, null), {
-      outcome: 'done',
-      changed: true,
-    });
-    const atMs = Date.now() + 300;
-    for (let count = 0; count < 12; count += 1) await submitCreateTask(leaderOf(cluster), new Date(atMs).toISOString());
-    await until(
-      () => cluster.sent.length >= 12,
-      () => `${cluster.sent.length} of 12 were sent`,
-    );
-    assert.ok(!cluster.sent.some((one) => one.nodeId === nodeId));
-    await node.operate({ type: 'undrain-node', nodeId }, by, null);
-    // On a busy machine the node may be unresponsive at first, so repeat until it gets a share of the callbacks.
-    let created = 12;
-    await until(
-      async () => {
-        const laterMs = Date.now() + 300;
-        for (let count = 0; count < 12; count += 1)
-          await submitCreateTask(leaderOf(cluster), new Date(laterMs).toISOString());
-        created += 12;
-        await until(
-          () => cluster.sent.length >= created,
-          () => `${cluster.sent.length} of ${created} were sent`,
-        );
-        return cluster.sent.some((one) => one.nodeId === nodeId);
-      },
-      () => `${nodeId} sent none of ${created}`,
-    );
-    // Wait for all results. The nodes stop together, so one with an unreported result would retry until its timeout.
-    const countActiveClaims = (): number =>
-      cluster.nodes().reduce((sum, one) => sum + one.node.metrics().activeClaims, 0);
-    await until(
-      () => countActiveClaims() === 0,
-      () => `${countActiveClaims()} claims are active`,
-    );
-  }));
-
 test('draining the last node that can send callbacks is rejected unless accept_no_sender is set', () =>
   withCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
