@@ -66,8 +66,11 @@ async function startCluster(t: TestContext) {
 const YEARLY = { schedule: '0 0 1 1 *' };
 
 test('latency by path covers the requests of all nodes, and omits ids and queries', async (t) => {
-  const { cluster, clock, get, create } = await startCluster(t);
+  const { cluster, clock, follower, get, create } = await startCluster(t);
   for (let user = 0; user < 12; user += 1) await create(`https://api.example/users/${user}?key=hidden`);
+  await clock.advance(2_000);
+  const successor = cluster.nodes().find((node) => node !== follower && node !== cluster.leader()) as ClusterNode;
+  await Promise.all([cluster.leader()?.node.transferTo(successor.nodeId), clock.advance(1_000)]);
   await create('https://api.example/slow');
   await create('https://idle.example/', YEARLY);
   await clock.advance(8_000);
