@@ -27,12 +27,15 @@ async function countLoopIterations<T>(work: () => Promise<T>): Promise<readonly 
   return [done, turns];
 }
 
-test('reading a large state for salvage yields to the event loop, so that the node stays responsive', async () => {
+test('reading a large state for salvage yields to the event loop, so that the node stays responsive', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-rescued-'));
   try {
     const projection = await openProjection({ directory, clock: systemClock });
     for (let index = 1; index <= ENTRIES; index += 1) await applyToProjection(projection, index, bulkEntry(index));
     await projection.close();
+    // Each page takes a millisecond, however fast the machine is.
+    let nowMs = performance.now();
+    t.mock.method(performance, 'now', () => ++nowMs);
     const [rescued, turns] = await countLoopIterations(() =>
       openSalvagedState(groupPaths(directory).state, join(directory, 'rows')),
     );
