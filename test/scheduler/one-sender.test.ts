@@ -185,18 +185,22 @@ test('if the leader cannot connect to a target, one other node delivers its runs
     assert.deepEqual(await findSenders(['https://other.example']), [leader]);
   }));
 
+// With three nodes, the failures alone would move the detour all the way round to the leader.
 test('a detour leads back to the leader once its probe reaches the target', () =>
-  withTestbed({}, async ({ cluster, time, targets, create, finish, requestsOf, findSenders }) => {
-    const leader = leaderOf(cluster).nodeId;
-    targets.refusedNodes.add(leader);
-    assert.equal((await findSenders([TARGET])).length, 1);
-    for (const { nodeId } of cluster.nodes()) targets.refusedNodes.add(nodeId);
-    const ids = await create(repeat(TARGET, 12));
-    await time.sleep(5_000);
-    targets.refusedNodes.clear();
-    assert.deepEqual(await finish(ids), repeat('succeeded', ids.length));
-    assert.deepEqual(sendersOf(requestsOf(ids)), [leader]);
-  }));
+  withTestbed(
+    { voters: ['n1', 'n2', 'n3', 'n4', 'n5'] },
+    async ({ cluster, time, targets, create, finish, requestsOf, findSenders }) => {
+      const leader = leaderOf(cluster).nodeId;
+      targets.refusedNodes.add(leader);
+      assert.equal((await findSenders([TARGET])).length, 1);
+      for (const { nodeId } of cluster.nodes()) targets.refusedNodes.add(nodeId);
+      const ids = await create(repeat(TARGET, 12));
+      await time.sleep(5_000);
+      targets.refusedNodes.clear();
+      assert.deepEqual(await finish(ids), repeat('succeeded', ids.length));
+      assert.deepEqual(sendersOf(requestsOf(ids)), [leader]);
+    },
+  ));
 
 for (const [concurrency, lookAheadMs] of [
   [1, 0],
