@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ClusterCosts, measureClusterCosts, type OperationCost } from '../../test/support/cluster-costs.ts';
+import {
+  type ClusterCosts,
+  DEPLOYMENTS,
+  measureClusterCosts,
+  type OperationCost,
+} from '../../test/support/cluster-costs.ts';
 
 /**
  * The maximum cost of one creation and one run. These are counts rather than times, so they are the same on every
@@ -18,9 +23,16 @@ const SINGLE_NODE_LIMITS: CostLimits = {
 const THREE_NODE_LIMITS: CostLimits = {
   creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22),
   sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16),
-  runs: costLimit(1.6, 1_400, 0.6, 1.5, 0.7, 300, 3.2),
-  recurringRuns: costLimit(0.25, 900, 0.08, 0.2, 0.07, 302, 3.2),
-  jitteredRuns: costLimit(2.6, 1_650, 0.8, 2.3, 0.3, 315, 4.5),
+  // Runs are 2 ms apart and disks are instant, so each claim has its own commit.
+  runs: costLimit(6.3, 2_050, 2.1, 6.3, 3.1, 335, 3.2),
+  recurringRuns: costLimit(0.15, 730, 0.05, 0.14, 0.04, 302, 3.2),
+  jitteredRuns: costLimit(2.1, 1_250, 0.7, 1.9, 0.22, 315, 3.3),
+};
+const LOOK_AHEAD_LIMITS: CostLimits = {
+  ...THREE_NODE_LIMITS,
+  runs: costLimit(0.9, 900, 0.36, 0.9, 0.4, 300, 3.2),
+  recurringRuns: costLimit(0.18, 740, 0.06, 0.17, 0.04, 302, 3.2),
+  jitteredRuns: costLimit(2.1, 1_250, 0.75, 2, 0.22, 315, 4.5),
 };
 
 function costLimit(
@@ -35,12 +47,13 @@ function costLimit(
   return { messages, messageBytes, leaderTurns, turns, fsyncs, logBytes, statements };
 }
 
-for (const [nodes, limits] of [
-  [1, SINGLE_NODE_LIMITS],
-  [3, THREE_NODE_LIMITS],
+for (const [name, limits] of [
+  ['one node', SINGLE_NODE_LIMITS],
+  ['three nodes', THREE_NODE_LIMITS],
+  ['three nodes with look-ahead', LOOK_AHEAD_LIMITS],
 ] as const) {
-  test(`a creation and a run on ${nodes} ${nodes === 1 ? 'node' : 'nodes'} stay within their cost limits`, async () => {
-    const costs = await measureClusterCosts(nodes);
+  test(`a creation and a run on ${name} stay within their cost limits`, async () => {
+    const costs = await measureClusterCosts(DEPLOYMENTS[name]);
     const exceeded: string[] = [];
     for (const [work, cost] of Object.entries(limits) as [keyof ClusterCosts, OperationCost][]) {
       for (const [metric, limit] of Object.entries(cost) as [keyof OperationCost, number][]) {

@@ -53,10 +53,21 @@ const JITTER_MS = 30_000;
 /** The time after the last due time in which the last results are committed. */
 const RESULTS_MS = 200;
 
-export async function measureClusterCosts(nodes: number): Promise<ClusterCosts> {
-  const [creations, sharedCreations, runs] = await measureWorkload(nodes, createAndRunOnce);
-  const [recurringRuns] = await measureWorkload(nodes, (driver) => runEveryMinute(driver, 0));
-  const [jitteredRuns] = await measureWorkload(nodes, (driver) => runEveryMinute(driver, JITTER_MS));
+interface Deployment {
+  readonly nodes: number;
+  readonly lookAheadMs: number | 'default';
+}
+
+export const DEPLOYMENTS = {
+  'one node': { nodes: 1, lookAheadMs: 'default' },
+  'three nodes': { nodes: 3, lookAheadMs: 'default' },
+  'three nodes with look-ahead': { nodes: 3, lookAheadMs: LOOK_AHEAD_MS },
+} as const satisfies Record<string, Deployment>;
+
+export async function measureClusterCosts(deployment: Deployment): Promise<ClusterCosts> {
+  const [creations, sharedCreations, runs] = await measureWorkload(deployment, createAndRunOnce);
+  const [recurringRuns] = await measureWorkload(deployment, (driver) => runEveryMinute(driver, 0));
+  const [jitteredRuns] = await measureWorkload(deployment, (driver) => runEveryMinute(driver, JITTER_MS));
   return { creations, sharedCreations, runs, recurringRuns, jitteredRuns } as ClusterCosts;
 }
 
@@ -88,14 +99,14 @@ async function runEveryMinute({ nowMs, create, idleUntil, measureRuns }: Driver,
 }
 
 async function measureWorkload(
-  nodes: number,
+  { nodes, lookAheadMs }: Deployment,
   workload: (driver: Driver) => Promise<void>,
 ): Promise<readonly OperationCost[]> {
   const clock = createSteppedClock(START_MS);
   const random = createRandom(1, 'counts');
   const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
   const reproducible = { random: () => random.next(), writesAfterSends: true };
-  const cluster = startMemoryCluster(names, clock, LOOK_AHEAD_MS, ENTRY_VERSION, ENTRY_VERSION, reproducible);
+  const cluster = startMemoryCluster(names, clock, lookAheadMs, ENTRY_VERSION, ENTRY_VERSION, reproducible);
 
   async function passUntil(isDone: () => boolean, turnMs = LOOP_TURN_MS): Promise<void> {
     while (!isDone()) {
