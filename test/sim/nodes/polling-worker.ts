@@ -62,6 +62,9 @@ export class PollingWorker {
   crash(): void {
     this.state = 'exited';
     for (const lease of this.#handlers.keys()) this.#options.checker.onHandlerEnded(lease);
+    const { checker, receiver } = this.#options;
+    checker.onWorkerCrashed(receiver, this.#unsent.lost, this.#unsent.released);
+    for (const { poll } of this.#open) checker.onWorkerCrashed(receiver, [poll.id, ...poll.lost], poll.released);
     for (const open of this.#open) this.#close(open);
   }
 
