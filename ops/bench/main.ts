@@ -5,6 +5,7 @@ import { benchCore } from './core.ts';
 import { benchCounts } from './counts.ts';
 import { benchCreate } from './create.ts';
 import { benchLateness } from './lateness.ts';
+import { benchLookAhead } from './look-ahead.ts';
 import { benchMillion } from './million.ts';
 import { benchPeers } from './peers.ts';
 import { benchRecovery } from './recovery.ts';
@@ -32,6 +33,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   blocking: benchBlocking,
   create: benchCreate,
   lateness: () => benchLateness(),
+  'look-ahead': benchLookAhead,
   million: () => benchMillion(),
   aging: () => benchAging(optionsOf('aging')),
   backlog: () => benchBacklog(optionsOf('backlog')),

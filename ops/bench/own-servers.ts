@@ -82,12 +82,13 @@ export async function startBenchNode(cleanup: AsyncDisposableStack): Promise<rea
 export async function startBenchCluster(
   cleanup: AsyncDisposableStack,
   program?: string,
+  moreFlags: readonly string[] = [],
 ): Promise<readonly RunningServer[]> {
   const folder = createTempDir(cleanup, 'cluster');
   const nats = await startNatsServer();
   registerCleanup(cleanup, nats.pid, () => nats.kill('SIGKILL'));
   const names = ['n1', 'n2', 'n3'];
-  const flags = ['--cluster', 'bench', '--nats-url', nats.url, '--peers', names.join(',')];
+  const flags = ['--cluster', 'bench', '--nats-url', nats.url, '--peers', names.join(','), ...moreFlags];
   const nodes = await Promise.all(
     names.map((name) => startNodeIn(cleanup, join(folder, name), ['--node-id', name, ...flags], program)),
   );
