@@ -7,7 +7,7 @@ export type CallResult =
   | { readonly kind: 'unknown'; readonly why: string; readonly tookMs: number };
 
 export interface CallOptions {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly url: string;
   readonly key?: string;
   readonly body?: object;

@@ -20,7 +20,7 @@ export interface ChaosClient {
 export interface ChaosClientOptions {
   readonly ledger: Ledger;
   readonly randomNodeUrl: () => string;
-  readonly sinkUrl: string;
+  readonly sinkUrls: readonly string[];
   readonly isStopped: () => boolean;
 }
 
@@ -36,7 +36,7 @@ const RETRY_MS = 200;
 /** Retries are fast, so that the test measures outages and not the retry policy. */
 const RETRY = { attempts: 50, backoff: '100ms', backoff_max: '1s' };
 
-export function createChaosClient({ ledger, randomNodeUrl, sinkUrl, isStopped }: ChaosClientOptions): ChaosClient {
+export function createChaosClient({ ledger, randomNodeUrl, sinkUrls, isStopped }: ChaosClientOptions): ChaosClient {
   const sleep = (ms: number): Promise<void> => sleepUnless(isStopped, ms);
 
   /** Makes a call, and adds it to the task's history if the linearizability checker models it. */
@@ -76,7 +76,10 @@ export function createChaosClient({ ledger, randomNodeUrl, sinkUrl, isStopped }:
     async create(entry, schedule, more = {}) {
       const body = {
         schedule,
-        callback: { url: `${sinkUrl}/${entry.serial}`, body: { serial: entry.serial } },
+        callback: {
+          url: `${sinkUrls[entry.serial % sinkUrls.length]}/${entry.serial}`,
+          body: { serial: entry.serial },
+        },
         retry: RETRY,
         ...(entry.kind === 'once-at-most' ? { delivery: 'at_most_once' } : {}),
         ...more,

@@ -51,7 +51,9 @@ async function runScenarios({ scenarios, tasks, rounds, fromRound, json, keep }:
       log: (line) => console.log(`  ${line}`),
     });
     outcomes[name] = outcome;
-    console.log(`${name}: ${outcome.figure}  (goal: ${goal}; ${outcome.met ? 'met' : 'NOT MET'})`);
+    console.log(
+      `${name}: ${outcome.figure}  (goal: ${goal}; ${outcome.met && outcome.broken.length === 0 ? 'met' : 'NOT MET'})`,
+    );
     for (const what of outcome.broken) console.log(`FOUND ${what}`);
     if (outcome.broken.length > 0 || keep) console.log(`logs and data of all nodes: ${directory}`);
     else removeOwn(directory);

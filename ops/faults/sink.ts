@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import type { Random } from '../../src/sim/random.ts';
 import { portOf } from '../scripts/ports.ts';
@@ -9,6 +10,8 @@ import { headerOf, pathOf, readRequests } from './http-parser.ts';
  */
 export interface Sink {
   readonly url: string;
+  /** All origins of the sink. The first one is `url`. */
+  readonly urls: readonly string[];
   readonly callbacks: readonly ReceivedCallback[];
   /** Returns when a callback was first received. */
   firstAtMs(taskId: string, scheduledAtMs: number): number | undefined;
@@ -51,7 +54,7 @@ const callbackOf = ({ head, receivedAtMs }: RawRequest): ReceivedCallback => ({
   receivedAtMs,
 });
 
-export async function openSink(faults: SinkFaults | null): Promise<Sink> {
+export async function openSink(faults: SinkFaults | null, origins = 1): Promise<Sink> {
   let unparsed: RawRequest[] = [];
   const callbacks: ReceivedCallback[] = [];
   const first = new Map<string, number>();
@@ -83,14 +86,18 @@ export async function openSink(faults: SinkFaults | null): Promise<Sink> {
     } else respond(socket, '200 OK');
   }
 
-  const server = createServer({ noDelay: true }, (socket) => {
+  function accept(socket: Socket): void {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
     readRequests(socket, (head) => handleRequest(socket, head));
-  });
-  await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
+  }
+
+  const servers = Array.from({ length: origins }, () => createServer({ noDelay: true }, accept));
+  await Promise.all(servers.map((server) => once(server.listen(0, '127.0.0.1'), 'listening')));
+  const urls = servers.map((server) => `http://127.0.0.1:${portOf(server)}`);
   return {
-    url: `http://127.0.0.1:${portOf(server)}`,
+    url: urls[0] ?? '',
+    urls,
     get callbacks() {
       parsePending();
       return callbacks;
@@ -102,10 +109,9 @@ export async function openSink(faults: SinkFaults | null): Promise<Sink> {
     disableFaults() {
       isFaultless = true;
     },
-    close: () =>
-      new Promise((closed) => {
-        for (const socket of sockets) socket.destroy();
-        server.close(() => closed());
-      }),
+    async close() {
+      for (const socket of sockets) socket.destroy();
+      await Promise.all(servers.map((server) => new Promise((closed) => server.close(closed))));
+    },
   };
 }

@@ -50,6 +50,8 @@ export interface SoakReport {
 const CRON_TASKS = 12;
 const TRANSIENT_TASKS = 4;
 const SINK_FAULTS = { refused: 0.02, hungUp: 0.01, slow: 0.03 };
+/** Each target has one sender. With this many, both the leader and the worker node almost always send. */
+const SINK_ORIGINS = 8;
 const PROGRESS_INTERVAL_MS = 10_000;
 const SETTLE_MS = 3_000;
 const POLL_INTERVAL_MS = 100;
@@ -61,12 +63,14 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
   const broken: string[] = [];
   const faults = new Map<string, number>();
   const ledger = createLedger(seed);
-  const sink = await openSink({ random: random('sink'), ...SINK_FAULTS });
+  const sink = await openSink({ random: random('sink'), ...SINK_FAULTS }, SINK_ORIGINS);
   const brokers = random('shape').pick(['one', 'routed'] as const);
+  const flags = ['--look-ahead', seed % 2 === 0 ? '500ms' : '0s'];
   const beganMs = performance.now();
   const logWithTime = (line: string): void =>
     log(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${line}`);
   logWithTime(`seed ${seed}: three voters and a worker, ${brokers === 'one' ? 'one broker' : 'a broker each'}`);
+  logWithTime(`the nodes run with ${flags.join(' ')}`);
   let cluster: ChaosCluster | null = null;
   try {
     const open = await openCluster({
@@ -74,6 +78,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
       voters: 3,
       workers: 1,
       brokers,
+      flags,
       shiftableClocks: true,
       partitionableLinks: true,
       onLogLine: failovers.onLogLine,
@@ -88,7 +93,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
     const clients = await startWorkload({
       ledger,
       sink,
-      sinkUrl: sink.url,
+      sinkUrls: sink.urls,
       random: pick,
       randomNodeUrl: () => pick.pick(urls),
       cronTasks: CRON_TASKS,

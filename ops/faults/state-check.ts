@@ -7,7 +7,10 @@ import { createLogAgreement, entriesThrough } from './log-agreement.ts';
  * (I4). Skips a node that kept running with a corrupt log, because only `xcron store check` finds corruption far from
  * the end of a log.
  */
-export async function checkStates({ machines }: ChaosCluster, onViolation: (what: string) => void): Promise<string> {
+export async function checkStates(
+  { machines }: Pick<ChaosCluster, 'machines'>,
+  onViolation: (what: string) => void,
+): Promise<string> {
   const hashAt = new Map<number, string>();
   const summaries: string[] = [];
   const logs = createLogAgreement(onViolation);

@@ -91,6 +91,12 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       command: faults('--minutes', '0.35', '--seed', String(seed + FAULTS_SEED)),
       needs: [FAKETIME],
     },
+    {
+      name: 'planned',
+      lane: 'waits',
+      command: faults('--scenario', 'planned', '--rounds', '3'),
+      needs: [FAKETIME, GO],
+    },
     { name: 'nats-servers', lane: 'waits', command: opsTests('nats-servers') },
     { name: 'receivers', lane: 'waits', command: opsTests('receivers'), needs: [GO] },
     { name: 'python-and-go', lane: 'waits', command: opsTests('python-and-go'), needs: [GO] },

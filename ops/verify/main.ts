@@ -21,6 +21,8 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const OUTPUT_DIR = join('dist', 'verify');
 const RECORD = join(OUTPUT_DIR, 'record.json');
 const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
+/** The same in the output of `npm run faults`. */
+const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
 
 const last = readRunRecord(RECORD);
 const names = listChecks({ seed: 0, failedBefore: [] }).map(({ name }) => name);
@@ -59,7 +61,8 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
       `${hasPassed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)} ${formatElapsed(checkStartedAtMs).padStart(8)}`,
     );
     if (hasPassed) {
-      for (const [, part, why] of output.matchAll(SKIPPED_TEST)) console.log(`        skipped: ${part}: ${why}`);
+      for (const [, part, why] of [...output.matchAll(SKIPPED_TEST), ...output.matchAll(SKIPPED_PART)])
+        console.log(`        skipped: ${part}: ${why}`);
       unpassed.delete(name);
       failed.delete(name);
     } else {

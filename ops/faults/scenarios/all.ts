@@ -2,17 +2,29 @@ import { idleCpuScenario } from './at-rest.ts';
 import { corruptByteScenario } from './damaged-places.ts';
 import { corruptTaskScenario } from './damaged-task.ts';
 import { snapshotCatchUpScenario } from './far-behind.ts';
-import { leaderKillScenario, lookAheadScenario } from './leader-kill.ts';
+import { followerKillScenario } from './follower-kill.ts';
+import { lateChangeScenario } from './late-change.ts';
+import { leaderKillScenario } from './leader-kill.ts';
+import { limitsScenario } from './limits.ts';
 import { lostQuorumScenario } from './lost-majority.ts';
+import { lostPollScenario } from './lost-poll.ts';
 import { lostWalScenario } from './lost-wal.ts';
+import { jobBacklogScenario, plannedScenario } from './planned.ts';
 import type { Scenario } from './scenario.ts';
-import { senderKillScenario } from './sender-kill.ts';
+import { stallScenario } from './stall.ts';
+import { workerNodesScenario } from './worker-nodes.ts';
 import { wrongClockScenario } from './wrong-clock.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   leaderKillScenario,
-  lookAheadScenario,
-  senderKillScenario,
+  followerKillScenario,
+  workerNodesScenario,
+  stallScenario,
+  lostPollScenario,
+  plannedScenario,
+  jobBacklogScenario,
+  limitsScenario,
+  lateChangeScenario,
   lostQuorumScenario,
   idleCpuScenario,
   snapshotCatchUpScenario,

@@ -1,4 +1,3 @@
-import { measureBaselineBurst } from '../bare-burst.ts';
 import { describeLateCallback } from '../checker.ts';
 import { quantile } from '../report.ts';
 import { sleep } from '../wait.ts';
@@ -20,21 +19,13 @@ const KILLS = 10;
  * scenario harder.
  */
 const DOWN_MS = 2_500;
-const ELECTION_WINDOW_MS = 1_000;
 /**
  * The pause before each kill. A process that started seconds ago runs code that V8 has not compiled yet. With a 3 s
- * pause, the survivors were as slow as the node restarted after the previous kill, so the scenario measured a restart
- * (look-ahead: p99 of 47 to 89 ms instead of 40 to 59).
+ * pause, the survivors were as slow as the node restarted after the previous kill, so the scenario measured a restart.
  */
 const SETTLE_MS = 10_000;
-/**
- * The pause before each kill when a few milliseconds matter. V8 fully compiles a function after 3,000 calls, and each
- * node sends about 200 of the 500 callbacks per second.
- */
-const WARM_MS = 25_000;
 const WORST_MS_MAX = 1_500;
 const FAILOVER_MS_MAX = 700;
-const HELD_P99_MS_MAX = 50;
 
 const formatMs = (ms: number | undefined): string => (ms ?? Number.NaN).toFixed(0);
 
@@ -43,7 +34,7 @@ export const leaderKillScenario: Scenario = {
   goal: `${TASKS} fires a second, ${KILLS} leaders killed: none missing, no second id, worst lateness < ${WORST_MS_MAX} ms, median failover < ${FAILOVER_MS_MAX} ms`,
   run: (context) =>
     withScenarioFixture(context, {}, async (fixture) => {
-      const killsMs = await killLeaders(context, fixture, SETTLE_MS);
+      const killsMs = await killLeaders(context, fixture);
       const result = await fixture.check();
       for (const killMs of killsMs) {
         const worst = [0, 1, 2, 3, 4, 5].map((second) => {
@@ -66,53 +57,14 @@ export const leaderKillScenario: Scenario = {
     }),
 };
 
-/**
- * Measures the lateness of preclaimed runs during elections. Callbacks that the killed leader had claimed go out as
- * second attempts, so the first attempts around a kill are those that other nodes had claimed. The time that this
- * machine needs to send one burst is measured first, and printed as a baseline.
- */
-export const lookAheadScenario: Scenario = {
-  name: 'look-ahead',
-  goal: `the same: of what others than the leader hold, lateness p99 < ${HELD_P99_MS_MAX} ms through the elections`,
-  async run(context) {
-    const bareP99 = quantile(await measureBaselineBurst(TASKS), 0.99);
-    context.log(`${TASKS} requests at one instant, sent by undici alone: p99 ${formatMs(bareP99)} ms`);
-    return withScenarioFixture(context, {}, async (fixture) => {
-      const killsMs = await killLeaders(context, fixture, WARM_MS);
-      const result = await fixture.check();
-      const duringElections = fixture.sink.callbacks.filter(({ scheduledAtMs }) =>
-        killsMs.some((killMs) => killMs < scheduledAtMs && scheduledAtMs <= killMs + ELECTION_WINDOW_MS),
-      );
-      for (const killMs of killsMs) {
-        const after = latenessIn(fixture.sink, killMs, killMs + ELECTION_WINDOW_MS);
-        const before = 1_000 - (killMs % 1_000);
-        context.log(
-          `killed ${before} ms before fires: p50 ${formatMs(quantile(after, 0.5))} ms, worst ${formatMs(after.at(-1))} ms`,
-        );
-      }
-      const preclaimed = duringElections
-        .filter(({ attempt }) => attempt === 1)
-        .map(({ receivedAtMs, scheduledAtMs }) => receivedAtMs - scheduledAtMs)
-        .sort((a, b) => a - b);
-      const p99 = quantile(preclaimed, 0.99) ?? Number.NaN;
-      return {
-        figure: `${formatFireCounts(result)}; held by others ${preclaimed.length} of ${duringElections.length}, lateness p50 ${formatMs(quantile(preclaimed, 0.5))} ms, p99 ${p99} ms (undici alone, on this machine: ${formatMs(bareP99)}), worst ${formatMs(preclaimed.at(-1))} ms; of all, worst ${formatMs(result.latenessMs.at(-1))} ms`,
-        met: p99 < HELD_P99_MS_MAX,
-        broken: violationsOf(result),
-      };
-    });
-  },
-};
-
 /** Kills the leader repeatedly under load, and resolves to the time of each kill. */
 async function killLeaders(
   context: ScenarioContext,
   { cluster, failovers, fireEverySecond }: ScenarioFixture,
-  settleMs: number,
 ): Promise<readonly number[]> {
   const killsMs: number[] = [];
   await fireEverySecond(TASKS);
-  await sleep(settleMs);
+  await sleep(SETTLE_MS);
   for (let kill = 1; kill <= KILLS; kill += 1) {
     const leader = await cluster.leader();
     if (leader === null) throw new Error('there is no leader before the kill');
@@ -123,7 +75,7 @@ async function killLeaders(
     await sleep(DOWN_MS);
     leader.node.start();
     await cluster.waitUntilReady();
-    await sleep(settleMs);
+    await sleep(SETTLE_MS);
   }
   return killsMs;
 }

@@ -78,7 +78,7 @@ export async function withScenarioFixture<T>(
   let nextNode = 0;
   const client = createChaosClient({
     ledger,
-    sinkUrl: sink.url,
+    sinkUrls: sink.urls,
     isStopped: () => false,
     randomNodeUrl() {
       nextNode += 1;
