@@ -46,8 +46,7 @@ const { createSteppedClock } = (await load(
 )) as typeof import('../../test/support/stepped-clock.ts');
 
 const clock = createSteppedClock(Date.UTC(2027, 0, 1));
-// Look-ahead is off, as in a cluster with default settings.
-const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock, 0);
+const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock);
 const session = new Session();
 session.connect();
 await session.post('Profiler.enable');

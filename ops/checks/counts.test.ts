@@ -20,7 +20,7 @@ const SINGLE_NODE_LIMITS: CostLimits = {
   recurringRuns: costLimit(0, 0, 0.04, 0.04, 0.02, 302, 3.2),
   jitteredRuns: costLimit(0, 0, 0.5, 0.5, 0.07, 315, 3.6),
 };
-const THREE_NODE_LIMITS: CostLimits = {
+const NO_LOOK_AHEAD_LIMITS: CostLimits = {
   creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22),
   sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16),
   // Runs are 2 ms apart and disks are instant, so each claim has its own commit.
@@ -28,8 +28,8 @@ const THREE_NODE_LIMITS: CostLimits = {
   recurringRuns: costLimit(0.15, 730, 0.05, 0.14, 0.04, 302, 3.2),
   jitteredRuns: costLimit(2.1, 1_250, 0.7, 1.9, 0.22, 315, 3.3),
 };
-const LOOK_AHEAD_LIMITS: CostLimits = {
-  ...THREE_NODE_LIMITS,
+const THREE_NODE_LIMITS: CostLimits = {
+  ...NO_LOOK_AHEAD_LIMITS,
   runs: costLimit(0.9, 900, 0.36, 0.9, 0.4, 300, 3.2),
   recurringRuns: costLimit(0.18, 740, 0.06, 0.17, 0.04, 302, 3.2),
   jitteredRuns: costLimit(2.1, 1_250, 0.75, 2, 0.22, 315, 4.5),
@@ -49,8 +49,8 @@ function costLimit(
 
 for (const [name, limits] of [
   ['one node', SINGLE_NODE_LIMITS],
+  ['three nodes without look-ahead', NO_LOOK_AHEAD_LIMITS],
   ['three nodes', THREE_NODE_LIMITS],
-  ['three nodes with look-ahead', LOOK_AHEAD_LIMITS],
 ] as const) {
   test(`a creation and a run on ${name} stay within their cost limits`, async () => {
     const costs = await measureClusterCosts(DEPLOYMENTS[name]);

@@ -2,7 +2,6 @@ import type { Clock } from '../clock.ts';
 import { PRECLAIM_POLL_INTERVAL_MS } from '../delivery/limits.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { Replica } from '../replication/replica.ts';
-import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection, RunRef } from '../store/state/projection.ts';
 import { decidePreclaimDue } from '../tasks/claim.ts';
@@ -49,7 +48,7 @@ export class PreclaimMarker implements LeaderService {
       const execution = await projection.readExecution(taskId, run);
       const holder = execution?.attempts.at(-1);
       if (execution === undefined || holder === undefined || signal.aborted) return;
-      if (scheduler.senders.isSilentFor(holder, NODE_LOST_TIMEOUT_MS)) return;
+      if (scheduler.senders.isSilent(holder)) return;
       const decision = decidePreclaimDue(execution, clock.nowMs());
       if (decision !== null) replica.propose(decision, () => {});
     };

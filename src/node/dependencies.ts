@@ -58,7 +58,7 @@ export interface NodeDeps {
    * How long before their due time this node claims runs when it is the leader. By default, runs are claimed when they
    * are due.
    */
-  readonly lookAheadMs?: number | 'default';
+  readonly lookAheadMs?: number;
   /** The simulator passes tiny limits, so that every overflow path is taken. */
   readonly queueLimits?: QueueLimits;
   /** This node's limit of requests in flight. `sender` must have the same limit. Absent: FALLBACK_MAX_IN_FLIGHT. */

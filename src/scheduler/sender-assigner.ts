@@ -63,6 +63,11 @@ export class SenderAssigner {
     return this.#detourOf(key.target) ?? senders.firstWithRoom(ranked, 1) ?? senders.firstWithRoom(ranked);
   }
 
+  /** Whether the target can move without an election, which would make its sender return the queued claims. */
+  mayChangeSender(key: TargetQueueKey): boolean {
+    return this.#options.senders.hasWorkerNodes || this.senderOf(key)?.nodeId !== this.#options.self.nodeId;
+  }
+
   /** Starts a detour if this node is the sender, and seems to be cut off from the target. */
   onFailure(key: TargetQueueKey, nodeId: string, isUnreachable: boolean): void {
     const { senders, limiter, clock } = this.#options;

@@ -75,7 +75,7 @@ test('a stopping worker node or leader is assigned no new runs', () =>
         );
       }
     },
-    'default',
+    0,
     { workerNodes: ['w1'] },
   ));
 
@@ -88,7 +88,7 @@ test('a drained worker node is assigned no runs until it is undrained', () =>
       await leader.node.operate({ type: 'undrain-node', nodeId: 'w1' }, by, null);
       assert.deepEqual(new Set(await findHolders(leader, time)), new Set([leader.nodeId, 'w1']));
     },
-    'default',
+    0,
     { workerNodes: ['w1'] },
   ));
 

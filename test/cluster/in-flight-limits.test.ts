@@ -76,6 +76,6 @@ test('the leader applies the in-flight limit of a worker node, also after a fail
       const claims = cluster.sent.filter(({ nodeId }) => nodeId === 'w1').length;
       assert.ok(claims > 0 && claims <= CLAIMS_PER_SLOT * MAX_IN_FLIGHT, `${claims} claims`);
     },
-    'default',
+    0,
     { workerNodes: ['w1'], maxInFlight: MAX_IN_FLIGHT },
   ));

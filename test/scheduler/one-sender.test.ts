@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   CLAIM_LEASE_MS,
+  DEFAULT_LOOK_AHEAD_MS,
   SEND_LEASE_EXPIRY_WAIT_MS,
   TARGET_QUEUED_CLAIMS_PER_SLOT,
 } from '../../src/scheduler/limits.ts';
@@ -87,13 +88,13 @@ function createTestbed(cluster: MemoryCluster, time: VirtualTime, targets: Recor
 }
 
 type Testbed = ReturnType<typeof createTestbed>;
-type Options = Parameters<typeof withSteppedCluster>[2] & { readonly lookAheadMs?: number | 'default' };
+type Options = Parameters<typeof withSteppedCluster>[2] & { readonly lookAheadMs?: number };
 
 function withTestbed(options: Options, work: (testbed: Testbed) => Promise<void>): Promise<void> {
   const targets = new RecordedTargets();
   return withSteppedCluster(
     (cluster, time) => work(createTestbed(cluster, time, targets)),
-    options.lookAheadMs ?? 'default',
+    options.lookAheadMs ?? DEFAULT_LOOK_AHEAD_MS,
     { ...options, createSender: (nodeId, deps) => targets.createSender(nodeId, deps) },
   );
 }
@@ -117,9 +118,8 @@ test('the leader sends every callback, and its successor does after a transfer',
   }));
 
 for (const [title, options, isPreclaimed] of [
-  ['off by default in a cluster', {}, false],
-  ['off by default for one voter with a worker node', { voters: ['n1'], workerNodes: ['w1'] }, false],
-  ['on in a cluster that sets it', { lookAheadMs: 2_000 }, true],
+  ['on by default in a cluster', {}, true],
+  ['off in a cluster that sets it to zero', { lookAheadMs: 0 }, false],
   ['on by default for a single node', { voters: ['n1'] }, true],
   ['off for a single node that sets it to zero', { voters: ['n1'], lookAheadMs: 0 }, false],
 ] as const) {
@@ -302,7 +302,10 @@ test('a pause is acknowledged only when a worker node can no longer send a queue
     const target = await findTargetOf('w1');
     await operate({ type: 'set-target', target, concurrency: 1 });
     targets.latencyMs = 400;
-    const [, taskId] = (await create([target, target])) as [TaskId, TaskId];
+    // A named limit has its own pool, so its run is claimed although the target's slot is taken.
+    await operate({ type: 'set-limit', name: 'other', limit: { concurrency: 1 } });
+    await create([target]);
+    const [taskId] = (await create([target], { limit: 'other' })) as [TaskId];
     await time.sleep(DUE_IN_MS + 100);
     isolate(nodeOf(cluster, 'w1'));
     assert.equal(requestsOf([taskId]).length, 0);
@@ -372,9 +375,9 @@ for (const role of ['leader', 'former leader', 'worker node'] as const) {
 }
 
 for (const [featureLevel, lookAheadMs, slots] of [
-  [FEATURE_LEVELS.singleSender - 1, 'default', 6],
+  [FEATURE_LEVELS.singleSender - 1, DEFAULT_LOOK_AHEAD_MS, 6],
   [FEATURE_LEVELS.singleSender - 1, 0, 4],
-  [FEATURE_LEVELS.singleSender, 'default', 12],
+  [FEATURE_LEVELS.singleSender, DEFAULT_LOOK_AHEAD_MS, 12],
 ] as const) {
   test(`at feature level ${featureLevel} with look-ahead ${lookAheadMs}, a follower uses ${slots} of 12 slots, and the leader all`, () =>
     withTestbed({ featureLevel, lookAheadMs }, async ({ cluster, targets, operate, create, finish, requestsOf }) => {
@@ -390,3 +393,37 @@ for (const [featureLevel, lookAheadMs, slots] of [
       assert.equal(await measurePeak(), slots);
     }));
 }
+
+for (const cause of ['a rate limit', 'a drain'])
+  test(`a slow backlog on a worker node does not delay a run that the leader sends because of ${cause}`, () =>
+    withTestbed(
+      { workerNodes: ['w1'] },
+      async ({ time, targets, operate, create, requestsOf, findTargetOf, setRate }) => {
+        const origin = await findTargetOf('w1');
+        await setRate(10);
+        await operate({ type: 'set-limit', name: 'bulk', limit: { concurrency: 1_000 } });
+        targets.latencyMs = 2_000;
+        await create(repeat(`${origin}/slow`, 150), { limit: 'bulk' });
+        await time.sleep(2 * DUE_IN_MS);
+        if (cause === 'a drain') await operate({ type: 'drain-node', nodeId: 'w1' });
+        const ids = await create([`${origin}/other`], cause === 'a drain' ? {} : { limit: 'paced' });
+        await time.sleep(2 * DUE_IN_MS);
+        targets.latencyMs = 1;
+        assert.equal(requestsOf(ids).length, 1);
+      },
+    ));
+
+test('the preclaims of a leader that is cut off for two seconds are sent once', () =>
+  withTestbed({}, async ({ cluster, time, create, isolate, finish, requestsOf }) => {
+    const former = leaderOf(cluster);
+    const ids = await create(ORIGINS);
+    await time.sleep(DUE_IN_MS / 2);
+    isolate(former);
+    await time.sleep(2_000);
+    cluster.network.heal();
+    await finish(ids);
+    assert.deepEqual(
+      requestsOf(ids).map(({ nodeId }) => nodeId),
+      repeat(former.nodeId, ids.length),
+    );
+  }));

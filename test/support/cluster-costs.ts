@@ -1,4 +1,5 @@
 import type { NodeMetrics } from '../../src/node/api.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
@@ -55,13 +56,13 @@ const RESULTS_MS = 200;
 
 interface Deployment {
   readonly nodes: number;
-  readonly lookAheadMs: number | 'default';
+  readonly lookAheadMs: number;
 }
 
 export const DEPLOYMENTS = {
-  'one node': { nodes: 1, lookAheadMs: 'default' },
-  'three nodes': { nodes: 3, lookAheadMs: 'default' },
-  'three nodes with look-ahead': { nodes: 3, lookAheadMs: LOOK_AHEAD_MS },
+  'one node': { nodes: 1, lookAheadMs: DEFAULT_LOOK_AHEAD_MS },
+  'three nodes': { nodes: 3, lookAheadMs: DEFAULT_LOOK_AHEAD_MS },
+  'three nodes without look-ahead': { nodes: 3, lookAheadMs: 0 },
 } as const satisfies Record<string, Deployment>;
 
 export async function measureClusterCosts(deployment: Deployment): Promise<ClusterCosts> {

@@ -116,7 +116,7 @@ export interface MemberOptions {
 export function startMemoryCluster(
   names: readonly string[],
   clock: Clock = systemClock,
-  lookAheadMs: number | 'default' = LOOK_AHEAD_MS,
+  lookAheadMs: number = LOOK_AHEAD_MS,
   featureLevel: number = ENTRY_VERSION,
   knownLevel: number = featureLevel,
   {

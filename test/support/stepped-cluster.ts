@@ -15,7 +15,7 @@ export interface SteppedClusterOptions extends MemberOptions {
 /** Starts an in-memory cluster whose shared clock is advanced by the test. */
 export function startSteppedCluster(
   voters: readonly string[] = ['n1', 'n2', 'n3'],
-  lookAheadMs?: number | 'default',
+  lookAheadMs?: number,
   options: SteppedClusterOptions = {},
 ) {
   const time = createSteppedClock(Date.UTC(2027, 0, 1));
@@ -89,7 +89,7 @@ export interface VirtualTime {
  */
 export async function withSteppedCluster(
   work: (cluster: MemoryCluster, time: VirtualTime) => Promise<void>,
-  lookAheadMs?: number | 'default',
+  lookAheadMs?: number,
   options: SteppedClusterOptions & { readonly voters?: readonly string[] } = {},
 ): Promise<void> {
   const { cluster, clock, pass, waitUntilAllReady, stop } = startSteppedCluster(options.voters, lookAheadMs, options);

@@ -145,7 +145,7 @@ async function openResources(
     events: createNodeEventLogger(log, values.dataDir, onInvariantViolation, restartHooks),
     featureLevel: values.featureLevel,
     // A manually advanced clock stops at each due time, so it needs no look-ahead.
-    lookAheadMs: options.clock === undefined ? (values.lookAhead ?? 'default') : 0,
+    lookAheadMs: options.clock === undefined ? values.lookAhead : 0,
     maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
     isEmbedded: options.isEmbedded,
     stopTimeoutMs: values.stopTimeout,

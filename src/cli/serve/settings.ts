@@ -15,7 +15,7 @@ import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from '../../recovery/limits.ts';
 import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
-import { LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
 import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { normalizeUrl } from '../../tasks/normalize-url.ts';
@@ -316,9 +316,10 @@ export const SETTINGS = {
     ENTRY_VERSION,
     'newest log entry version that this node advertises support for; a lower one makes it behave like an older xcron',
   ),
-  lookAhead: optional(
+  lookAhead: setting(
     durationUpTo(LOOK_AHEAD_MAX_MS),
-    'how long before its due time a run is claimed, so that no commit delays it; 0s turns this off; by default off in a cluster, where a partition would send such runs twice; on a single node, the default and the maximum are half a second',
+    DEFAULT_LOOK_AHEAD_MS,
+    'how long before its due time the leader claims a run, so that no commit delays it; 0s turns this off; in single-node mode, at most half a second',
   ),
   maxInFlight: optional(
     wholeNumber('N', IN_FLIGHT_LIMIT_MIN, IN_FLIGHT_LIMIT_MAX),

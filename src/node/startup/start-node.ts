@@ -63,7 +63,7 @@ export interface StartNodeOptions extends OpenStoresOptions {
   /** The highest entry version that this node advertises. A lower value makes the node behave like an older version. */
   readonly featureLevel?: number;
   /** How long before their due time this node claims runs when it is the leader. */
-  readonly lookAheadMs?: number | 'default';
+  readonly lookAheadMs?: number;
   /** The timestamp to send to targets, if it should differ from cluster time. */
   readonly timestampMs?: () => number;
   /** This node's limit of requests in flight. Absent: FALLBACK_MAX_IN_FLIGHT. */

@@ -1,4 +1,4 @@
-import type { AttemptLost, ClaimHolder, ExecutionDoubted, JobAwaited, TaskEvent } from '../../tasks/event.ts';
+import type { ClaimHolder, TaskEvent } from '../../tasks/event.ts';
 
 /** The number of open claims of one node incarnation. */
 export interface HolderClaimCount extends ClaimHolder {
@@ -9,9 +9,10 @@ export const formatHolderKey = ({ nodeId, instance, incarnation }: ClaimHolder):
   `${nodeId}/${instance ?? ''}/${incarnation}`;
 
 /** Whether the event may come from a lost node, which can still send the attempt until its lease expires. */
-export const mayBeFromLostNode = (event: TaskEvent): event is AttemptLost | ExecutionDoubted | JobAwaited =>
+export const mayBeFromLostNode = (event: TaskEvent): event is Extract<TaskEvent, { readonly attempt: number }> =>
   event.type === 'AttemptLost' ||
   event.type === 'ExecutionDoubted' ||
+  ((event.type === 'AttemptFailed' || event.type === 'ExecutionFailed') && event.error === 'node_lost') ||
   (event.type === 'JobAwaited' && event.accepted === undefined);
 
 /** Counts open claims per node incarnation. */

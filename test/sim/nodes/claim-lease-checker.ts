@@ -19,7 +19,6 @@ interface Contact {
 interface Claim {
   /** When the claim was committed. */
   readonly atMs: number;
-  readonly isPreclaim: boolean;
   readonly isForLeader: boolean;
 }
 
@@ -30,7 +29,7 @@ interface Term {
 }
 
 /**
- * Checks invariant D5 against the messages that each leader has received: a running member loses a due claim only after
+ * Checks invariant D5 against the messages that each leader has received: a running member loses a claim only after
  * a whole lease of silence, or after a shorter silence in which it was absent.
  */
 export class ClaimLeaseChecker {
@@ -76,12 +75,10 @@ export class ClaimLeaseChecker {
       this.#world.exemptions.record('claimGoesToFailedNode');
   }
 
-  onCommitted(event: TaskEvent, atMs: number): void {
+  onCommitted(event: TaskEvent): void {
     if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
-      const scheduledAtMs = this.#world.committed.execution(event.taskId, event.run)?.scheduledAtMs ?? 0;
       this.#claims.set(`${event.taskId}/${event.run}`, {
         atMs: this.#world.nowMs,
-        isPreclaim: scheduledAtMs > atMs,
         isForLeader: this.#terms.get(this.#world.committed.term)?.leader.nodeId === event.nodeId,
       });
     }
@@ -97,8 +94,7 @@ export class ClaimLeaseChecker {
       holder.process !== null && holder.disk.starts === claim.incarnation && holder.instance === claim.instance;
     if (!isRunning || holder.isOutdated || !committed.isMember(holder.member)) return;
     const claimed = this.#claims.get(`${event.taskId}/${event.run}`);
-    // Whether a preclaim fell due during the silence depends on the leader's clock, which may be wrong here.
-    if (claimed === undefined || claimed.isPreclaim) return;
+    if (claimed === undefined) return;
     this.expiredCount += 1;
     assertRule(
       this.#lapsedAtMs(term, holder.member) >= claimed.atMs,

@@ -196,7 +196,10 @@ export class DeliveryChecker {
     if (event.type === 'ExecutionDoubted' && !this.#attempts.has(`${event.taskId}/${event.run}`)) {
       const isPolled = this.#committed.execution(event.taskId, event.run)?.attempts.at(-1)?.isPolled === true;
       assertRule(
-        isPolled || event.error === 'node_lost',
+        // The leader waits for the report of a job whose claim was lost.
+        isPolled ||
+          event.error === 'node_lost' ||
+          this.#committed.task(event.taskId)?.definition.completion === 'report',
         'At Most Once',
         () => `nothing was sent for ${JSON.stringify(event)}`,
       );

@@ -347,7 +347,7 @@ export class NodeWorld implements FaultyWorld {
   #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
     this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
     this.deliveries.attach(event);
-    this.claimLeases.onCommitted(event, atMs);
+    this.claimLeases.onCommitted(event);
     this.#waits.onEvent(event, atMs);
     this.onCommitted(event);
     if (!this.isStable) return;
