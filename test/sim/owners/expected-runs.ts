@@ -57,7 +57,8 @@ export function findViolations(
   const sent = new Set(callbacks.map(({ dueAtMs }) => dueAtMs));
   for (const { atMs, dueAtMs } of callbacks) {
     if (atMs < dueAtMs) violations.push(`${formatTime(dueAtMs)} is called ${dueAtMs - atMs} ms too early`);
-    if (!dues.has(dueAtMs)) violations.push(`${formatTime(dueAtMs)} is called, which is no due time`);
+    if (!dues.has(dueAtMs) && !isCarriedRun(owner, dueAtMs))
+      violations.push(`${formatTime(dueAtMs)} is called, which is no due time`);
     if (atMs > dueAtMs + (draft.giveUpAfterMs ?? Number.POSITIVE_INFINITY) + SEND_DELAY_MS)
       violations.push(`${formatTime(dueAtMs)} is called at ${formatTime(atMs)}, after it expired`);
     for (const { from, to } of pauses)
@@ -102,7 +103,10 @@ export function findViolations(
 const formatTime = (ms: number): string => new Date(ms).toISOString().slice(11, 23);
 
 /** All due times that the task had or may have had, each mapped to whether it certainly had it. */
-function dueTimes({ plans, draft }: TaskOwner, { endedMs, moved }: ClusterTimeline): ReadonlyMap<number, boolean> {
+function dueTimes(
+  { plans, draft, skipped }: TaskOwner,
+  { endedMs, moved }: ClusterTimeline,
+): ReadonlyMap<number, boolean> {
   const dues = new Map<number, boolean>();
   for (const [index, { schedule, since }] of plans.entries()) {
     const next = plans[index + 1]?.since;
@@ -123,12 +127,23 @@ function dueTimes({ plans, draft }: TaskOwner, { endedMs, moved }: ClusterTimeli
       else {
         const { requestedAtMs, respondedAtMs } = moved.since;
         if (dueAtMs < respondedAtMs) add(dueAtMs, dueAtMs < requestedAtMs - PRECLAIM_MS);
+        const isSkipped = skipped.some((skip) => skip.dueAtMs === dueAtMs);
         // Under the new zone rules, a time from before the outage may be due that was not under the old rules.
-        if (dueAtMs > requestedAtMs - 2 * moved.byMs) add(dueAtMs + moved.byMs, dueAtMs > respondedAtMs);
+        if (dueAtMs > requestedAtMs - 2 * moved.byMs) add(dueAtMs + moved.byMs, dueAtMs > respondedAtMs && !isSkipped);
       }
     }
   }
   return dues;
+}
+
+/** A pending run that jitter has delayed is due at the time of an edit, if the new schedule would overtake it. */
+function isCarriedRun({ plans }: TaskOwner, dueAtMs: number): boolean {
+  const index = plans.findIndex(({ since }) => since.requestedAtMs <= dueAtMs && dueAtMs <= since.respondedAtMs);
+  const [before, after] = [plans[index - 1]?.schedule, plans[index]?.schedule];
+  if (before === undefined || after === undefined) return false;
+  const pendingMs = schedulePlanner.nextFireMs(before, dueAtMs);
+  if (pendingMs === null || schedulePlanner.nominalMs(before, pendingMs) > dueAtMs) return false;
+  return (schedulePlanner.nextFireMs(after, dueAtMs) ?? Infinity) <= pendingMs;
 }
 
 function isExcludedDay({ draft: { except, schedule, timezone } }: TaskOwner, atMs: number): boolean {

@@ -175,6 +175,9 @@ export class OccurrenceModel {
     if (this.hasReachedMaxRuns) return;
     if (definition === before) this.#reviseBacklog(backlog, all, nowMs);
     else if (!hasSameDays(before, definition) || isJitterOnly) this.#pausedSinceMs = nowMs;
+    // An upload has moved these into the future again. Like pending ones, they leave no record if they cease to exist.
+    for (const one of backlog.filter(({ isMoved, dueMs, nominalMs }) => isMoved && Math.min(dueMs, nominalMs) > nowMs))
+      one.isOptional ||= !this.#defined.has(one.nominalMs);
     const carried: TrackedOccurrence[] = [];
     let shiftMs: number | undefined;
     for (const old of this.list('pending').filter(({ dueMs }) => dueMs !== this.#heldDueMs)) {
