@@ -117,21 +117,22 @@ export const nextDeadlineWatch = (task: Task, sinceMs: number, planner: Schedule
 function listUnsentRuns(task: Task, nowMs: number, planner: SchedulePlanner): readonly Occurrence[] {
   const { expect } = task.definition;
   if (expect === undefined) return [];
-  const recorded = readLedger(task, []).spans.filter(({ outcome }) => UNSENT_OUTCOMES.includes(outcome));
+  const recorded = readLedger(task, []).spans.filter(({ outcome }) => UNSENT_OUTCOMES.has(outcome));
   const windowMs = 'withinMs' in expect ? expect.withinMs : LONGEST_DAY_MS;
   const unsent: Occurrence[] = [];
   let run = firstScheduledRun(task, nowMs - windowMs, planner);
   for (let seen = 0; run !== null && run.dueAtMs <= nowMs && seen < UNSENT_EXPECTED_MAX; seen += 1) {
     const { nominalMs, dueAtMs } = run;
     const isRecorded = recorded.some(({ fromMs, throughMs }) => fromMs <= nominalMs && nominalMs <= throughMs);
-    if (isRecorded || dueAtMs >= (task.nextAtMs ?? Infinity)) unsent.push(run);
+    const isDropped = task.records.some((record) => record.nominalMs === nominalMs);
+    if ((isRecorded && !isDropped) || dueAtMs >= (task.nextAtMs ?? Infinity)) unsent.push(run);
     run = firstScheduledRun(task, dueAtMs, planner);
   }
   return unsent;
 }
 
 const LONGEST_DAY_MS = 25 * 3_600_000;
-const UNSENT_OUTCOMES: readonly StoredOutcome[] = ['paused', 'overlap', 'no_sender', 'no_room', 'target_down'];
+const UNSENT_OUTCOMES = new Set<StoredOutcome>(['paused', 'overlap', 'no_sender', 'no_room', 'target_down', 'changed']);
 
 /**
  * Creates the event that moves the success deadline after a change of the due times. `task` is the task after the

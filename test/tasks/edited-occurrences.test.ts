@@ -306,6 +306,18 @@ test('a run that became due in a pause stays expected across an edit, while an e
   assert.equal(checkSuccessDeadline(given.task, readWatch(given), context).watch?.expected?.dueAtMs, january(4, 17));
 });
 
+test('a run that was overdue before a pause stays expected after a resume and an edit', () => {
+  const given = new Scenario()
+    .at(january(4))
+    .create({ schedule: '0 9,12,15 * * *', expect: { withinMs: 12 * HOUR_MS } });
+  given.fireUntil(january(4, 9));
+  assert.equal(given.at(january(4, 13)).when({ type: 'PauseTask', version: null }), null);
+  assert.equal(given.at(january(4, 16)).when({ type: 'ResumeTask', version: null }), null);
+  update(given, { except: off(20) });
+  const context = { nowMs: january(4, 21), planner, newest: [given.run(1)] };
+  assert.equal(checkSuccessDeadline(given.task, readWatch(given), context).watch?.expected?.dueAtMs, january(4, 12));
+});
+
 test('a calendar change in a pause records the later runs of an overdue day', () => {
   const given = new Scenario().create({ schedule: '0 9,17 * * 2', otherwise: 'previous_workday' });
   assert.equal(given.when({ type: 'PauseTask', version: null }), null);
