@@ -1,4 +1,3 @@
-import type { LogDecision } from './entry.ts';
 import type { Execution } from './execution.ts';
 import { PRECLAIM_RELEASE_MS } from './limits.ts';
 import type { Task, TaskDefinition } from './task.ts';
@@ -58,28 +57,6 @@ export const isFutureRun = (execution: Execution, nowMs: number): boolean =>
   execution.scheduledAtMs > nowMs &&
   (isPreclaimed(execution) ||
     (execution.state === 'waiting' && isUnsent(execution) && !becameDueByWrongClock(execution)));
-
-/**
- * Takes back the preclaims that a decision ends, or their holder could send them while it is being committed. Returns
- * null if the decision has to wait, because another node may still send a run that it withdraws. A cancellation never
- * waits: such a run stays in the history.
- */
-export function recallPreclaims(
-  decision: LogDecision,
-  futureRuns: readonly Execution[],
-  recall: (execution: Execution) => boolean,
-): LogDecision | null {
-  const withdrawn = decision.events.flatMap((event) => (event.type === 'ExecutionsWithdrawn' ? event.runs : []));
-  const claimed = futureRuns.filter((execution) => !areClaimsReturned(execution));
-  if (!decision.events.some(({ type }) => type === 'TaskCancelled'))
-    return claimed.filter(({ run }) => withdrawn.includes(run)).every(recall) ? decision : null;
-  const [requires, events] = [[...decision.requires], [...decision.events]];
-  for (const { taskId, run, scheduledAtMs } of claimed.filter(isPreclaimed).filter(recall)) {
-    requires.push({ type: 'attempt-open', taskId, run, attempt: 1 });
-    events.unshift({ type: 'AttemptWithheld', taskId, run, attempt: 1, nextAttemptAtMs: scheduledAtMs });
-  }
-  return { ...decision, requires, events };
-}
 
 /** Whether the run was cancelled or skipped before any request was sent for it. */
 export const wasWithdrawnUnsent = (execution: Execution): boolean =>
