@@ -10,6 +10,7 @@ interface RatePacerOptions {
   readonly clock: Pick<Clock, 'monotonicMs' | 'setTimer'>;
   readonly rateOf: (limit: string) => NamedLimit['rate'];
   readonly rateOwners: { earliestSendAtMs(limit: string, intervalMs: number): number | null };
+  readonly returnToken?: (limit: string) => void;
 }
 
 interface QueuedCallback {
@@ -36,7 +37,7 @@ interface LimitQueue {
  * together, queue for their target, or connect slowly. The rate is therefore checked twice: before a callback is passed
  * to the sender, and just before it is written to its connection. A callback that is too early is requeued.
  */
-export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacerOptions): Sender {
+export function createRatePacer({ sender, clock, rateOf, rateOwners, returnToken }: RatePacerOptions): Sender {
   const queues = new Map<string, LimitQueue>();
   let isClosing = false;
 
@@ -98,6 +99,13 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners }: RatePacer
       callback.request,
       mayBeWritten,
       (outcome) => {
+        // A claim that has waited here for long misses its poll. It returns its turn, so that its next claim does not.
+        const queue = queueOf(limit);
+        if (outcome.kind === 'withheld' && callback.request.lease?.poll && queue.writeAtMs <= clock.monotonicMs()) {
+          queue.turnAtMs = queue.writeAtMs;
+          returnToken?.(limit);
+          drainQueue(limit);
+        }
         if (isTooSoon) enqueue(limit, { ...callback, queuedAtMs: clock.monotonicMs() });
         else callback.settled(outcome);
       },

@@ -18,16 +18,17 @@ export function decideLostAttempt(
   const { taskId, run, state, attempts } = execution;
   const { timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS } = task.definition;
   const { number: attempt, claimedAtMs: startedAtMs } = attempts.at(-1) as Attempt;
-  const losses = countEarlierLosses(execution);
   const spreadMs = Math.min(timeoutMs, LOST_RETRY_SPREAD_MAX_MS, finalAttemptAtMs(task, execution) - nowMs);
-  const delayMs = losses === 0 ? 0 : Math.max(0, Math.round(random * spreadMs));
+  const delayMs = countEarlierLosses(execution) === 0 ? 0 : Math.max(0, Math.round(random * spreadMs));
   const failure = { status: null, error: 'node_lost', excerpt: 'the node failed during the attempt' };
   const measured = { taskId, run, attempt, startedAtMs, endedAtMs: nowMs, ...failure };
-  if (losses >= FREE_LOST_ATTEMPTS_MAX) return decideRetry(task, execution, measured, context, delayMs);
+  if (!isNextLossFree(execution)) return decideRetry(task, execution, measured, context, delayMs);
   return state === 'running'
     ? { type: 'AttemptFailed', ...measured, nextAttemptAtMs: nowMs + delayMs, isFree: true }
     : { type: 'AttemptLost', taskId, run, attempt, nextAttemptAtMs: nowMs + delayMs };
 }
+
+export const isNextLossFree = (execution: Execution): boolean => countEarlierLosses(execution) < FREE_LOST_ATTEMPTS_MAX;
 
 /** A preclaim that was lost before its due time was not sent, and a manual retry starts the count again. */
 function countEarlierLosses({ attempts, scheduledAtMs, revivedAtMs = 0 }: Execution): number {

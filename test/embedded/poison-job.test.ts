@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 
-const APP = join(import.meta.dirname, 'crashing-app.ts');
+const APP = join(import.meta.dirname, 'crashing-app-process.ts');
 
 for (const kind of ['handler', 'worker', 'route'])
   test(`a ${kind} that crashes an embedded application gets two free attempts, and ends as a dead letter`, async (t) => {

@@ -120,3 +120,42 @@ test('the lost HTTP attempts of a standalone node never count', async (t) => {
   const results = (await readRun(id)).attempts.map(({ result }) => result);
   assert.deepEqual(results, ['lost', 'lost', 'lost', 'lost', 'open']);
 });
+
+for (const rate of ['10/s', '6/m'])
+  test(`at_most_once jobs with a rate of ${rate} survive a poll that is lost with the leader`, async (t) => {
+    const { create, take, request, lastId, loseLeader, poll, toResult, clock, readRun } = await start(t);
+    assert.equal((await request('POST', '/v1/cluster/set-limit', { json: { name: 'api', rate } })).status, 200);
+    await clock.advance(15_000);
+    const ids = [];
+    for (let count = 0; count < 3; count += 1)
+      ids.push(await create({ delivery: 'at_most_once', limit: 'api', timeout: '1m' }));
+    await take();
+    await loseLeader();
+    await poll({ lost: [lastId()] });
+    for (const untilMs = clock.nowMs() + 40_000; clock.nowMs() < untilMs; )
+      await poll({ results: (await poll({ take: 3, waitMs: 5_000 })).jobs.map((job) => toResult(job)) });
+    for (const id of ids) assert.equal((await readRun(id)).state, 'succeeded');
+  });
+
+test('a job whose next loss would count is not prefetched', async (t) => {
+  const { create, poll, take, toResult, loseLeader, cluster } = await start(t, ['n1']);
+  for (let count = 0; count < 30; count += 1) await create();
+  for (let losses = 0; losses < 2; losses += 1) {
+    for (let left = 30; left > 0; ) left -= (await poll({ take: left, waitMs: 1_000 })).jobs.length;
+    await loseLeader();
+    await poll({ waitMs: 10_000 });
+  }
+  let job = await take();
+  for (let count = 0; count < 12; count += 1) job = await take({ results: [toResult(job)] });
+  assert.equal((await cluster.leader()?.state.openClaims(null, 100))?.length, 1);
+});
+
+test('a job that misses its poll while a rate limit starts does not wait for the next turn', async (t) => {
+  const { create, request, poll, clock } = await start(t, ['n1']);
+  assert.equal((await request('POST', '/v1/cluster/set-limit', { json: { name: 'api', rate: '1/h' } })).status, 200);
+  for (let count = 0; count < 2; count += 1) await create({ delivery: 'at_most_once', limit: 'api' });
+  let received = 0;
+  for (const untilMs = clock.nowMs() + 70_000; clock.nowMs() < untilMs; )
+    received += (await poll({ take: 1, waitMs: 5_000 })).jobs.length;
+  assert.equal(received, 1);
+});

@@ -5,8 +5,8 @@ import { isThorough } from '../thorough.ts';
 import { simulatePolling } from './nodes/simulate-polling.ts';
 
 const STEPS = 12_000;
-/** With seed 86, the timer of a deadline fires before the wall clock has reached it. */
-const SEEDS = [...firstSeeds(isThorough ? 12 : 3), 86];
+/** With seed 41, paced claims miss their polls. Seed 86 once fired the timer of a deadline ahead of the wall clock. */
+const SEEDS = [...firstSeeds(isThorough ? 12 : 3), 41, 86];
 
 for (const seed of SEEDS)
   randomizedTest(`polling workers, seed ${seed}`, async () => {

@@ -41,6 +41,7 @@ export class PollingWorkload {
   /** The tasks with a change whose outcome is not known. They get no further change, which could overtake it. */
   readonly #changing = new Set<TaskId>();
   #workerCount = 0;
+  #hasRateLimit = false;
 
   constructor(world: NodeWorld, checker: LeaseChecker, seed: number, disruption: Disruption) {
     this.#disruption = disruption;
@@ -113,8 +114,20 @@ export class PollingWorkload {
     }
     if (this.#phase !== 'faulty') return;
     if (this.#disruption === 'faults' && random.chance(LEADER_PAUSE_CHANCE)) this.#pauseLeader();
+    if (!this.#hasRateLimit && random.chance(0.1)) this.#setRateLimit();
     if (random.chance(0.3)) this.#change();
     else for (let left = random.chance(0.1) ? random.below(BURST_MAX) : 1; left > 0; left -= 1) this.#create();
+  }
+
+  #setRateLimit(): void {
+    const { leader } = this.#world;
+    const limit = { rate: { count: this.#random.pick([2, 20]), perMs: 1_000 } };
+    leader?.now(() =>
+      leader.process?.node.operate({ type: 'set-limit', name: 'paced', limit }, { by: 'polling' }, null).then(
+        ({ outcome }) => (this.#hasRateLimit ||= outcome === 'done'),
+        (error: unknown) => (this.#world.violation ??= error),
+      ),
+    );
   }
 
   #create(): void {
@@ -125,6 +138,7 @@ export class PollingWorkload {
       callback: { url, method: 'POST', headers: {}, body: '0' },
       retry: { attempts: ATTEMPTS, backoffMs: 100, backoffMaxMs: 500 },
       delivery: isPoison || random.chance(0.6) ? 'at_least_once' : 'at_most_once',
+      ...(this.#hasRateLimit && random.chance(0.2) && { limit: 'paced' }),
       timeoutMs: random.pick(LEASES_MS),
       deadlineMs: random.pick(DEADLINES_MS),
     });
