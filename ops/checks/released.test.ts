@@ -67,7 +67,7 @@ describe('compatibility with released versions', { skip: missingHistoryReason() 
   }
 
   for (const { commit, entryVersion } of RELEASED_VERSIONS.filter(
-    (release) => release.entryVersion >= FEATURE_LEVELS.calendars,
+    (release) => release.entryVersion >= FEATURE_LEVELS.calendars && release.entryVersion < FEATURE_LEVELS.occurrences,
   )) {
     test(`pending runs and success deadlines of ${commit} survive a rolling upgrade`, async () => {
       const options = { released: programs.get(commit) ?? '', current: CURRENT, entryVersion };

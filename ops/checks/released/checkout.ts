@@ -12,6 +12,7 @@ export const RELEASED_VERSIONS = [
   { commit: '2226a6d', entryVersion: 7 },
   { commit: '0d77eb82', entryVersion: 8 },
   { commit: '428038b2', entryVersion: 9 },
+  { commit: '887c302e', entryVersion: 10 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */

@@ -81,7 +81,7 @@ export function checkMixedClusterState({
     }
     const violations: string[] = [];
     await checkStates(cluster, (what) => violations.push(what));
-    assertReleasedRowForms(upgraded.node);
+    if (entryVersion < FEATURE_LEVELS.compactRows) assertReleasedRowForms(upgraded.node);
     return violations;
   });
 }

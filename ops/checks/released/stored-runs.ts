@@ -30,7 +30,7 @@ export function countRowForms({ dataDirectory }: NodeProcess) {
   }
 }
 
-/** Asserts that a stopped node has runs and task keys, and stores all of them as released versions do. */
+/** Asserts that a stopped node has runs and task keys, and stores all of them as entry versions below 10 do. */
 export function assertReleasedRowForms(node: NodeProcess): void {
   const { runs, compactRuns, keyedTasks, keyTags } = countRowForms(node);
   assert.ok(runs > 0 && keyedTasks > 0, `${node.nodeId} has ${runs} runs and ${keyedTasks} keyed tasks`);
