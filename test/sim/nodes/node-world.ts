@@ -76,6 +76,8 @@ export class NodeWorld implements FaultyWorld {
    */
   violation: unknown = null;
   readonly counts = { removed: 0, stopped: 0, elections: 0, batches: 0, compared: 0, failStops: 0 };
+  /** When each host last received a leader's response to one of its reads. */
+  readonly readAnsweredAtMs = new Map<NodeHost, number>();
   /** The error of each node's wall clock. */
   readonly wallOffsetMs: number[];
   /**
@@ -388,6 +390,8 @@ export class NodeWorld implements FaultyWorld {
     if (incarnation < (this.#latestIncarnations.get(key) ?? 0)) return;
     this.#latestIncarnations.set(key, incarnation);
     host.now(() => {
+      if (batch.raft.some((one) => one.type === 'read-index-answer' && one.index !== null))
+        this.readAnsweredAtMs.set(host, this.queue.nowMs);
       this.claimLeases.onReceived(from, batch.raft);
       process.listener?.received(from, batch, incarnation);
     });

@@ -100,7 +100,7 @@ export function scheduleOutboundPartitions(world: NodeWorld, random: Random, isS
 }
 
 /** The last time at which the host was the leader or in two-way contact with one, according to both nodes' status. */
-function leaderContactAtMs({ hosts, queue }: NodeWorld, host: NodeHost): number {
+function leaderContactAtMs({ hosts, queue, readAnsweredAtMs }: NodeWorld, host: NodeHost): number {
   if (host.process?.role === 'leader') return queue.nowMs;
   const silentMs = hosts.map((leader) => {
     const peerStatus = peerStatusOf(leader, host);
@@ -108,7 +108,8 @@ function leaderContactAtMs({ hosts, queue }: NodeWorld, host: NodeHost): number 
     if (leader.process?.role !== 'leader' || !peerStatus?.matchIndex) return Number.POSITIVE_INFINITY;
     return Math.max(peerStatus.lagMs ?? 0, peerStatusOf(host, leader)?.lagMs ?? Number.POSITIVE_INFINITY);
   });
-  return queue.nowMs - Math.min(...silentMs);
+  // The status misses a contact that lasts only a moment.
+  return Math.max(queue.nowMs - Math.min(...silentMs), readAnsweredAtMs.get(host) ?? Number.NEGATIVE_INFINITY);
 }
 
 const peerStatusOf = ({ process }: NodeHost, { nodeId, instance }: NodeHost) =>
