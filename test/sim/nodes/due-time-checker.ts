@@ -471,9 +471,9 @@ export class DueTimeChecker {
    * Describes an execution that could have continued before `beforeMs` but has not, or returns null. Executions of
    * paused tasks may wait.
    */
-  findStuckExecution(beforeMs: number): string | null {
+  findStuckExecution(beforeMs: number, except: readonly TaskId[] = []): string | null {
     for (const [key, { taskId, sinceMs, waitsUntilMs, attempt }] of this.#open) {
-      if (waitsUntilMs !== null && this.#task(taskId).state !== 'scheduled') continue;
+      if (waitsUntilMs !== null && (this.#task(taskId).state !== 'scheduled' || except.includes(taskId))) continue;
       if (Math.max(sinceMs, waitsUntilMs ?? 0) < beforeMs)
         return `execution ${key}, begun at ${sinceMs}, ${waitsUntilMs === null ? `has attempt ${attempt} open` : 'waits'}`;
     }

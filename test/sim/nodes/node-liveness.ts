@@ -1,4 +1,5 @@
 import { ELECTION_TIMEOUT_MAX_MS } from '../../../src/replication/limits.ts';
+import type { TaskId } from '../../../src/tasks/task.ts';
 import { SafetyBroken } from '../checks/rule.ts';
 import { healFaults, waitFor, waitUntil } from '../healing.ts';
 import type { ClientWorkload } from './client-workload.ts';
@@ -19,6 +20,8 @@ const LOST_MS = 2_000;
 const RETRIES_DONE_MS = 14_000;
 /** Every due run must be claimed within this time. */
 const DUE_MS_MAX = 3_000;
+/** The interval of the rate-limited tasks. Their backlog shrinks by at least one run in this time. */
+const RATE_LIMITED_RUN_MS = 5_000;
 const HASHES_MS = 50;
 
 export function healNodes(world: NodeWorld): void {
@@ -72,21 +75,26 @@ export function* checkNodesRecover(
   world.isStable = true;
   const healedMs = world.nowMs;
   yield* waitFor(world, RETRIES_DONE_MS);
-  yield* waitUntil(
-    world,
-    RESPONSE_MS_MAX,
-    () => world.dueTimes.findStuckExecution(Math.max(healedMs, world.nowMs - RETRIES_DONE_MS)),
-    'has a stuck execution',
-  );
   // A rate limit bounds how fast its tasks catch up, so they get time in proportion to their backlog.
-  const { committed, dueTimes, nowMs } = world;
+  const { committed, nowMs } = world;
   const limited = committed.liveTaskIds().filter((taskId) => committed.task(taskId)?.definition.limit !== undefined);
-  const backlogMs = limited.reduce(
-    (sum, taskId) => sum + Math.max(0, nowMs - (committed.task(taskId)?.nextAtMs ?? nowMs)),
-    0,
-  );
-  yield* waitUntil(world, RESPONSE_MS_MAX, () => dueTimes.overdue(world.nowMs - DUE_MS_MAX, limited), 'is late');
-  yield* waitUntil(world, RESPONSE_MS_MAX + backlogMs, () => dueTimes.overdue(world.nowMs - DUE_MS_MAX), 'is late');
+  let backlogMs = 0;
+  for (const { nextAtMs, openRuns } of limited.flatMap((taskId) => committed.task(taskId) ?? []))
+    backlogMs += Math.max(0, nowMs - (nextAtMs ?? nowMs)) + openRuns.length * RATE_LIMITED_RUN_MS;
+  yield* checkCaughtUp(world, healedMs, RESPONSE_MS_MAX, limited);
+  yield* checkCaughtUp(world, healedMs, RESPONSE_MS_MAX + backlogMs, []);
+}
+
+function* checkCaughtUp(
+  world: NodeWorld,
+  healedMs: number,
+  withinMs: number,
+  except: readonly TaskId[],
+): Generator<void, void> {
+  const { dueTimes } = world;
+  const findStuck = () => dueTimes.findStuckExecution(Math.max(healedMs, world.nowMs - RETRIES_DONE_MS), except);
+  yield* waitUntil(world, withinMs, findStuck, 'has a stuck execution');
+  yield* waitUntil(world, withinMs, () => dueTimes.overdue(world.nowMs - DUE_MS_MAX, except), 'is late');
 }
 
 function whyNoLeader(world: NodeWorld): string | null {
