@@ -172,7 +172,7 @@ function decideSkipRun(
 }
 
 function decideBackfill(
-  { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount }: BackfillTask,
+  { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount, scannedVersion }: BackfillTask,
   task: Task,
   run: number,
   { nowMs, planner }: ManualRunContext,
@@ -182,9 +182,9 @@ function decideBackfill(
   const taken = [...backfills, ...(again || runCount === task.runCount ? [] : backfilled)];
   const isTaken = spans.some(({ fromMs, throughMs }) => taken.some(overlaps(fromMs, throughMs)));
   const endMs = task.state === 'scheduled' ? Math.min(nowMs, (nextAtMs ?? Number.POSITIVE_INFINITY) - 1) : nowMs;
-  const isReplanned = findLastReplanMs(task) !== scanReplannedAtMs;
+  const isStale = findLastReplanMs(task) !== scanReplannedAtMs || (scannedVersion ?? task.version) !== task.version;
   // Since the due times were scanned, another backfill was requested or the schedule changed.
-  if (first === null || isTaken || isReplanned || spans.some(({ throughMs }) => throughMs > endMs))
+  if (first === null || isTaken || isStale || spans.some(({ throughMs }) => throughMs > endMs))
     return refused(createRefusal('version_mismatch', 'the task has changed since its due times were looked up'));
   if (backfills.length >= BACKFILLS_MAX || backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX) {
     const message =

@@ -303,3 +303,16 @@ test('backfills can cover a month of minutely runs, and are rejected beyond BACK
   for (let more = given.task.backfills?.length ?? 0; more < BACKFILLS_MAX; more += 1) assert.equal(next(), null);
   assert.equal(next()?.code, 'task_busy');
 });
+
+test('a backfill is refused if the task was resumed after its scan, because the schedule may have sent the runs', () => {
+  const given = new Scenario().create({ schedule: '@hourly' });
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  const scannedVersion = given.task.version;
+  const request = { fromMs: START_MS + 1, toMs: START_MS + 2 * HOUR_MS, again: false };
+  const { spans, count } = find(given.at(request.toMs), request);
+  assert.equal(count, 1);
+  // The resume was decided before the due time, but is committed only after the scan.
+  assert.equal(given.at(START_MS + 1).when({ type: 'ResumeTask', version: null }), null);
+  given.fireUntil(request.toMs);
+  assert.equal(given.when({ ...commandOf(given, request, spans), scannedVersion })?.code, 'version_mismatch');
+});

@@ -330,7 +330,7 @@ const backfillTask: ApiRoute = {
       const { fromMs: sinceMs, again } = range.value;
       const command = { type: 'BackfillTask', taskId: task.taskId, version: conditions.value, sinceMs, again } as const;
       const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task), runCount: task.runCount };
-      const outcome = await node.submit({ ...command, ...scanResult }, requestContext);
+      const outcome = await node.submit({ ...command, ...scanResult, scannedVersion: task.version }, requestContext);
       if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
       // A concurrent request has changed the task or backfilled part of the range. The next attempt checks both again.
       if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')

@@ -67,7 +67,7 @@ export class ManualRunWorkload {
     const context = { nowMs, planner: schedulePlanner, limit: LIMIT };
     const { spans, count } = scanBackfillDueTimes(task, this.#recentExecutions(task), range, context);
     if (count === 0) return null;
-    const resolved = { spans, replannedAtMs: findLastReplanMs(task) };
+    const resolved = { spans, replannedAtMs: findLastReplanMs(task), scannedVersion: task.version };
     return { type: 'BackfillTask', ...target, sinceMs: fromMs, ...resolved, again: false };
   }
 
