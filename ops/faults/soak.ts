@@ -65,7 +65,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
   const ledger = createLedger(seed);
   const sink = await openSink({ random: random('sink'), ...SINK_FAULTS }, SINK_ORIGINS);
   const brokers = random('shape').pick(['one', 'routed'] as const);
-  const flags = ['--look-ahead', seed % 2 === 0 ? '500ms' : '0s'];
+  const flags = ['--look-ahead', seed % 2 === 0 ? '0s' : '500ms'];
   const beganMs = performance.now();
   const logWithTime = (line: string): void =>
     log(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${line}`);
