@@ -238,3 +238,8 @@ export interface SchedulePlanner {
   /** Lists the calendars that the schedule references but that do not exist, as after a rescue. */
   listMissingCalendars(schedule: Schedule): readonly string[];
 }
+
+export function mayCalendarAddRuns(task: Task): boolean {
+  const { schedule } = task.definition;
+  return schedule.kind !== 'once' && schedule.within?.except?.calendars !== undefined && !hasReachedMaxRuns(task);
+}

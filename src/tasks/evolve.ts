@@ -6,7 +6,7 @@ import { addBackfill, recordBackfilledSpan, removeBackfill } from './backfill.ts
 import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from './callback-history.ts';
 import { recordClockJump } from './clock-jumps.ts';
 import { type CommandId, formatCommandResultKey } from './command.ts';
-import { pruneSentEarlySpans } from './due-times.ts';
+import { mayCalendarAddRuns, pruneSentEarlySpans } from './due-times.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from './entities.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
 import type {
@@ -705,8 +705,10 @@ function trimSkipRecord(record: TaskRecord, afterMs: number): readonly TaskRecor
  * the entry version: older members store the completion record immediately.
  */
 function closeRun(task: Task, run: number, atMs: number, version: number): Task {
-  const closed = { ...task, openRuns: task.openRuns.filter((open) => open !== run) };
-  return finishIfDone(removeBackfill(closed, run), atMs, version < FEATURE_LEVELS.runs);
+  const closed = removeBackfill({ ...task, openRuns: task.openRuns.filter((open) => open !== run) }, run);
+  // A calendar change reopens a completed task as scheduled, which would undo the pause.
+  if (task.state === 'paused' && version >= FEATURE_LEVELS.lastingPauses && mayCalendarAddRuns(task)) return closed;
+  return finishIfDone(closed, atMs, version < FEATURE_LEVELS.runs);
 }
 
 function finishIfDone(task: Task, atMs: number, isStored: boolean): Task {

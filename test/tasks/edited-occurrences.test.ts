@@ -441,3 +441,16 @@ for (const [expect, backfilledHours, missedMs] of [
     for (const hour of backfilledHours) backfillRun(given, january(4, hour));
     assert.deepEqual(listMissedDeadlines(given, january(6)), missedMs);
   });
+
+test('a paused task stays paused when its last run ends and an upload then gives it another', () => {
+  const fields = { schedule: '0 9 5,6 1 *', endsAtMs: january(7) };
+  const given = new Scenario().create({ ...fields, except: off(6) });
+  assert.ok(given.at(january(5, 9)).claim());
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  const task = structuredClone(given.task);
+  task.definition.schedule.within.except.calendars = ['office'];
+  given.state.putTask(task);
+  given.outcome(1, responseOutcome(200));
+  uploadCalendar(given, fields, [20]);
+  assert.deepEqual([given.task.state, given.task.nextAtMs], ['paused', january(6, 9)]);
+});
