@@ -192,8 +192,8 @@ export class OccurrenceModel {
         Object.assign(old, { ...next, state: 'calendar_changed' });
         this.#expect(old, nowMs);
       } else {
-        // Runs of one day that are carried together get the delay of the first.
-        const isRegular = definedBefore.get(old.nominalMs)?.dueMs === old.dueMs;
+        // Runs of one day that are carried together get the delay of the first that no manual skip covers.
+        const isRegular = definedBefore.get(old.nominalMs)?.dueMs === old.dueMs && !this.#skippedDueMs.has(old.dueMs);
         if (isRegular) shiftMs ??= old.dueMs - old.nominalMs;
         const isSameDay = isRegular && Math.abs(old.dueMs - old.nominalMs - (shiftMs ?? 0)) < DAY_MS / 2;
         if (isSameDay && old.dueMs - old.nominalMs !== shiftMs) this.#exemptions.record('carriedRunsShareDelay');
