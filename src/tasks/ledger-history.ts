@@ -181,7 +181,7 @@ function subtract(span: OutcomeSpan, others: readonly OutcomeSpan[]): readonly O
 
 /**
  * Where only counts are known, a repeat cannot be matched with its first outcome. It then replaces the worst outcome in
- * its range, or is left out if there is no worse one.
+ * its range, or is left out if there is no worse one. Outcomes that it covers completely are replaced first.
  */
 function applyRepeats(spans: readonly OutcomeSpan[]): OutcomeSpan[] {
   const counts = new Map(spans.map((span) => [span, span.count]));
@@ -195,7 +195,10 @@ function applyRepeats(spans: readonly OutcomeSpan[]): OutcomeSpan[] {
     );
     if (candidates.length === 0) continue;
     let left = repeat.count;
-    for (const worse of candidates.filter((one) => rankOf(one) > rankOf(repeat)).toReversed()) {
+    const worstFirst = candidates.filter((one) => rankOf(one) > rankOf(repeat)).toReversed();
+    const isCovered = ({ fromMs, throughMs }: OutcomeSpan): boolean =>
+      repeat.isApproximate !== true && contains(repeat, fromMs) && contains(repeat, throughMs);
+    for (const worse of [...worstFirst.filter(isCovered), ...worstFirst.filter((one) => !isCovered(one))]) {
       const replaced = Math.min(left, counts.get(worse) ?? 0);
       counts.set(worse, (counts.get(worse) ?? 0) - replaced);
       left -= replaced;

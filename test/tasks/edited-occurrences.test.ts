@@ -6,7 +6,7 @@ import { replanAfterCalendarChange } from '../../src/tasks/calendar-change.ts';
 import type { TaskChanges } from '../../src/tasks/command.ts';
 import { nominalMsOf } from '../../src/tasks/execution.ts';
 import { listLedgerPageKeys } from '../../src/tasks/ledger.ts';
-import { buildOccurrenceHistory } from '../../src/tasks/ledger-history.ts';
+import { buildOccurrenceHistory, resolveOutcomes } from '../../src/tasks/ledger-history.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
 import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
 import { listOverdueOccurrences } from '../../src/tasks/schedule-change.ts';
@@ -453,4 +453,18 @@ test('a paused task stays paused when its last run ends and an upload then gives
   given.outcome(1, responseOutcome(200));
   uploadCalendar(given, fields, [20]);
   assert.deepEqual([given.task.state, given.task.nextAtMs], ['paused', january(6, 9)]);
+});
+
+test('on a day with counts only, a backfill of a whole outage leaves no missed run', () => {
+  const outage = { fromMs: january(4, 9), throughMs: january(4, 11), count: 3 };
+  const excluded = {
+    outcome: 'excluded',
+    fromMs: january(4, 1),
+    throughMs: january(4, 20),
+    count: 2,
+    isApproximate: true,
+  } as const;
+  const missed = { ...outage, outcome: 'no_sender', isApproximate: true } as const;
+  const backfilled = { ...outage, outcome: 'succeeded', isRepeat: true } as const;
+  assert.deepEqual(resolveOutcomes([excluded, missed, backfilled], [january(4), january(5)]), [[excluded, backfilled]]);
 });
