@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseDurationMs } from '../src/client/duration.ts';
-import { DURATION_PATTERN, parseDuration, serializeDuration } from '../src/duration.ts';
 import { parseSchedule } from '../src/schedule/parse.ts';
+import { DURATION_PATTERN, parseDuration, serializeDuration } from '../src/text/duration.ts';
 import { randomizedTest } from './randomized.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { Queue } from '../src/heap-and-queue.ts';
+import { Queue } from '../src/collections/heap-and-queue.ts';
 import { randomizedTest } from './randomized.ts';
 
 randomizedTest('a queue behaves like an array for any sequence of push and shift', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { createServerSentEventReader } from '../src/server-sent-events.ts';
+import { createServerSentEventReader } from '../src/text/server-sent-events.ts';
 import { randomizedTest } from './randomized.ts';
 
 const STREAM =

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MIN_INSERTIONS_BETWEEN_COPIES, YoungGenerationMap } from '../src/collections/young-map.ts';
 import { createRandom } from '../src/sim/random.ts';
-import { MIN_INSERTIONS_BETWEEN_COPIES, YoungGenerationMap } from '../src/young-map.ts';
 
 test('a YoungGenerationMap, which periodically copies its backing Map, keeps the same entries and order as a plain Map', () => {
   const random = createRandom(1, 'young map');

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { createServer } from 'node:http';
 import { Pool } from 'undici';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { createSender } from '../../src/delivery/http/sender.ts';
 import { createSsrfGuard, parseCidrs } from '../../src/delivery/http/ssrf-guard.ts';
 

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { pino } from 'pino';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { checkCallbackUrl } from '../../src/delivery/http/callback-url.ts';
 import { parseCidrs } from '../../src/delivery/http/ssrf-guard.ts';
 import { createHttpServer } from '../../src/http/server.ts';

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { openProjection, type SqliteProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { formatScheduledExecutionId } from '../../src/tasks/execution.ts';
+import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskDefinition, TaskId } from '../../src/tasks/task.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 

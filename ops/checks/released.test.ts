@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { RELEASE } from '../bench/aging/fixture.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';

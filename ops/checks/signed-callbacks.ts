@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { createSecretStore } from '../../src/delivery/http/secrets.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/delivery/http/sender-fixture.ts';
 import { until } from '../../test/e2e/node-process.ts';

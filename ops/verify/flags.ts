@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { ok, type Result, refused } from '../../src/result.ts';
+import { ok, type Result, refused } from '../../src/base/result.ts';
 import { chooseSeed, RERUN_OPTIONS, type RunRecord } from '../scripts/rerun.ts';
 
 export const USAGE = 'usage: npm run verify -- [--only NAME]… [--except NAME]… [--failed] [--fresh-seeds | --seed N]';

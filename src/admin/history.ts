@@ -1,13 +1,13 @@
 import { type Static, Type } from 'typebox';
-import { unreachable } from '../invariant.ts';
+import { unreachable } from '../base/invariant.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import {
   type ClusterRecord,
   LEADERSHIP_CAUSES,
   type MemberChange,
   UNNAMED_OPERATOR,
-} from '../tasks/cluster-history.ts';
-import type { ClusterOperation, OperationRecord } from '../tasks/operation.ts';
+} from '../tasks/cluster/cluster-history.ts';
+import type { ClusterOperation, OperationRecord } from '../tasks/cluster/operation.ts';
 import { type AdminOperation, adminSuccess } from './operation.ts';
 
 /** Maps membership changes to their kinds in the API. */

@@ -1,5 +1,5 @@
 import { headers, type NatsConnection } from 'nats';
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import { type NatsConnectionConfig, ReconnectingConnection } from '../cluster/nats-connection.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { FeedEvent } from '../observability/events/feed-event.ts';

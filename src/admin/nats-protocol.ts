@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { Compile, type Validator } from 'typebox/compile';
-import { ok, type Result, refused } from '../result.ts';
-import type { CommandId } from '../tasks/command.ts';
+import { ok, type Result, refused } from '../base/result.ts';
+import type { CommandId } from '../tasks/decide/command.ts';
 import type { AdminError, AdminInput, AdminOperation, AdminOutcome } from './operation.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import type { SchedulerNode } from '../node/api.ts';
-import type { CommandId } from '../tasks/command.ts';
-import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../tasks/cluster/operation.ts';
+import type { CommandId } from '../tasks/decide/command.ts';
 import { NODE_REQUEST_CACHE_SIZE } from './limits.ts';
 import {
   type AdminContext,

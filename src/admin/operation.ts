@@ -1,8 +1,8 @@
 import type { TObject, TSchema } from 'typebox';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { OperationRefusalCode, RequestContext, SchedulerNode, UnavailableReason } from '../node/api.ts';
-import type { CommandId, RefusalCode } from '../tasks/command.ts';
-import type { Role } from '../tasks/grant.ts';
+import type { Role } from '../tasks/access/grant.ts';
+import type { CommandId, RefusalCode } from '../tasks/decide/command.ts';
 import type { TaskId } from '../tasks/task.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
+import { QUOTA_VALUE_MAX } from '../tasks/cluster/quotas.ts';
 import { NAMESPACE_PATTERN } from '../tasks/namespaced-key.ts';
-import { QUOTA_VALUE_MAX } from '../tasks/quotas.ts';
 import { defineWriteOperation } from './write-operations.ts';
 
 const countSchema = (minimum: number, description: string) =>

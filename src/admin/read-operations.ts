@@ -1,10 +1,10 @@
 import { Type } from 'typebox';
 import type { ClusterStatus, SchedulerNode } from '../node/api.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
-import { toLimitJson } from '../tasks/named-limits.ts';
-import type { OperationRecord } from '../tasks/operation.ts';
-import { toQuotaJson } from '../tasks/quotas.ts';
-import { toRetentionJson } from '../tasks/retention-policy.ts';
+import { toLimitJson } from '../tasks/cluster/named-limits.ts';
+import type { OperationRecord } from '../tasks/cluster/operation.ts';
+import { toQuotaJson } from '../tasks/cluster/quotas.ts';
+import { toRetentionJson } from '../tasks/retention/retention-policy.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
 import { type AdminOperation, adminSuccess, type HostProcessControls } from './operation.ts';

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
-import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../duration.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../tasks/limits.ts';
-import { describeAgeRange, RETAINED_RUNS_MAX, toRetentionJson } from '../tasks/retention-policy.ts';
+import { describeAgeRange, RETAINED_RUNS_MAX, toRetentionJson } from '../tasks/retention/retention-policy.ts';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../text/duration.ts';
 import { defineWriteOperation } from './write-operations.ts';
 
 const BUILT_IN = toRetentionJson(undefined);

@@ -1,10 +1,14 @@
 import { type TObject, type TProperties, Type } from 'typebox';
+import { ok, type Result, refused } from '../base/result.ts';
 import type { OperationOutcome } from '../node/api.ts';
-import { ok, type Result, refused } from '../result.ts';
-import { HEALTH_CHECK_URL_CHARS_MAX, parseHealthCheckPrefix, parseHealthCheckUrl } from '../tasks/health-checks.ts';
+import { parseRate, TARGET_CONCURRENCY_MAX } from '../tasks/cluster/named-limits.ts';
+import type { ClusterOperation, HealthCheckChange, NamedLimit } from '../tasks/cluster/operation.ts';
 import { LIMIT_NAME_PATTERN } from '../tasks/limits.ts';
-import { parseRate, TARGET_CONCURRENCY_MAX } from '../tasks/named-limits.ts';
-import type { ClusterOperation, HealthCheckChange, NamedLimit } from '../tasks/operation.ts';
+import {
+  HEALTH_CHECK_URL_CHARS_MAX,
+  parseHealthCheckPrefix,
+  parseHealthCheckUrl,
+} from '../tasks/retries/health-checks.ts';
 import { describeTaskName, parseTaskName } from '../tasks/task-name.ts';
 import {
   type AdminContext,

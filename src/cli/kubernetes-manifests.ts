@@ -1,5 +1,5 @@
-import { ok, type Result, refused } from '../result.ts';
-import { UNDECODABLE_MARKER } from '../text-encoding.ts';
+import { ok, type Result, refused } from '../base/result.ts';
+import { UNDECODABLE_MARKER } from '../text/text-encoding.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
 import { getJsonField, getStringField } from './client/task-responses.ts';
 import { describeJsonError, documentToValue, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import { parseDuration } from '../duration.ts';
-import { ROLES } from '../tasks/grant.ts';
+import { ROLES } from '../tasks/access/grant.ts';
+import { parseDuration } from '../text/duration.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';

@@ -1,4 +1,5 @@
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
+import { refused } from '../base/result.ts';
 import type {
   ClusterStatus,
   NodeHealth,
@@ -19,10 +20,9 @@ import {
   startBootstrap,
 } from '../raft/bootstrap.ts';
 import type { ClusterId, Configuration, InstanceId, NodeId } from '../raft/types.ts';
-import { refused } from '../result.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../service/limits.ts';
 import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../service/token-authenticator.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import { getMaxPayloadWarning } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { DISCOVERY_INTERVAL_MS } from './limits.ts';

@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../clock.ts';
-import { sleep } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
+import { sleep } from '../base/clock.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import type { NodeDeps, NodeEvents } from '../node/dependencies.ts';
 import { greetingOf, type JoinIntent, memberToAdmit, parseDiscoveryMessage } from '../raft/bootstrap.ts';
 import { allMemberIds } from '../raft/membership.ts';
@@ -10,7 +10,7 @@ import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import { RPC_RETRY_MS } from '../rpc/limits.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
-import type { CommandId } from '../tasks/command.ts';
+import type { CommandId } from '../tasks/decide/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import type { Transport } from '../transport/transport.ts';
 import { CACHED_JOIN_CHALLENGES_MAX, DISCOVERY_INTERVAL_MS } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { ClusterStatus } from '../node/api.ts';
 import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftCore } from '../raft/core.ts';

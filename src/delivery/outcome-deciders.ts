@@ -1,18 +1,18 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import type { LogDecision } from '../tasks/entry.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
-import { decideJobOutcome, type JobOutcome } from '../tasks/job.ts';
-import { decideLeaseReport, isLeaseReport, type LeaseReport } from '../tasks/lease.ts';
-import { addNotifications } from '../tasks/notification.ts';
-import { type AttemptOutcome, decideOutcome } from '../tasks/outcome.ts';
-import type { TargetHealthView } from '../tasks/retry-policy.ts';
+import type { LogDecision } from '../tasks/log/entry.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import { addNotifications } from '../tasks/notifications/notification.ts';
+import type { TargetHealthView } from '../tasks/retries/retry-policy.ts';
+import { decideJobOutcome, type JobOutcome } from '../tasks/runs/job.ts';
+import { decideLeaseReport, isLeaseReport, type LeaseReport } from '../tasks/runs/lease.ts';
+import { type AttemptOutcome, decideOutcome } from '../tasks/runs/outcome.ts';
+import type { EndedRun } from '../tasks/runs/unsent-runs.ts';
 import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
-import type { EndedRun } from '../tasks/unsent-runs.ts';
 import type { SecretStore } from './http/secrets.ts';
 
 interface DeciderOptions {

@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../clock.ts';
-import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../tasks/named-limits.ts';
-import type { NamedLimit } from '../tasks/operation.ts';
+import type { Clock, Timer } from '../base/clock.ts';
+import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../tasks/cluster/named-limits.ts';
+import type { NamedLimit } from '../tasks/cluster/operation.ts';
 import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
 import type { Sender, WaitListener } from './http/sender.ts';
 import { DUE_POLL_INTERVAL_MS } from './limits.ts';

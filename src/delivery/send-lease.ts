@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import { SEND_LEASE_MS, SEND_LEASE_RENEW_MS } from './limits.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
+import type { TraceContext } from '../tasks/callbacks/trace-context.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { Task } from '../tasks/task.ts';
-import type { TraceContext } from '../tasks/trace-context.ts';
 
 /**
  * `always`: a run without a parent starts a sampled trace. `continue`: only a run with a parent has a trace context.

@@ -1,4 +1,4 @@
-import { type Clock, systemClock } from '../clock.ts';
+import { type Clock, systemClock } from '../base/clock.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
 import { validateSecretReferences } from './http/interpolate-secrets.ts';

@@ -6,10 +6,10 @@ import { getCertificateFiles } from '../cli/serve/configuration-rules.ts';
 import { findPathMistake } from '../cli/serve/new-node-checks.ts';
 import { indexSettingsByTomlKey, type SettingName, type SettingValues, toEnvVarName } from '../cli/serve/settings.ts';
 import { toSecretEnvVarName } from '../delivery/validate-callback.ts';
-import { parseDuration } from '../duration.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
 import { RECEIVER_NAME_REGEX } from '../http/connections/receiver-upgrade.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
+import { parseDuration } from '../text/duration.ts';
 import { getClockInternals } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
 

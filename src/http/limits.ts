@@ -1,4 +1,4 @@
-import { invariant } from '../invariant.ts';
+import { invariant } from '../base/invariant.ts';
 import { EXCLUDED_DAY_ITEMS_MAX } from '../tasks/limits.ts';
 
 /** Limits of the HTTP layer (invariant I10). The error catalogue documents what happens when a limit is exceeded. */

@@ -1,10 +1,10 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { TSchema } from 'typebox';
 import type { HostProcessControls } from '../admin/operation.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { RequestContext, SchedulerNode } from '../node/api.ts';
-import type { Role } from '../tasks/grant.ts';
+import type { Role } from '../tasks/access/grant.ts';
 import type { Caller } from './auth/authenticate.ts';
 import type { ResponseBufferBudget } from './connections/backpressure.ts';
 import type { JsonBody } from './requests/json-body.ts';

@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify';
 import type { Logger } from 'pino';
 import { Type } from 'typebox';
 import type { HostProcessControls } from '../admin/operation.ts';
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { createApp } from './app.ts';

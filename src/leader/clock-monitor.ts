@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
@@ -7,7 +7,7 @@ import type { Replica } from '../replication/replica.ts';
 import { CLOCK_JUMP_MS_MIN } from '../scheduler/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from '../tasks/entities.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 
 /**
  * Monitors the cluster clock. It runs at the start of each turn instead of as a leader service, because a clock jump must

@@ -8,11 +8,11 @@ import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { Election, RecordedMember } from '../tasks/cluster-history.ts';
+import type { Election, RecordedMember } from '../tasks/cluster/cluster-history.ts';
+import { diffMembers, findRequester } from '../tasks/cluster/member-changes.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import type { TaskEvent } from '../tasks/event.ts';
-import { diffMembers, findRequester } from '../tasks/member-changes.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { HISTORY_POLL_INTERVAL_MS, MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 

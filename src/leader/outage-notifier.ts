@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
@@ -8,14 +8,14 @@ import { TrackedRoute } from '../scheduler/breaker/route.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { RecordedOutage, StateMeta } from '../tasks/entities.ts';
-import type { Precondition } from '../tasks/entry.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import type { TargetsChanged, TaskCreated, WaitingTold } from '../tasks/event.ts';
+import type { TargetsChanged, TaskCreated, WaitingTold } from '../tasks/evolve/event.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { RECORDED_OUTAGES_MAX } from '../tasks/limits.ts';
+import type { Precondition } from '../tasks/log/entry.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { toNamespacedKey } from '../tasks/namespaced-key.ts';
-import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/outage.ts';
-import { buildBacklogNotification, buildOutageNotification } from '../tasks/outage-notification.ts';
+import { buildBacklogNotification, buildOutageNotification } from '../tasks/notifications/outage-notification.ts';
+import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/retries/outage.ts';
 import type { TaskDefinition, TaskId } from '../tasks/task.ts';
 import {
   BACKLOG_NOTIFY_AFTER_MS,

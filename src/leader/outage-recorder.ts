@@ -3,8 +3,8 @@ import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import type { Outage } from '../tasks/outage.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import type { Outage } from '../tasks/retries/outage.ts';
 import { OBSERVED_OUTAGES_MAX, OBSERVED_TARGET_CHARS_MAX, OUTAGE_POLL_INTERVAL_MS } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 

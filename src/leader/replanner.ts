@@ -1,19 +1,23 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { ReplanReport } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { replanAfterCalendarChange } from '../tasks/calendar-change.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { BackwardClockStep } from '../tasks/entities.ts';
-import type { LogDecision } from '../tasks/entry.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../tasks/monitored-tasks.ts';
+import type { LogDecision } from '../tasks/log/entry.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
-import { isAffectedByClockStep, replanAfterBackwardStep, replanAfterTzdataChange } from '../tasks/replan.ts';
-import { decideDeadlineReplan } from '../tasks/success-deadline.ts';
+import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../tasks/notifications/monitored-tasks.ts';
+import { decideDeadlineReplan } from '../tasks/notifications/success-deadline.ts';
+import { replanAfterCalendarChange } from '../tasks/occurrences/calendar-change.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
+import {
+  isAffectedByClockStep,
+  replanAfterBackwardStep,
+  replanAfterTzdataChange,
+} from '../tasks/occurrences/replan.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
 import { REINTERPRETED_SCHEDULES_REPORTED_MAX, REPLAN_EXECUTIONS_PER_TASK_MAX, REPLAN_PAGE_SIZE } from './limits.ts';

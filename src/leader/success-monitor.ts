@@ -1,22 +1,22 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { NotificationAppender } from '../delivery/outcome-deciders.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
-import type { ApplyResult, EntryContent, LogDecision } from '../tasks/entry.ts';
+import type { ApplyResult, EntryContent, LogDecision } from '../tasks/log/entry.ts';
 import {
   DEADLINE_ROW_EXPIRY_MAX_MS,
   DEADLINE_ROW_EXPIRY_MIN_MS,
   decodeDeadlineRowKey,
   decodeDeadlineWatch,
-} from '../tasks/monitored-tasks.ts';
+} from '../tasks/notifications/monitored-tasks.ts';
 import {
   checkSuccessDeadline,
   decideClearDeadline,
   decideSuccessDeadline,
   nextDeadlineWatch,
-} from '../tasks/success-deadline.ts';
+} from '../tasks/notifications/success-deadline.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { SUCCESS_CHECK_PAGE_SIZE, SUCCESS_CHECK_RETRY_MS, SUCCESS_CHECK_RUNS_MAX } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';

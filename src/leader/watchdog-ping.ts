@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { Sender } from '../delivery/http/sender.ts';
 import type { NodeEvents } from '../node/dependencies.ts';
 import type { Replica } from '../replication/replica.ts';

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Clock, createPeriodicYield } from '../clock.ts';
+import { type Clock, createPeriodicYield } from '../base/clock.ts';
+import type { Result } from '../base/result.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import type { Result } from '../result.ts';
 import { writeFileDurably } from '../store/durable-file.ts';
 import { migratedTasksPath } from '../store/store-layout.ts';
-import type { TaskDraft } from '../tasks/command.ts';
+import type { TaskDraft } from '../tasks/decide/command.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../tasks/limits.ts';
 import { findLockingProcess, readLegacyLogVersion, readLegacyRecords } from './legacy-directory.ts';
 import { type LegacyTask, parseLegacyTask } from './legacy-task.ts';

@@ -8,7 +8,7 @@ import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/p
 import type { NodeId } from '../raft/types.ts';
 import { createResourceStatsService } from '../service/resource-stats.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type {
   ClusterStatus,
   NodeHealth,

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { CalendarUsageTracker } from '../observability/calendar-usage.ts';
 import { AppliedEventFeed } from '../observability/events/event-feed.ts';
 import {
@@ -20,8 +20,8 @@ import type { Incarnation, LogIndex, MemberId } from '../raft/types.ts';
 import type { Replica } from '../replication/replica.ts';
 import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
-import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
-import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
+import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
 import { isHeartbeatStep } from '../trace/step-kinds.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import { selectRecords, type TaskUrlLookup, type TraceQuery } from '../trace/trace-query.ts';

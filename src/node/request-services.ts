@@ -1,4 +1,5 @@
-import { type Clock, resolveWithin } from '../clock.ts';
+import { type Clock, resolveWithin } from '../base/clock.ts';
+import { ok } from '../base/result.ts';
 import { AdminService } from '../cluster/admin/admin-service.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
@@ -9,7 +10,6 @@ import type { MemberId } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
-import { ok } from '../result.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
 import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../rpc/messages.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
@@ -26,11 +26,11 @@ import { QueueQueries } from '../service/queue-queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskHealthReader } from '../service/task-health.ts';
 import { TaskQuotaGuard } from '../service/task-quota.ts';
-import type { CommandId, CreateTask, PutTask } from '../tasks/command.ts';
-import type { DecisionContext } from '../tasks/decide.ts';
+import type { CommandId, CreateTask, PutTask } from '../tasks/decide/command.ts';
+import type { DecisionContext } from '../tasks/decide/decide.ts';
+import { planPut } from '../tasks/decide/put.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
-import { planPut } from '../tasks/put.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type {
   AssumedSettings,

@@ -1,4 +1,4 @@
-import { type Clock, resolveWithin } from '../clock.ts';
+import { type Clock, resolveWithin } from '../base/clock.ts';
 import type { CalendarMetrics } from '../node/api.ts';
 import { findLastCalendarDate } from '../schedule/calendar-content.ts';
 import { resolveCalendarName } from '../schedule/calendars.ts';

@@ -1,9 +1,9 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
 import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { ActorSnapshot, MemberActors } from '../trace/actor-snapshot.ts';
 import type { ActorRegistry } from './actor-registry.ts';
 import { ACTOR_READER_TTL_MS, ACTOR_RPC_TIMEOUT_MS } from './limits.ts';

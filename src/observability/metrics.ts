@@ -1,6 +1,6 @@
+import { createHistogram } from '../collections/histogram.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { Sender } from '../delivery/http/sender.ts';
-import { createHistogram } from '../histogram.ts';
 import type { NodeMetrics } from '../node/api.ts';
 import type { StateRepair } from '../recovery/online-repair.ts';
 import type { Replica } from '../replication/replica.ts';
@@ -8,7 +8,7 @@ import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts'
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { isRunConversionComplete } from '../tasks/run-conversion.ts';
+import { isRunConversionComplete } from '../tasks/retention/run-conversion.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { EMPTY_FEED_COUNTERS, type EventFeed } from './events/event-feed.ts';

@@ -1,9 +1,9 @@
+import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
 import type { EntityStore } from '../tasks/entities.ts';
-import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
-import type { TaskEvent } from '../tasks/event.ts';
-import { NOTIFICATION_TAG } from '../tasks/notification.ts';
-import { parseTargetKeys } from '../tasks/outage.ts';
-import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
+import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
+import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
+import { parseTargetKeys } from '../tasks/retries/outage.ts';
 import { RequestHistogram } from './request-histogram.ts';
 import type { StatisticsWindow } from './statistics.ts';
 

@@ -1,10 +1,10 @@
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
+import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
 import type { EntityStore } from '../tasks/entities.ts';
-import type { ApplyResult, EntryContent } from '../tasks/entry.ts';
-import type { TaskEvent } from '../tasks/event.ts';
-import { NOTIFICATION_TAG } from '../tasks/notification.ts';
-import { parseTargetKeys } from '../tasks/outage.ts';
-import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
+import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
+import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
+import { parseTargetKeys } from '../tasks/retries/outage.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS, SlowResponseCounter, type SlowTarget } from './slow-responses.ts';
 

@@ -1,4 +1,4 @@
-import type { EntryContent } from '../tasks/entry.ts';
+import type { EntryContent } from '../tasks/log/entry.ts';
 import type { TaskId } from '../tasks/task.ts';
 
 /** Notifies waiting requests when an applied entry may have changed their task. The HTTP server limits their number. */

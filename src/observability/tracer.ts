@@ -1,10 +1,10 @@
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import type { Effect, Input } from '../raft/ports.ts';
 import { step } from '../raft/step.ts';
 import type { LogIndex } from '../raft/types.ts';
-import type { ApplyResult } from '../tasks/entry.ts';
+import type { ApplyResult } from '../tasks/log/entry.ts';
 import type { RejectedDecision, StepRecord, TransitionRecord } from '../trace/format.ts';
 import { sanitizeTraceRecord } from '../trace/sanitize-line.ts';
 import { isHeartbeatStep } from '../trace/step-kinds.ts';

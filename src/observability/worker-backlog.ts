@@ -1,7 +1,7 @@
 import type { WorkerBacklog, WorkerMetrics } from '../node/api.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
-import { parseReceiverName } from '../tasks/receiver.ts';
+import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 
 /** Each exported name adds time series, so only this many are selected by depth, and as many by age. */
 export const METRICS_WORKER_NAMES_MAX = 100;

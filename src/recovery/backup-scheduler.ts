@@ -1,5 +1,5 @@
-import { type Clock, resolveWithin, sleep } from '../clock.ts';
-import type { Result } from '../result.ts';
+import { type Clock, resolveWithin, sleep } from '../base/clock.ts';
+import type { Result } from '../base/result.ts';
 import {
   type BackupDestination,
   computeSha256,

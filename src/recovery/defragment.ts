@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, existsSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
-import { ok, type Result, refused } from '../result.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import { openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import { finishSnapshotInstall } from '../store/snapshots/snapshot-install.ts';
@@ -15,7 +15,7 @@ import {
 import { recomputeStateHash } from '../store/state/projection-verify.ts';
 import { decodeMeta } from '../store/state/rows.ts';
 import { groupPaths } from '../store/store-layout.ts';
-import { isRunConversionComplete } from '../tasks/run-conversion.ts';
+import { isRunConversionComplete } from '../tasks/retention/run-conversion.ts';
 
 interface Defragmentation {
   readonly bytesBefore: number;

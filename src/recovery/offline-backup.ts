@@ -1,8 +1,8 @@
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../base/clock.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import type { LogIndex } from '../raft/types.ts';
-import { ok, type Result, refused } from '../result.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { syncDirectory } from '../store/durable-file.ts';
 import { hasOtherVoters } from '../store/log/log-recovery.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock } from '../clock.ts';
-import { ok, type Result, refused } from '../result.ts';
+import type { Clock } from '../base/clock.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import { UNFINISHED_BACKUP_SUFFIX } from '../store/repair/backup-file.ts';

@@ -2,7 +2,7 @@ import type { Actor } from 'xstate';
 import type { MachineHost } from '../../machines/host.ts';
 import { createHostedActor, runToCompletion, trackSteps } from '../../machines/host.ts';
 import { stateRepairMachine } from '../../machines/state-repair.ts';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { NodeEvents } from '../node/dependencies.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';

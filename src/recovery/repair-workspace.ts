@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, sleep, waitForNextTurn } from '../clock.ts';
+import { type Clock, sleep, waitForNextTurn } from '../base/clock.ts';
 import type { SnapshotMetadata } from '../raft/messages.ts';
 import type { LogIndex } from '../raft/types.ts';
 import type { Replica } from '../replication/replica.ts';

@@ -1,11 +1,11 @@
-import { createPeriodicYield } from '../clock.ts';
+import { createPeriodicYield } from '../base/clock.ts';
 import type { LogIndex } from '../raft/types.ts';
 import { APPLY_TIME_SLICE_MS, REPLAY_READ_BYTES } from '../replication/limits.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { NewerDataError } from '../store/store-format.ts';
-import { applyEntry, collectEntityRefs, findRejectedIndexes } from '../tasks/entry.ts';
-import { decodeEntry } from '../tasks/entry-codec.ts';
+import { applyEntry, collectEntityRefs, findRejectedIndexes } from '../tasks/log/entry.ts';
+import { decodeEntry } from '../tasks/log/entry-codec.ts';
 
 /**
  * Applies log entries to a separate state. Yields to the event loop regularly, because a node may be running in the

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ok, type Result, refused } from '../result.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import { computeSha256, type OpenBackup } from './backup-destination.ts';
 import { writeBackup } from './offline-backup.ts';
 import type { OnlineBackupOptions } from './online-backup.ts';

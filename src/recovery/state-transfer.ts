@@ -1,7 +1,7 @@
 import type { MachineHost } from '../../machines/host.ts';
 import { createHostedActor, runToCompletion, trackSteps } from '../../machines/host.ts';
 import { stateTransferMachine } from '../../machines/state-transfer.ts';
-import { type Clock, sleep } from '../clock.ts';
+import { type Clock, sleep } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, configurationAt } from '../raft/membership.ts';
 import type { SnapshotMetadata } from '../raft/messages.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../base/clock.ts';
 import type { LogIndex } from '../raft/types.ts';
 import { openDataDirectory, readIdentity } from '../store/data-directory.ts';
 import { type LogStore, StorageRefused } from '../store/log/log-store.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.ts';
-import { InvariantBroken, invariant } from '../invariant.ts';
+import type { Clock } from '../base/clock.ts';
+import { InvariantBroken, invariant } from '../base/invariant.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { recentEntry, termAt } from '../raft/raft-log.ts';
@@ -14,9 +14,9 @@ import {
   type EntityRef,
   type EntryContent,
   findRejectedIndexes,
-} from '../tasks/entry.ts';
-import { decodeEntry } from '../tasks/entry-codec.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+} from '../tasks/log/entry.ts';
+import { decodeEntry } from '../tasks/log/entry-codec.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import {
   APPLY_PREFETCH_CHARS_MAX,
   APPLY_PREFETCH_ENTRIES_MAX,

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allVoters, isSoleVoter } from '../raft/quorum.ts';
 import type { MemberId } from '../raft/types.ts';

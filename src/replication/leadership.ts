@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { MemberId, Term } from '../raft/types.ts';
 import { LEADER_CONTACT_TIMEOUT_MS, LEADER_PROBE_AFTER_MS } from './limits.ts';
 

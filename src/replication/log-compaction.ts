@@ -1,4 +1,4 @@
-import { type Clock, type Timer, waitForNextTurn } from '../clock.ts';
+import { type Clock, type Timer, waitForNextTurn } from '../base/clock.ts';
 import { maxCompactableIndex } from '../raft/compaction.ts';
 import { configurationAt } from '../raft/membership.ts';
 import type { Configuration, LogIndex, Term } from '../raft/types.ts';

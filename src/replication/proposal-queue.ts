@@ -1,9 +1,9 @@
-import { invariant } from '../invariant.ts';
+import { invariant } from '../base/invariant.ts';
 import type { Proposal } from '../raft/ports.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
-import type { ApplyResult, EntryContent, LogDecision, Precondition } from '../tasks/entry.ts';
-import { encodeDecision, joinEncodedDecisions } from '../tasks/entry-codec.ts';
+import type { ApplyResult, EntryContent, LogDecision, Precondition } from '../tasks/log/entry.ts';
+import { encodeDecision, joinEncodedDecisions } from '../tasks/log/entry-codec.ts';
 import {
   DECISION_CHARS_MAX,
   ENTRY_BYTES_MAX,

@@ -1,7 +1,7 @@
 import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftInitialState, RaftTimings } from '../raft/ports.ts';
 import { memberId } from '../raft/types.ts';
-import { ENTRY_VERSION } from '../tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../tasks/log/entry-version.ts';
 import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from './limits.ts';
 
 /** Builds the Raft core's initial state from the persisted log and state. */

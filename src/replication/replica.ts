@@ -1,6 +1,7 @@
-import { type Clock, type Timer, waitForNextTurn } from '../clock.ts';
-import { createHistogram, FSYNC_BUCKETS_SECONDS, type HistogramRecorder } from '../histogram.ts';
-import { unreachable } from '../invariant.ts';
+import { type Clock, type Timer, waitForNextTurn } from '../base/clock.ts';
+import { unreachable } from '../base/invariant.ts';
+import { createHistogram, FSYNC_BUCKETS_SECONDS, type HistogramRecorder } from '../collections/histogram.ts';
+import { YoungGenerationMap } from '../collections/young-map.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { canDeferInput } from '../raft/deferrable-input.ts';
 import { featureLevelOf } from '../raft/membership.ts';
@@ -13,9 +14,8 @@ import type { Incarnation, LogIndex, MemberId, NodeId, Term } from '../raft/type
 import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { ApplyResult, LogDecision } from '../tasks/entry.ts';
-import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../tasks/entry-version.ts';
-import { YoungGenerationMap } from '../young-map.ts';
+import type { ApplyResult, LogDecision } from '../tasks/log/entry.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../tasks/log/entry-version.ts';
 import { type AppliedEntry, LogApplier } from './applier.ts';
 import {
   BATCH_WAIT_MS_MAX,

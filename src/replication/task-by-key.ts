@@ -1,7 +1,7 @@
 import type { Projection } from '../store/state/projection.ts';
-import { createRefusal, type Refusal } from '../tasks/command.ts';
+import { createRefusal, type Refusal } from '../tasks/decide/command.ts';
 import { type NamespacedKey, stripKeyNamespace } from '../tasks/namespaced-key.ts';
-import { type PurgedTaskRuns, parsePurgedTaskRuns } from '../tasks/purged-tasks.ts';
+import { type PurgedTaskRuns, parsePurgedTaskRuns } from '../tasks/retention/purged-tasks.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
 

@@ -1,9 +1,9 @@
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import type { UnavailableReason } from '../node/api.ts';
 import type { MemberId, Term } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import { NO_LEADER_WAIT_MS } from '../replication/limits.ts';
-import type { CommandId } from '../tasks/command.ts';
+import type { CommandId } from '../tasks/decide/command.ts';
 import {
   REFUSAL_CACHE_SIZE_MAX,
   REFUSAL_CACHE_TTL_MS,

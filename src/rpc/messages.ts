@@ -1,4 +1,4 @@
-import { invariant } from '../invariant.ts';
+import { invariant } from '../base/invariant.ts';
 import type {
   BulkItemOutcome,
   OperationOutcome,
@@ -12,13 +12,13 @@ import { isConfiguration } from '../raft/membership.ts';
 import type { Message, SnapshotMetadata } from '../raft/messages.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
 import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX } from '../replication/limits.ts';
-import type { Command, CommandId } from '../tasks/command.ts';
-import type { JobOutcome } from '../tasks/job.ts';
-import type { LeaseReport } from '../tasks/lease.ts';
-import type { AdminOperationOutcome, ClusterOperation } from '../tasks/operation.ts';
-import type { AttemptOutcome } from '../tasks/outcome.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../tasks/cluster/operation.ts';
+import type { Command, CommandId } from '../tasks/decide/command.ts';
+import type { JobOutcome } from '../tasks/runs/job.ts';
+import type { LeaseReport } from '../tasks/runs/lease.ts';
+import type { AttemptOutcome } from '../tasks/runs/outcome.ts';
+import type { QueuedStatus } from '../tasks/runs/waits.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type { QueuedStatus } from '../tasks/waits.ts';
 import type { ActorSnapshot } from '../trace/actor-snapshot.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';

@@ -1,4 +1,4 @@
-import { ok } from '../result.ts';
+import { ok } from '../base/result.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { addZoneOffset, normalizeInstant } from './instant-formats.ts';

@@ -1,5 +1,5 @@
-import { parseDurationPrefix } from '../duration.ts';
-import { ok } from '../result.ts';
+import { ok } from '../base/result.ts';
+import { parseDurationPrefix } from '../text/duration.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { INTERVAL_MAX_MS, INTERVAL_MIN_MS } from './limits.ts';

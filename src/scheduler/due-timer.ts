@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import { DUE_POLL_INTERVAL_MS } from '../delivery/limits.ts';
 import { MISFIRE_AFTER_MS } from '../tasks/limits.ts';
 

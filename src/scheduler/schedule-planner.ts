@@ -12,7 +12,7 @@ import { parseSchedule } from '../schedule/parse.ts';
 import { applyRestrictions } from '../schedule/restrict.ts';
 import { getZoneData } from '../schedule/time-zone.ts';
 import type { Calendars, CronSchedule, Schedule, ScheduleParseContext } from '../schedule/types.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 
 /**
  * The size of the cache of parsed schedules. Many tasks share a schedule, so each cron expression is parsed only once.

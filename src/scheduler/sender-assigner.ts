@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
-import type { Clock } from '../clock.ts';
-import type { ClaimHolder } from '../tasks/event.ts';
-import { parseReceiverName } from '../tasks/receiver.ts';
+import type { Clock } from '../base/clock.ts';
+import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
+import type { ClaimHolder } from '../tasks/evolve/event.ts';
 import type { ConcurrencyLimiter, WorkerSlots } from './limits/concurrency-limiter.ts';
 import { BREAKERS_MAX, CLAIMS_PER_SLOT, DETOUR_MS } from './limits.ts';
 import type { TargetQueueKey } from './queues/queue-key.ts';

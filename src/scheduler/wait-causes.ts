@@ -1,6 +1,6 @@
 import type { RaftCore } from '../raft/core.ts';
 import { IDLE_HEARTBEAT_FACTOR } from '../raft/limits.ts';
-import { parseReceiverName } from '../tasks/receiver.ts';
+import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import { type QueueKey, resolveTaskTarget } from './queues/queue-key.ts';
 import type { WaitReason } from './queues/queue-kinds.ts';
 import type { WaitCause } from './queues/wait-timeline.ts';

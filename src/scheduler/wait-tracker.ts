@@ -1,8 +1,7 @@
 import type { DuePosition } from '../store/state/projection.ts';
 import type { Execution } from '../tasks/execution.ts';
-import { lastPausedAtMs } from '../tasks/preclaim.ts';
-import { isAwaitingRetry } from '../tasks/retry-policy.ts';
-import type { Task } from '../tasks/task.ts';
+import { isAwaitingRetry } from '../tasks/retries/retry-policy.ts';
+import { lastPausedAtMs } from '../tasks/runs/preclaim.ts';
 import {
   capWaits,
   RECORDED_WAIT_MIN_MS,
@@ -10,7 +9,8 @@ import {
   sumWaits,
   totalWaitMs,
   type WaitReason,
-} from '../tasks/waits.ts';
+} from '../tasks/runs/waits.ts';
+import type { Task } from '../tasks/task.ts';
 import { TRACKED_WAITS_MAX } from './limits.ts';
 import { formatPositionKey } from './queues/queue-key.ts';
 import { toSegment, type WaitSegment, WaitTimeline } from './queues/wait-timeline.ts';

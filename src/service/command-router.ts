@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { BulkItemOutcome, RequestContext, SubmitOutcome, UnavailableReason, WriteCommand } from '../node/api.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { recentEntry } from '../raft/raft-log.ts';
@@ -6,12 +6,12 @@ import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient, LeaderForwarder } from '../rpc/leader-rpc.ts';
 import { estimateJsonBytes } from '../rpc/messages.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { type Command, type CommandId, formatCommandResultKey, type PutTask } from '../tasks/command.ts';
-import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide.ts';
-import { decodeEntry } from '../tasks/entry-codec.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { parseResultTaskVersion } from '../tasks/evolve.ts';
-import { applyFeatureGates } from '../tasks/feature-gates.ts';
+import { type Command, type CommandId, formatCommandResultKey, type PutTask } from '../tasks/decide/command.ts';
+import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide/decide.ts';
+import { applyFeatureGates } from '../tasks/decide/feature-gates.ts';
+import { parseResultTaskVersion } from '../tasks/evolve/evolve.ts';
+import { decodeEntry } from '../tasks/log/entry-codec.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { TaskId } from '../tasks/task.ts';
 import {
   type BulkCommandHandler,

@@ -1,14 +1,14 @@
+import { ok, refused } from '../base/result.ts';
 import type { AssumedSettings, DryRunResult } from '../node/api.ts';
 import { createKeyTakenRefusal, type KeyOwner } from '../replication/task-by-key.ts';
-import { ok, refused } from '../result.ts';
 import { createCalendarPlanner, schedulePlanner } from '../scheduler/schedule-planner.ts';
-import type { CreateTask, PutTask } from '../tasks/command.ts';
-import { type DecisionContext, decideCreate, decideUpdate } from '../tasks/decide.ts';
+import type { CreateTask, PutTask } from '../tasks/decide/command.ts';
+import { type DecisionContext, decideCreate, decideUpdate } from '../tasks/decide/decide.ts';
+import { planPut } from '../tasks/decide/put.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { applyOccurrencePlan } from '../tasks/evolve-occurrences.ts';
+import { applyOccurrencePlan } from '../tasks/evolve/evolve-occurrences.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
-import { previewRuns } from '../tasks/preview.ts';
-import { planPut } from '../tasks/put.ts';
+import { previewRuns } from '../tasks/occurrences/preview.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 
 const COMPARED_RUNS = 10;

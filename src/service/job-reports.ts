@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
 import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
 import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts';
@@ -8,10 +8,10 @@ import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { ReportOutcome, UnavailableReason } from '../node/api.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { callbackAtLastAttempt } from '../tasks/callback-history.ts';
+import { callbackAtLastAttempt } from '../tasks/callbacks/callback-history.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { classifyReport, type JobReport } from '../tasks/job.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
+import { classifyReport, type JobReport } from '../tasks/runs/job.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import type { QueryService } from './queries.ts';

@@ -1,12 +1,12 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { TaskOccurrences } from '../node/api.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
 import type { IdempotencyRecord } from '../tasks/entities.ts';
-import { isEnded } from '../tasks/evolve-execution.ts';
+import { isEnded } from '../tasks/evolve/evolve-execution.ts';
 import type { Execution } from '../tasks/execution.ts';
-import { listLedgerPageKeys } from '../tasks/ledger.ts';
-import { buildOccurrenceHistory } from '../tasks/ledger-history.ts';
+import { listLedgerPageKeys } from '../tasks/ledger/ledger.ts';
+import { buildOccurrenceHistory } from '../tasks/ledger/ledger-history.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 
 const PAGE_READ_BATCH_SIZE = 64;

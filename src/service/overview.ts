@@ -1,4 +1,4 @@
-import { type Clock, createPeriodicYield } from '../clock.ts';
+import { type Clock, createPeriodicYield } from '../base/clock.ts';
 import type {
   Consistency,
   ExecutionWithTask,
@@ -17,11 +17,11 @@ import type {
   RunRef,
 } from '../store/state/projection.ts';
 import { createTaskPredicate } from '../store/state/projection-reads.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
+import { findQuota } from '../tasks/cluster/quotas.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
-import { excludeNotifications } from '../tasks/notification.ts';
-import { isVisibleToClients } from '../tasks/preclaim.ts';
-import { findQuota } from '../tasks/quotas.ts';
+import { excludeNotifications } from '../tasks/notifications/notification.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
+import { isVisibleToClients } from '../tasks/runs/preclaim.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { ResultCache } from './result-cache.ts';
 import { TaskInventoryCache } from './task-inventory.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type {
   Consistency,
   ExecutionWithTask,
@@ -15,13 +15,13 @@ import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import type { DeadLetter, MissedRunsCursor, Projection, TaskFilter } from '../store/state/projection.ts';
 import { type ExecutionPosition, toExecutionPosition } from '../store/state/projection.ts';
-import type { SchedulePlanner } from '../tasks/due-times.ts';
-import type { EntityRef } from '../tasks/entry.ts';
 import type { Execution } from '../tasks/execution.ts';
-import type { ExecutionFilter } from '../tasks/execution-filter.ts';
+import type { EntityRef } from '../tasks/log/entry.ts';
 import { toNamespacedKey } from '../tasks/namespaced-key.ts';
-import { excludeNotifications } from '../tasks/notification.ts';
-import { isVisibleToClients } from '../tasks/preclaim.ts';
+import { excludeNotifications } from '../tasks/notifications/notification.ts';
+import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
+import type { ExecutionFilter } from '../tasks/runs/execution-filter.ts';
+import { isVisibleToClients } from '../tasks/runs/preclaim.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import { EXECUTION_SCAN_STEPS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { QueueService } from '../node/api.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
@@ -7,12 +7,12 @@ import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { QueueQuery, QueueQueryResult } from '../rpc/messages.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { CommandId } from '../tasks/command.ts';
-import { nextPollAtMs } from '../tasks/due-times.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
+import type { CommandId } from '../tasks/decide/command.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
+import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
-import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/waits.ts';
 
 /** The maximum number of runs in one RPC, so that the response fits into one message. */
 const RUNS_PER_QUERY_MAX = 250;

@@ -19,9 +19,9 @@ import type { StatisticsWindow } from '../observability/statistics.ts';
 import { DEFAULT_TARGET_CONCURRENCY } from '../scheduler/limits.ts';
 import { resolveTaskTarget } from '../scheduler/queues/queue-key.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
+import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../tasks/callbacks/target-filter.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { isReceiverUrl } from '../tasks/receiver.ts';
-import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../tasks/target-filter.ts';
 import { QUEUES_LISTED_MAX } from './target-queries.ts';
 import type { TaskInventory } from './task-inventory.ts';
 

@@ -1,3 +1,4 @@
+import { ok } from '../base/result.ts';
 import type {
   QueueBacklog,
   ReadOutcome,
@@ -9,7 +10,6 @@ import type {
 import { sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
-import { ok } from '../result.ts';
 import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import { estimateJsonBytes } from '../rpc/messages.ts';
@@ -17,12 +17,12 @@ import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts'
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import type { CommandId } from '../tasks/command.ts';
+import { formatReceiverUrl } from '../tasks/callbacks/receiver.ts';
+import { getTargetOrigin, getWorkerNamespace } from '../tasks/callbacks/target-filter.ts';
+import type { CommandId } from '../tasks/decide/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { FEATURE_LEVELS } from '../tasks/entry-version.ts';
-import { type Outage, parseTargetKeys } from '../tasks/outage.ts';
-import { formatReceiverUrl } from '../tasks/receiver.ts';
-import { getTargetOrigin, getWorkerNamespace } from '../tasks/target-filter.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import { type Outage, parseTargetKeys } from '../tasks/retries/outage.ts';
 import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */

@@ -1,9 +1,9 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { Projection, TaskFilter } from '../store/state/projection.ts';
 import { toTaskLabels } from '../store/state/row-columns.ts';
-import { NOTIFICATION_TAG } from '../tasks/notification.ts';
-import { parseTargetKeys } from '../tasks/outage.ts';
-import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
+import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
+import { parseTargetKeys } from '../tasks/retries/outage.ts';
 import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
 import { ResultCache } from './result-cache.ts';
 

@@ -1,8 +1,8 @@
-import { ok, type Result, refused } from '../result.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { createRefusal, type Refusal } from '../tasks/command.ts';
-import type { TaskEvent } from '../tasks/event.ts';
-import { findQuota } from '../tasks/quotas.ts';
+import { findQuota } from '../tasks/cluster/quotas.ts';
+import { createRefusal, type Refusal } from '../tasks/decide/command.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
 
 /** The right to create or revive one task. Release it when the proposal has an outcome, or if there is no proposal. */
 export interface QuotaReservation {

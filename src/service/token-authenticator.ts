@@ -1,9 +1,9 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import type { SendLease } from '../delivery/send-lease.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import { NO_LEADER_WAIT_MS } from '../replication/limits.ts';
+import { isExpired, type StoredToken } from '../tasks/access/grant.ts';
 import type { StateMeta } from '../tasks/entities.ts';
-import { isExpired, type StoredToken } from '../tasks/grant.ts';
 
 /**
  * Authenticates cluster API tokens on this node. A partitioned node does not learn of revocations, so it accepts tokens

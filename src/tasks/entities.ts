@@ -1,11 +1,11 @@
 import type { Calendars } from '../schedule/types.ts';
-import type { ClusterRecord, RecordedMember } from './cluster-history.ts';
+import type { StoredToken } from './access/grant.ts';
+import type { ClusterRecord, RecordedMember } from './cluster/cluster-history.ts';
+import type { NamedLimit, OperationRecord, TargetSettings } from './cluster/operation.ts';
+import type { Quotas } from './cluster/quotas.ts';
 import type { Execution } from './execution.ts';
-import type { StoredToken } from './grant.ts';
-import type { NamedLimit, OperationRecord, TargetSettings } from './operation.ts';
-import type { Outage } from './outage.ts';
-import type { Quotas } from './quotas.ts';
-import type { RetentionSettings } from './retention-policy.ts';
+import type { RetentionSettings } from './retention/retention-policy.ts';
+import type { Outage } from './retries/outage.ts';
 import type { Task, TaskId } from './task.ts';
 
 /** The record of a create request with an Idempotency-Key. It is retained for one day of log time. */

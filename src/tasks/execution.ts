@@ -1,7 +1,7 @@
-import type { Brand } from '../brand.ts';
+import type { Brand } from '../base/brand.ts';
+import type { TraceContext } from './callbacks/trace-context.ts';
+import type { StoredWait, WithheldCause } from './runs/waits.ts';
 import type { BodyOverride, DueSpan, TaskId } from './task.ts';
-import type { TraceContext } from './trace-context.ts';
-import type { StoredWait, WithheldCause } from './waits.ts';
 
 /** Identifies an execution. The target receives it as `webhook-id`, and it is the same for every attempt. */
 export type ExecutionId = Brand<string, 'ExecutionId'>;

@@ -1,7 +1,7 @@
 import type { EntityStore } from './entities.ts';
-import { FEATURE_LEVELS } from './entry-version.ts';
-import type { RunsRemembered } from './event.ts';
+import type { RunsRemembered } from './evolve/event.ts';
 import { PURGED_RUN_COUNTS_MAX } from './limits.ts';
+import { FEATURE_LEVELS } from './log/entry-version.ts';
 import type { NamespacedKey } from './namespaced-key.ts';
 import type { TaskId } from './task.ts';
 

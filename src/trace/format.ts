@@ -1,7 +1,7 @@
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { EntryKind, LogIndex, Term } from '../raft/types.ts';
-import type { Precondition } from '../tasks/entry.ts';
+import type { Precondition } from '../tasks/log/entry.ts';
 
 /**
  * The trace format, version 1, is JSON Lines. The first line is a header. The lines about the nodes and their

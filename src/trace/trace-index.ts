@@ -1,4 +1,4 @@
-import type { Precondition } from '../tasks/entry.ts';
+import type { Precondition } from '../tasks/log/entry.ts';
 import type { GapRecord, StepRecord, TracedEntry, TracedRole, TraceHeader, TraceRecord } from './format.ts';
 
 /**

@@ -1,7 +1,7 @@
-import { decodeEntry } from '../tasks/entry-codec.ts';
-import type { TaskEvent } from '../tasks/event.ts';
-import { targetCoversUrl } from '../tasks/outage.ts';
-import { resolveCallbackUrl } from '../tasks/receiver.ts';
+import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
+import { decodeEntry } from '../tasks/log/entry-codec.ts';
+import { targetCoversUrl } from '../tasks/retries/outage.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { StepRecord, TracedEntry, TransitionRecord } from './format.ts';
 import { changesRoleState, isHeartbeatStep } from './step-kinds.ts';

@@ -1,10 +1,10 @@
-import { InvariantBroken } from '../invariant.ts';
+import { InvariantBroken } from '../base/invariant.ts';
 import { EMPTY_META, type EntityStore, type IdempotencyRecord, type StateMeta } from '../tasks/entities.ts';
-import type { EntryContent, Precondition } from '../tasks/entry.ts';
-import { decodeEntry } from '../tasks/entry-codec.ts';
-import type { TaskEvent } from '../tasks/event.ts';
-import { evolve } from '../tasks/evolve.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
+import { evolve } from '../tasks/evolve/evolve.ts';
 import type { Execution } from '../tasks/execution.ts';
+import type { EntryContent, Precondition } from '../tasks/log/entry.ts';
+import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TracedEntry } from './format.ts';
 

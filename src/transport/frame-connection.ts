@@ -1,5 +1,5 @@
 import type { NatsConnection } from 'nats';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { canFragment, FrameReassembler, fragmentFrame } from './fragments.ts';
 import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, SEND_BUFFER_BYTES_MAX } from './limits.ts';
 import type { NatsConnectionConfig } from './nats-access.ts';

@@ -1,6 +1,6 @@
 import dns from 'node:dns';
 import { connect, type Msg, type NatsConnection, type Subscription } from 'nats';
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import {
   CLOSE_FLUSH_TIMEOUT_MS,
   CONNECT_TIMEOUT_MS,

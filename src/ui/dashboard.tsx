@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import { isReceiverUrl } from '../tasks/receiver.ts';
+import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
 import { ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
 import { PageLayout } from './components/layout.tsx';

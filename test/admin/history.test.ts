@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { historyOperation } from '../../src/admin/history.ts';
 import type { AdminContext } from '../../src/admin/operation.ts';
-import type { ClusterRecord } from '../../src/tasks/cluster-history.ts';
-import type { CommandId } from '../../src/tasks/command.ts';
-import type { OperationRecord } from '../../src/tasks/operation.ts';
+import type { ClusterRecord } from '../../src/tasks/cluster/cluster-history.ts';
+import type { OperationRecord } from '../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
 
 const operationRecord = (atMs: number, more: Partial<OperationRecord>): OperationRecord => ({
   requestId: `r${atMs}` as CommandId,

@@ -8,9 +8,12 @@ import { promisify } from 'node:util';
 import { buildOpenApiDocument } from '../../src/http/openapi.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
-import { addNotifications } from '../../src/tasks/notification.ts';
-import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/outage-notification.ts';
-import { decideOutcome } from '../../src/tasks/outcome.ts';
+import { addNotifications } from '../../src/tasks/notifications/notification.ts';
+import {
+  buildBacklogNotification,
+  buildOutageNotification,
+} from '../../src/tasks/notifications/outage-notification.ts';
+import { decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { type DiscoveredCluster, type Discovery, discoverCluster } from '../../src/cluster/discovery.ts';
 import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { toActorClock } from '../../src/clock.ts';
+import { toActorClock } from '../../src/base/clock.ts';
 import { DuplicateProcessMonitor } from '../../src/cluster/duplicate-process.ts';
 import { DUPLICATE_PROCESS_POLL_INTERVAL_MS } from '../../src/cluster/limits.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../src/raft/types.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { type CalendarContent, encodeCalendar } from '../../src/schedule/calendar-content.ts';
-import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import type { ClusterOperation } from '../../src/tasks/operation.ts';
+import type { ClusterOperation } from '../../src/tasks/cluster/operation.ts';
+import type { EntryContent, LogDecision } from '../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { until } from '../e2e/node-process.ts';
 import {
   by,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { RPC_OUTBOX_BYTES_MAX } from '../../src/cluster/limits.ts';
 import { PeerMessenger } from '../../src/cluster/peers.ts';
 import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
@@ -21,10 +21,10 @@ import {
   toSizedRpcMessage,
 } from '../../src/rpc/messages.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import type { CommandId } from '../../src/tasks/command.ts';
-import { decideCreate } from '../../src/tasks/decide.ts';
-import { decodeEntry, encodeDecision, encodeEntry } from '../../src/tasks/entry-codec.ts';
-import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
+import { decideCreate } from '../../src/tasks/decide/decide.ts';
+import { decodeEntry, encodeDecision, encodeEntry } from '../../src/tasks/log/entry-codec.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../src/transport/limits.ts';
 import { noopTransport, type PeerBatch } from '../../src/transport/transport.ts';

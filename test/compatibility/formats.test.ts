@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { openTypeReader } from './type-reader.ts';
 
 test('each feature level keeps its store format, so that a member can be downgraded until all are upgraded', () => {

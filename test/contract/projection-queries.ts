@@ -9,7 +9,7 @@ import type {
   RunRef,
   TaskFilter,
 } from '../../src/store/state/projection.ts';
-import type { ExecutionFilter } from '../../src/tasks/execution-filter.ts';
+import type { ExecutionFilter } from '../../src/tasks/runs/execution-filter.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-queries.ts';
 import type { InMemoryEntities } from '../tasks/in-memory-entities.ts';

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import type { Configuration } from '../../src/raft/types.ts';
 import { type LastIncluded, StorageRefused } from '../../src/store/log/log-store.ts';
 import type { Projection, ProjectionStart } from '../../src/store/state/projection.ts';
-import { applyEntry } from '../../src/tasks/entry.ts';
+import { applyEntry } from '../../src/tasks/log/entry.ts';
 import type { DeclareTest } from '../randomized.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
-import { InvariantBroken } from '../../src/invariant.ts';
+import { InvariantBroken } from '../../src/base/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
 import type {
@@ -17,9 +17,9 @@ import {
   type EntryContent,
   findRejectedIndexes,
   type LogDecision,
-} from '../../src/tasks/entry.ts';
-import { encodeEntry } from '../../src/tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+} from '../../src/tasks/log/entry.ts';
+import { encodeEntry } from '../../src/tasks/log/entry-codec.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { type DeclareTest, randomizedTest } from '../randomized.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
-import { InvariantBroken } from '../../src/invariant.ts';
+import { InvariantBroken } from '../../src/base/invariant.ts';
 import type { SnapshotMetadata } from '../../src/raft/messages.ts';
 import type { Configuration, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
@@ -13,7 +13,7 @@ import {
   toSnapshotChunk,
 } from '../../src/store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
-import { applyEntry, type EntryContent } from '../../src/tasks/entry.ts';
+import { applyEntry, type EntryContent } from '../../src/tasks/log/entry.ts';
 import { historyOf, historySteps } from '../store/projection-history.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { logEntry } from './log-store.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { RESULT_BATCH_WINDOW_MS } from '../../src/delivery/limits.ts';
-import type { ClaimHolder } from '../../src/tasks/event.ts';
-import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
+import type { ClaimHolder } from '../../src/tasks/evolve/event.ts';
+import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { until } from '../e2e/node-process.ts';
 import { createDispatcherHarness, OK_RESPONSE } from '../support/dispatcher-harness.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import type { ChangeCommand } from '../../src/tasks/command.ts';
-import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
+import type { ChangeCommand } from '../../src/tasks/decide/command.ts';
+import { isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { by, committedTaskIdOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';

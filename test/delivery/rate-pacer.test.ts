@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';
 import { createRatePacer } from '../../src/delivery/rate-pacer.ts';
-import type { NamedLimit } from '../../src/tasks/operation.ts';
+import type { NamedLimit } from '../../src/tasks/cluster/operation.ts';
 import { OK_RESPONSE } from '../support/dispatcher-harness.ts';
 import { createSteppedClock, type SteppedClock } from '../support/stepped-clock.ts';
 import { START_MS } from '../tasks/scenario.ts';

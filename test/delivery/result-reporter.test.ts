@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { InFlightAttempt } from '../../src/delivery/in-flight-attempts.ts';
 import { REPORT_RETRY_MS } from '../../src/delivery/limits.ts';
 import {

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
 import type { Execution } from '../../src/client/responses.ts';
-import { RECORDED_WAIT_MIN_MS } from '../../src/tasks/waits.ts';
+import { RECORDED_WAIT_MIN_MS } from '../../src/tasks/runs/waits.ts';
 import { readJson } from './client.ts';
 import { openNatsCluster } from './nats-cluster.ts';
 import { until } from './node-process.ts';

@@ -14,7 +14,7 @@ import type { SchedulerNode } from '../../src/node/api.ts';
 import type { NodeEvents } from '../../src/node/dependencies.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { collectFailures } from '../support/ignored-events.ts';

@@ -5,7 +5,7 @@ import { reservePort } from '../../ops/scripts/ports.ts';
 import type { HealthReport, HealthState } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { healthReportSchema } from '../../src/http/routes/task-health.ts';
-import { HEALTH_STATES } from '../../src/tasks/health-states.ts';
+import { HEALTH_STATES } from '../../src/tasks/health/health-states.ts';
 import { startCallbackTarget } from './callback-target.ts';
 
 const START = '2027-01-01T00:00:30.000Z';

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { applyFeatureGates } from '../../src/tasks/feature-gates.ts';
+import { getTracestate, parseTraceContext } from '../../src/tasks/callbacks/trace-context.ts';
+import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { getTracestate, parseTraceContext } from '../../src/tasks/trace-context.ts';
 import { startCallbackTarget } from './callback-target.ts';
 
 const UNSAMPLED = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00';

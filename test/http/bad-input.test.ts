@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import { CALLBACK_BODY_BYTES_MAX, JSON_NESTING_MAX, REQUEST_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { parseJsonBody } from '../../src/http/requests/json-body.ts';
 import type { ErrorCode } from '../../src/http/responses/error-catalogue.ts';
-import { toWirePayload } from '../../src/tasks/callback-text.ts';
+import { toWirePayload } from '../../src/tasks/callbacks/callback-text.ts';
 import { members, OVERSIZED_BODIES } from './oversized-bodies.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 

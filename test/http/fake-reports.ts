@@ -1,7 +1,7 @@
 import type { SchedulerNode } from '../../src/node/api.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { classifyReport, decideJobOutcome } from '../../src/tasks/job.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
+import { classifyReport, decideJobOutcome } from '../../src/tasks/runs/job.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 
 interface FakeReportDeps {

@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { connect, type TLSSocket } from 'node:tls';
 import { Agent, fetch } from 'undici';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { readCertificate } from '../../src/http/connections/certificates.ts';
 import { createAuthority, createSelfSigned, type KeyAndCertificate } from '../delivery/http/self-signed.ts';
 import { until } from '../e2e/node-process.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/clock.ts';
-import { systemClock } from '../../src/clock.ts';
+import type { Clock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 
 export interface ManualClock extends Clock {
   advance(ms: number): void;

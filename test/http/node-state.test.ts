@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
 import { clusterStatusSchema } from '../../src/admin/read-operations.ts';
-import { parseDuration, serializeDuration } from '../../src/duration.ts';
 import { healthSchema, previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { parseDuration, serializeDuration } from '../../src/text/duration.ts';
 import { randomizedTest } from '../randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 

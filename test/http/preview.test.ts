@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
-import { parseDuration } from '../../src/duration.ts';
 import { previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { parseDuration } from '../../src/text/duration.ts';
 import { randomizedTest } from '../randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
 

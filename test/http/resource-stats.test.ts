@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { PATHS_PER_TARGET_MAX } from '../../src/observability/path-latency.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type {
   CalendarListResponse,
   LimitListResponse,

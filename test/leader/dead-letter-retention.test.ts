@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE } from '../../src/leader/limits.ts';
 import { DeadLetterPruner } from '../../src/leader/retention.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
-import type { EntryContent } from '../../src/tasks/entry.ts';
+import type { EntryContent } from '../../src/tasks/log/entry.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 
 const TASK = '1' as TaskId;

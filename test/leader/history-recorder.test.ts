@@ -6,10 +6,10 @@ import { MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from '../../s
 import type { LeaderPredecessor } from '../../src/raft/core.ts';
 import { createProgress, type Progress } from '../../src/raft/progress.ts';
 import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
-import type { CommandId } from '../../src/tasks/command.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import type { ClusterOperation } from '../../src/tasks/operation.ts';
+import type { ClusterOperation } from '../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { driveService } from '../support/leader-services.ts';
 import { Scenario } from '../tasks/scenario.ts';
 

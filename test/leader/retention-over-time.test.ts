@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import {

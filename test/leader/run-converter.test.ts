@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { RUN_CONVERSION_BATCH_ROWS } from '../../src/leader/limits.ts';
 import { RunConverter } from '../../src/leader/run-converter.ts';
 import type { Replica } from '../../src/replication/replica.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-conversion.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/retention/run-conversion.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { applyToProjection } from '../contract/projection.ts';
 import { computeHashAndCounts, createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';

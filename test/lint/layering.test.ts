@@ -69,7 +69,7 @@ describe('the layering checker', () => {
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],
     ['src/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know leader/],
     ['src/scheduler/a.ts', "import { a } from '../node/api.ts';", /scheduler may not know node/],
-    ['src/brand.ts', "import type { Term } from './raft/types.ts';", /shared files stand on nothing/],
+    ['src/base/brand.ts', "import type { Term } from './raft/types.ts';", /shared files stand on nothing/],
   ];
   for (const [path, source, expectedMessage] of forbidden) {
     test(`the layering checker rejects ${JSON.stringify(source)} in ${path}`, () => {

@@ -7,7 +7,7 @@ import {
   layerOf,
   NODE_INTERFACE_FILES,
   PURE_LAYERS,
-  SHARED_FILES,
+  SHARED_LAYERS,
   SUBMODULE_RULES,
   SUBSYSTEMS,
   submoduleOf,
@@ -40,12 +40,11 @@ export function findForbiddenImports(sources: SourcesByPath, used: Set<string> =
 function checkFileImport(path: string, target: string, typeOnly: boolean): string | undefined {
   const layer = layerOf(path);
   const targetLayer = layerOf(target);
-  if (SHARED_FILES.includes(target)) {
+  if (targetLayer !== undefined && SHARED_LAYERS.includes(targetLayer)) {
     const seesClock = target === CLOCK_FILE && !typeOnly && layer !== undefined && PURE_LAYERS.includes(layer);
     return seesClock ? 'pure layers see no clock: import its type' : undefined;
   }
-  if (SHARED_FILES.includes(path)) return 'shared files stand on nothing';
-  if (layer === undefined) return 'only the shared files may be outside the layers';
+  if (layer === undefined) return 'every source file belongs to a layer';
   const rule = LAYER_RULES[layer];
   if (rule === undefined) return `"${layer}" is not a known layer`;
   if (targetLayer === undefined) return 'production code imports production code only';
@@ -152,7 +151,7 @@ export function findImportCycles(sources: SourcesByPath): string[] {
 export function findFilesOutsideLayers(paths: Iterable<string>): string[] {
   return [...paths].filter((path) => {
     const layer = layerOf(path);
-    if (layer === undefined) return !SHARED_FILES.includes(path);
+    if (layer === undefined) return true;
     const submodule = submoduleOf(path);
     return (
       LAYER_RULES[layer] === undefined || (submodule !== undefined && SUBMODULE_RULES[layer]?.[submodule] === undefined)

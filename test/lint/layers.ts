@@ -36,6 +36,9 @@ export const NODE_INTERFACE_FILES = ['src/node/api.ts', 'src/node/dependencies.t
 
 /** The rule for every directory of production code. */
 export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
+  base: { values: [], types: [], packages: [] },
+  collections: { values: [], types: [], packages: [] },
+  text: { values: [], types: [], packages: [] },
   machines: { values: [], types: [], packages: ['xstate'] },
   raft: { values: ['machines'], types: ['schedule'], packages: ['xstate'] },
   tasks: { values: ['machines'], types: ['schedule'], packages: ['immer'] },
@@ -113,23 +116,10 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
 /** Layers without a clock, randomness or I/O (I9). */
 export const PURE_LAYERS: readonly string[] = [...PURE, 'sim'];
 
-/** Shared files that every layer may import. */
-export const SHARED_FILES = [
-  'src/brand.ts',
-  'src/result.ts',
-  'src/invariant.ts',
-  'src/clock.ts',
-  'src/server-sent-events.ts',
-  'src/shell-quote.ts',
-  'src/text-encoding.ts',
-  'src/try-parse-json.ts',
-  'src/duration.ts',
-  'src/young-map.ts',
-  'src/histogram.ts',
-  'src/heap-and-queue.ts',
-];
+/** The layers that every layer may import. */
+export const SHARED_LAYERS = ['base', 'collections', 'text'];
 /** Every layer may import the clock's type. Only impure layers may import the real clock. */
-export const CLOCK_FILE = 'src/clock.ts';
+export const CLOCK_FILE = 'src/base/clock.ts';
 
 /**
  * Allowed exceptions to the layering rules, as `importer → imported` with a reason. `folder/*` matches all files in a
@@ -138,18 +128,25 @@ export const CLOCK_FILE = 'src/clock.ts';
 export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/* → src/tasks/fields/stored-fields.ts': 'a row stores the task fields in the order of their table',
   'src/rpc/poll-messages.ts → src/delivery/http/callback.ts': 'the reply to a poll carries callback requests',
-  'src/store/state/* → src/tasks/due-times.ts': 'the due index orders tasks by their next due time',
-  'src/store/state/* → src/tasks/target-filter.ts': 'the file and the overlay match targets with one predicate',
-  'src/store/state/* → src/tasks/execution-filter.ts': 'the file and the overlay match runs with one predicate',
-  'src/store/state/row-columns.ts → src/tasks/failing-run.ts': 'the table of failing tasks agrees with their health',
-  'src/store/state/health-queries.ts → src/tasks/notification.ts': 'the counts omit tasks with the notification tag',
-  'src/store/state/* → src/tasks/retention-policy.ts': 'rows store retention limits, and a query applies them',
-  'src/store/state/prunable-runs.ts → src/tasks/clock-jumps.ts': 'the age of a run excludes forward clock steps',
+  'src/store/state/* → src/tasks/occurrences/due-times.ts': 'the due index orders tasks by their next due time',
+  'src/store/state/* → src/tasks/callbacks/target-filter.ts':
+    'the file and the overlay match targets with one predicate',
+  'src/store/state/* → src/tasks/runs/execution-filter.ts': 'the file and the overlay match runs with one predicate',
+  'src/store/state/row-columns.ts → src/tasks/health/failing-run.ts':
+    'the table of failing tasks agrees with their health',
+  'src/store/state/health-queries.ts → src/tasks/notifications/notification.ts':
+    'the counts omit tasks with the notification tag',
+  'src/store/state/* → src/tasks/retention/retention-policy.ts':
+    'rows store retention limits, and a query applies them',
+  'src/store/state/prunable-runs.ts → src/tasks/occurrences/clock-jumps.ts':
+    'the age of a run excludes forward clock steps',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
-  'src/store/state/projection-flush.ts → src/tasks/run-conversion.ts': 'the watermark decides the form of a row',
+  'src/store/state/projection-flush.ts → src/tasks/retention/run-conversion.ts':
+    'the watermark decides the form of a row',
   'src/store/state/key-tags.ts → src/tasks/task-key.ts': 'a lookup by key reads the row of the key',
   'src/store/state/key-tags.ts → src/tasks/namespaced-key.ts': 'the row of a key includes its namespace',
-  'src/store/state/* → src/tasks/entry-codec.ts': 'the projection worker decodes entries into rows off the main thread',
+  'src/store/state/* → src/tasks/log/entry-codec.ts':
+    'the projection worker decodes entries into rows off the main thread',
 };
 
 export function layerOf(path: string): string | undefined {

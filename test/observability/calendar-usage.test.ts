@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { CALENDAR_SCAN_TASKS_MAX, CalendarUsageTracker } from '../../src/observability/calendar-usage.ts';
 import type { Task } from '../../src/tasks/task.ts';
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { ActorRegistry } from '../../src/observability/actor-registry.ts';
 import { ACTOR_TRANSITIONS_MAX } from '../../src/observability/limits.ts';
 import { TargetTracer } from '../../src/observability/target-tracer.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import type { TrackedTarget } from '../../src/scheduler/breaker/tracked-target.ts';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { until } from '../e2e/node-process.ts';
 import { followerOf, leaderOf, waitUntilClusterReady, withCluster } from '../support/cluster-actions.ts';
 import { type ClusterNode, startMemoryCluster } from '../support/memory-cluster.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { TRACE_RPC_BYTES_MAX } from '../../src/observability/limits.ts';
-import type { EntityRef, LogDecision } from '../../src/tasks/entry.ts';
-import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import type { TaskEvent } from '../../src/tasks/event.ts';
+import type { TaskEvent } from '../../src/tasks/evolve/event.ts';
+import type { EntityRef, LogDecision } from '../../src/tasks/log/entry.ts';
+import { decodeEntry, encodeEntry } from '../../src/tasks/log/entry-codec.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import type { StepRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { isHeartbeatStep } from '../../src/trace/step-kinds.ts';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type Clock, systemClock } from '../../src/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
+import { ok } from '../../src/base/result.ts';
 import { createBackupBucket } from '../../src/recovery/backup-bucket.ts';
 import { nameBackup } from '../../src/recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../src/recovery/backup-location.ts';
 import { BackupScheduler } from '../../src/recovery/backup-scheduler.ts';
 import { BACKUP_CLEANUP_MS_MAX, S3_PART_BYTES } from '../../src/recovery/limits.ts';
-import { ok } from '../../src/result.ts';
 import { until } from '../e2e/node-process.ts';
 import { createMemoryBackup } from './memory-backup.ts';
 import { CREDENTIALS, type MockBucket, startMockBucket } from './mock-bucket.ts';

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { type Clock, systemClock } from '../../src/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { rebuildState } from '../../src/recovery/rebuild-state.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';

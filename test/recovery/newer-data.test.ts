@@ -14,7 +14,7 @@ import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
 import { NEWER_DATA_REMEDY, STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
 import { identityPaths } from '../../src/store/store-layout.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { startReadyNode } from '../support/running-node.ts';
 
 /** Tests that this build rejects data from a newer xcron version. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock, toActorClock } from '../../src/clock.ts';
+import { systemClock, toActorClock } from '../../src/base/clock.ts';
 import type { Configuration, MemberId } from '../../src/raft/types.ts';
 import { StateRepair, type StateRepairOptions } from '../../src/recovery/online-repair.ts';
 import type { RpcMessage } from '../../src/rpc/messages.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Clock, systemClock } from '../../src/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { PeerMessenger } from '../../src/cluster/peers.ts';
 import { createRaftCore, type RaftCore } from '../../src/raft/core.ts';
 import { step } from '../../src/raft/step.ts';

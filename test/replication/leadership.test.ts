@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { MemberId } from '../../src/raft/types.ts';
 import { LeadershipTracker } from '../../src/replication/leadership.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { LOG_BYTES_MAX } from '../../src/replication/limits.ts';
 import { type CompactionBounds, createCompaction } from '../../src/replication/log-compaction.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ProposalQueue, type ProposeOutcome } from '../../src/replication/proposal-queue.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 
 test('known bug 22: a proposal in the log of a deposed leader resolves as unknown, not as refused', () => {
   const queue = new ProposalQueue(() => ENTRY_VERSION);

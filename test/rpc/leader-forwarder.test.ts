@@ -6,7 +6,7 @@ import { ELECTION_TIMEOUT_MAX_MS, NO_LEADER_WAIT_MS } from '../../src/replicatio
 import { LeaderClient, LeaderForwarder, type LeaderRequest } from '../../src/rpc/leader-rpc.ts';
 import { SUBMIT_DEADLINE_MS } from '../../src/rpc/limits.ts';
 import type { RpcRequest } from '../../src/rpc/messages.ts';
-import type { CommandId } from '../../src/tasks/command.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 /** When the majority is lost, a write finishes soon, and its outcome claims no more than is known. */

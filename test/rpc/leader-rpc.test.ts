@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { MemberId, Term } from '../../src/raft/types.ts';
 import { LeadershipTracker } from '../../src/replication/leadership.ts';
 import { LeaderClient, LeaderRpcServer } from '../../src/rpc/leader-rpc.ts';
 import type { RpcMessage, RpcRequest, RpcResponse, SizedRpcMessage } from '../../src/rpc/messages.ts';
-import { type CommandId, createRefusal } from '../../src/tasks/command.ts';
+import { type CommandId, createRefusal } from '../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 
 const n1 = 'n1/i1' as MemberId;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import {
   SchedulerSimulator,

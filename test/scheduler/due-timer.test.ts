@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { DueTimer } from '../../src/scheduler/due-timer.ts';
 
 /** Creates a timer with a manual clock, and records the stalls that it detects. */

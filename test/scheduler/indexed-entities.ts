@@ -1,7 +1,7 @@
 import type { DuePosition } from '../../src/store/state/projection.ts';
 import { getExecutionDueAtMs } from '../../src/store/state/row-columns.ts';
-import { nextPollAtMs } from '../../src/tasks/due-times.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
+import { nextPollAtMs } from '../../src/tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { createMemoryQueries } from '../sim/memory/memory-projection-queries.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';

@@ -6,9 +6,9 @@ import {
   SEND_LEASE_EXPIRY_WAIT_MS,
   TARGET_QUEUED_CLAIMS_PER_SLOT,
 } from '../../src/scheduler/limits.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import type { ClusterOperation } from '../../src/tasks/operation.ts';
+import type { ClusterOperation } from '../../src/tasks/cluster/operation.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { by, committedTaskIdOf, followerOf, leaderOf, nodeOf, transferLeadership } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';

@@ -1,5 +1,5 @@
 import { createRandom, type Random } from '../../src/sim/random.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
 import type { SimulatedResponse } from '../support/scheduler-simulator.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { by, committedTaskIdOf } from '../support/cluster-actions.ts';
 import { LOOK_AHEAD_MS, startMemoryCluster } from '../support/memory-cluster.ts';

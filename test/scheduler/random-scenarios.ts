@@ -1,6 +1,6 @@
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { createRandom, type Random } from '../../src/sim/random.ts';
-import type { ChangeCommand, TaskDraft } from '../../src/tasks/command.ts';
+import type { ChangeCommand, TaskDraft } from '../../src/tasks/decide/command.ts';
 import type { TargetState } from '../../src/tasks/lifecycle.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';

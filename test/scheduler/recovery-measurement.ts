@@ -1,5 +1,5 @@
 import { createRandom } from '../../src/sim/random.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { LONG_TICK_MS, SchedulerSimulator, type SimulatedResponse } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from './partial-failure-scenarios.ts';

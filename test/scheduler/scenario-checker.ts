@@ -1,4 +1,4 @@
-import type { TaskEvent } from '../../src/tasks/event.ts';
+import type { TaskEvent } from '../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY_POLICY, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';

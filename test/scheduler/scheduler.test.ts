@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { Scheduler } from '../../src/scheduler/scheduler.ts';
 import type { SenderPool } from '../../src/scheduler/sender-pool.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
-import type { EntryContent } from '../../src/tasks/entry.ts';
+import type { EntryContent } from '../../src/tasks/log/entry.ts';
 import { createHealthyTargetDeps } from '../support/healthy-targets.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import { Dispatcher } from '../../src/delivery/dispatcher.ts';
 import type { CallbackOutcome } from '../../src/delivery/http/callback.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';

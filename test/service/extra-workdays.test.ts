@@ -6,7 +6,7 @@ import {
   encodeCalendar,
   parseCalendarDays,
 } from '../../src/schedule/calendar-content.ts';
-import { CALENDARS_EVENTS_CHARS_MAX } from '../../src/tasks/named-limits.ts';
+import { CALENDARS_EVENTS_CHARS_MAX } from '../../src/tasks/cluster/named-limits.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { startMemoryCluster } from '../support/memory-cluster.ts';

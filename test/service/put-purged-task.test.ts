@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import { until } from '../e2e/node-process.ts';
 import { openSink } from '../e2e/sink.ts';

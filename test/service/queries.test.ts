@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import { QueryService } from '../../src/service/queries.ts';
 import type { Projection } from '../../src/store/state/projection.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { ReadOutcome, SchedulerNode } from '../../src/node/api.ts';
 import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { EMPTY_META } from '../../src/tasks/entities.ts';
 import { by, followerOf, leaderOf } from '../support/cluster-actions.ts';
 import { startSteppedCluster } from '../support/stepped-cluster.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTaskIdGenerator } from '../../src/delivery/outcome-deciders.ts';
 import { RPC_BATCH_TASKS_MAX } from '../../src/service/limits.ts';
-import type { CommandId } from '../../src/tasks/command.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';
 
 test('a new leader never reuses task ids reserved for a bulk request, even if a clock was ahead', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { createRandom } from '../../src/sim/random.ts';
-import type { CreateTask, TaskDraft } from '../../src/tasks/command.ts';
+import type { CreateTask, TaskDraft } from '../../src/tasks/decide/command.ts';
 import { createTestServer, type TestServer } from '../http/test-server.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
 import { by, committedTaskIdOf, followerOf, leaderOf } from '../support/cluster-actions.ts';

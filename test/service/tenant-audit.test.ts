@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CommandId } from '../../src/tasks/command.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
 import { EMPTY_META } from '../../src/tasks/entities.ts';
-import { recordOperationRequest } from '../../src/tasks/evolve-cluster.ts';
+import { recordOperationRequest } from '../../src/tasks/evolve/evolve-cluster.ts';
 import {
   AUDIT_LOG_RECORDS_MAX,
   FORMER_TENANT_AUDIT_RECORDS_MAX,

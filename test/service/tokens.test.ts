@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { DeadLetter, SchedulerNode, TaskFilter } from '../../src/node/api.ts';
-import { createScopedNode } from '../../src/service/scoped-node.ts';
+import { createScopedNode } from '../../src/node/scoped-node.ts';
 import type { TokenCheckResult } from '../../src/service/token-authenticator.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { NOTIFICATION_TAG } from '../../src/tasks/notification.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
 import { until } from '../e2e/node-process.ts';
 import { by, committedTaskIdOf, followerOf, leaderOf, withCluster } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';

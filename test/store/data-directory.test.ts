@@ -10,7 +10,7 @@ import { StorageFailed, StorageRefused } from '../../src/store/log/log-store.ts'
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
 import { STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { logEntries, logEntry } from '../contract/log-store.ts';
 import { openLog, removeDirectory, temporaryDirectory, testNode } from './log-directory.ts';
 

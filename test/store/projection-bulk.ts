@@ -1,5 +1,5 @@
-import type { EntryContent, LogDecision } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import type { EntryContent, LogDecision } from '../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { applyToProjection } from '../contract/projection.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';

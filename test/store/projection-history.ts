@@ -1,8 +1,8 @@
 import fc from 'fast-check';
-import type { EntryContent } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/run-conversion.ts';
+import type { EntryContent } from '../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../src/tasks/retention/run-conversion.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../tasks/scenario.ts';

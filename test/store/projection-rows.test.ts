@@ -17,8 +17,8 @@ import {
   parseRunKey,
 } from '../../src/store/state/rows.ts';
 import type { StateMeta } from '../../src/tasks/entities.ts';
-import { applyEntry } from '../../src/tasks/entry.ts';
 import type { Execution, ExecutionId } from '../../src/tasks/execution.ts';
+import { applyEntry } from '../../src/tasks/log/entry.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { randomizedTest } from '../randomized.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/base/clock.ts';
 import type { SubmitOutcome } from '../../src/node/api.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';

@@ -1,8 +1,8 @@
 import type { NodeMetrics } from '../../src/node/api.ts';
 import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { draft } from '../tasks/scenario.ts';
 import { by, committedTaskIdOf, leaderOf } from './cluster-actions.ts';
 import { countStatements } from './count-statements.ts';

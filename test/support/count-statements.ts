@@ -9,8 +9,8 @@ import { FLUSH_AFTER_MS } from '../../src/store/state/projection-limits.ts';
 import { serveProjection } from '../../src/store/state/projection-server.ts';
 import { openProjection } from '../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { applyEntry, collectEntityRefs } from '../../src/tasks/entry.ts';
-import { decodeEntry } from '../../src/tasks/entry-codec.ts';
+import { applyEntry, collectEntityRefs } from '../../src/tasks/log/entry.ts';
+import { decodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
 /**

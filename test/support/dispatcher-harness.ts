@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type Clock, systemClock } from '../../src/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { Dispatcher, type Lease } from '../../src/delivery/dispatcher.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
 import type { Sender, WaitListener } from '../../src/delivery/http/sender.ts';

@@ -1,5 +1,5 @@
 import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
 
 /** Returns the dependencies of a node whose targets never fail. */
 export const createHealthyTargetDeps = () => ({

@@ -1,4 +1,5 @@
-import { type Clock, systemClock } from '../../src/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
+import { refused } from '../../src/base/result.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/delivery/http/secrets.ts';
 import type { Sender, SenderOptions } from '../../src/delivery/http/sender.ts';
@@ -14,11 +15,10 @@ import {
   type NodeId,
 } from '../../src/raft/types.ts';
 import { createDeferredLogWriter, type LogWriter } from '../../src/replication/write-queue.ts';
-import { refused } from '../../src/result.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
-import type { SchedulePlanner } from '../../src/tasks/due-times.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import type { SchedulePlanner } from '../../src/tasks/occurrences/due-times.ts';
 import type { Transport } from '../../src/transport/transport.ts';
 import { createTestRandom } from '../seeds.ts';
 import { createMemoryLogDisk, type MemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';

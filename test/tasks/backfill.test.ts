@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { type BackfillRequest, findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
-import { decideChange } from '../../src/tasks/decide.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { decideExpiry } from '../../src/tasks/expiry.ts';
+import { decideChange } from '../../src/tasks/decide/decide.ts';
 import { BACKFILLS_MAX } from '../../src/tasks/limits.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import { type BackfillRequest, findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/occurrences/backfill.ts';
+import { decideExpiry } from '../../src/tasks/runs/expiry.ts';
 import type { DueSpan } from '../../src/tasks/task.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { callbackAtLastAttempt } from '../../src/tasks/callback-history.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import { callbackAtLastAttempt } from '../../src/tasks/callbacks/callback-history.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { Callback } from '../../src/tasks/task.ts';
 import { Scenario } from './scenario.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { toStoredBody, toWirePayload } from '../../src/tasks/callback-text.ts';
+import { toStoredBody, toWirePayload } from '../../src/tasks/callbacks/callback-text.ts';
 import type { Callback } from '../../src/tasks/task.ts';
 
 /** Returns the body and content type that the target receives if the body was given as this string. */

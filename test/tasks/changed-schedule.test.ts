@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { previewRuns } from '../../src/tasks/preview.ts';
+import { previewRuns } from '../../src/tasks/occurrences/preview.ts';
 import { Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { buildDiscordMessage, buildSlackMessage } from '../../src/tasks/chat-message.ts';
-import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/outage-notification.ts';
+import { buildDiscordMessage, buildSlackMessage } from '../../src/tasks/notifications/chat-message.ts';
+import {
+  buildBacklogNotification,
+  buildOutageNotification,
+} from '../../src/tasks/notifications/outage-notification.ts';
 
 test('a Slack message cannot contain a mention or a disguised link', () => {
   for (const [text, expected] of [

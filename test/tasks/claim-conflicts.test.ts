@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { decideChange } from '../../src/tasks/decide.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { decideChange } from '../../src/tasks/decide/decide.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 /** The leader decides a claim against its applied state. Another change may precede the claim in the log (I5). */

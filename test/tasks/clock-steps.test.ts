@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { ageCutoffMs } from '../../src/tasks/clock-jumps.ts';
-import { decideChange } from '../../src/tasks/decide.ts';
-import { nextDueMs, restrictToCurrentSchedule } from '../../src/tasks/due-times.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import { decideChange } from '../../src/tasks/decide/decide.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
-import { decideDeadlineExtension } from '../../src/tasks/job.ts';
-import { isPreclaimed, isVisibleToClients } from '../../src/tasks/preclaim.ts';
-import { isAffectedByClockStep, replanAfterBackwardStep } from '../../src/tasks/replan.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import { ageCutoffMs } from '../../src/tasks/occurrences/clock-jumps.ts';
+import { nextDueMs, restrictToCurrentSchedule } from '../../src/tasks/occurrences/due-times.ts';
+import { isAffectedByClockStep, replanAfterBackwardStep } from '../../src/tasks/occurrences/replan.ts';
+import { decideDeadlineExtension } from '../../src/tasks/runs/job.ts';
+import { isPreclaimed, isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import type { Task } from '../../src/tasks/task.ts';
 import { JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 

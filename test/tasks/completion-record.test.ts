@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { applyEntry } from '../../src/tasks/entry.ts';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import { buildTaskHistory } from '../../src/tasks/evolve.ts';
+import { buildTaskHistory } from '../../src/tasks/evolve/evolve.ts';
+import { applyEntry } from '../../src/tasks/log/entry.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { decideChange } from '../../src/tasks/decide.ts';
+import { decideChange } from '../../src/tasks/decide/decide.ts';
 import { Scenario, START_MS } from './scenario.ts';
 
 test('a conditional run of a finished task has no effect if an update is applied first', () => {

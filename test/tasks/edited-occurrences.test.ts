@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
-import { findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
-import { replanAfterCalendarChange } from '../../src/tasks/calendar-change.ts';
-import type { TaskChanges } from '../../src/tasks/command.ts';
+import type { TaskChanges } from '../../src/tasks/decide/command.ts';
 import { nominalMsOf } from '../../src/tasks/execution.ts';
-import { listLedgerPageKeys } from '../../src/tasks/ledger.ts';
-import { buildOccurrenceHistory, resolveOutcomes } from '../../src/tasks/ledger-history.ts';
-import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/monitored-tasks.ts';
-import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
-import { listOverdueOccurrences } from '../../src/tasks/schedule-change.ts';
-import { checkSuccessDeadline, decideSuccessDeadline } from '../../src/tasks/success-deadline.ts';
+import { listLedgerPageKeys } from '../../src/tasks/ledger/ledger.ts';
+import { buildOccurrenceHistory, resolveOutcomes } from '../../src/tasks/ledger/ledger-history.ts';
+import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../src/tasks/notifications/monitored-tasks.ts';
+import { checkSuccessDeadline, decideSuccessDeadline } from '../../src/tasks/notifications/success-deadline.ts';
+import { findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/occurrences/backfill.ts';
+import { replanAfterCalendarChange } from '../../src/tasks/occurrences/calendar-change.ts';
+import { listOverdueOccurrences } from '../../src/tasks/occurrences/schedule-change.ts';
+import { isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
 
 /** Regression tests for faults that `npm run sim -- --edits` found. 4 January 2027 is a Monday. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { decideExpiry } from '../../src/tasks/expiry.ts';
+import { decideExpiry } from '../../src/tasks/runs/expiry.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;

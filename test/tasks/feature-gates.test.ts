@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Command, PutTask, TaskDraft } from '../../src/tasks/command.ts';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import { applyFeatureGates } from '../../src/tasks/feature-gates.ts';
+import type { Command, PutTask, TaskDraft } from '../../src/tasks/decide/command.ts';
+import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft, Scenario } from './scenario.ts';
 

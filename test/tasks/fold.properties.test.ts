@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { applyEntry, type LogDecision } from '../../src/tasks/entry.ts';
-import { isEnded } from '../../src/tasks/evolve-execution.ts';
+import { isEnded } from '../../src/tasks/evolve/evolve-execution.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
+import { applyEntry, type LogDecision } from '../../src/tasks/log/entry.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type TaskId } from '../../src/tasks/task.ts';
 import { randomizedTest } from '../randomized.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';

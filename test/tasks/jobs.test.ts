@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import { applyFeatureGates } from '../../src/tasks/feature-gates.ts';
-import { classifyReport, decideDeadlineExtension, progressThrottleMs } from '../../src/tasks/job.ts';
+import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
 import { JOB_REPORT_GRACE_MS } from '../../src/tasks/limits.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import { classifyReport, decideDeadlineExtension, progressThrottleMs } from '../../src/tasks/runs/job.ts';
 import { draft, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { scanBackfillDueTimes } from '../../src/tasks/backfill.ts';
-import { type LedgerSpan, listLedgerPageKeys, recordOutcomes } from '../../src/tasks/ledger.ts';
-import { buildOccurrenceHistory, createSentCheck, resolveOutcomes } from '../../src/tasks/ledger-history.ts';
-import { replanAfterBackwardStep } from '../../src/tasks/replan.ts';
+import { type LedgerSpan, listLedgerPageKeys, recordOutcomes } from '../../src/tasks/ledger/ledger.ts';
+import { buildOccurrenceHistory, createSentCheck, resolveOutcomes } from '../../src/tasks/ledger/ledger-history.ts';
+import { scanBackfillDueTimes } from '../../src/tasks/occurrences/backfill.ts';
+import { replanAfterBackwardStep } from '../../src/tasks/occurrences/replan.ts';
 import { createSeededRandom } from '../store/log-image.ts';
 import { responseOutcome, Scenario, START_MS } from './scenario.ts';
 

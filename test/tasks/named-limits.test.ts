@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskEvent } from '../../src/tasks/event.ts';
+import type { TaskEvent } from '../../src/tasks/evolve/event.ts';
 import { Scenario } from './scenario.ts';
 
 test('I4: named limits and target settings are stored sorted, and their state fields are omitted once the last one is removed', () => {

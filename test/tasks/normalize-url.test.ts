@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { normalizeUrl, parseCallbackUrl } from '../../src/tasks/normalize-url.ts';
+import { normalizeUrl, parseCallbackUrl } from '../../src/tasks/callbacks/normalize-url.ts';
 
 const URL = 'https://example.com/hook';
 const refusalOf = (text: string): string => {

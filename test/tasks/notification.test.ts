@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ApplyResult, LogDecision } from '../../src/tasks/entry.ts';
 import type { NotificationConfig } from '../../src/tasks/fields/notification-field.ts';
-import { addNotifications, NOTIFICATION_TAG } from '../../src/tasks/notification.ts';
-import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
+import type { ApplyResult, LogDecision } from '../../src/tasks/log/entry.ts';
+import { addNotifications, NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { isLaterTaskId, nextTaskId, type TaskId } from '../../src/tasks/task.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CommandId } from '../../src/tasks/command.ts';
-import type { LogDecision } from '../../src/tasks/entry.ts';
-import type { AdminOperationOutcome } from '../../src/tasks/operation.ts';
+import type { AdminOperationOutcome } from '../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
 import { Scenario } from './scenario.ts';
 
 const operation = { type: 'promote-member', nodeId: 'n2' } as const;

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NOTIFICATION_TAG } from '../../src/tasks/notification.ts';
-import type { Outage, TargetRecovery } from '../../src/tasks/outage.ts';
-import { buildBacklogNotification, buildOutageNotification } from '../../src/tasks/outage-notification.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import {
+  buildBacklogNotification,
+  buildOutageNotification,
+} from '../../src/tasks/notifications/outage-notification.ts';
+import type { Outage, TargetRecovery } from '../../src/tasks/retries/outage.ts';
 
 const SINCE_MS = Date.UTC(2027, 0, 5, 0, 48, 10);
 const BILLING: Outage = { target: 'https://api.example/billing/*', sinceMs: SINCE_MS, reason: '502' };

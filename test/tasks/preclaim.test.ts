@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { decidePreclaimDue } from '../../src/tasks/claim.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { LATE_AFTER_MS, MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { isVisibleToClients } from '../../src/tasks/preclaim.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import { decidePreclaimDue } from '../../src/tasks/runs/claim.ts';
+import { isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import { eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const AHEAD_MS = 2_000;

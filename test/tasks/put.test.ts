@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import type { PurgedTaskRuns } from '../../src/tasks/purged-tasks.ts';
-import { planPut } from '../../src/tasks/put.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { planPut } from '../../src/tasks/decide/put.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import type { PurgedTaskRuns } from '../../src/tasks/retention/purged-tasks.ts';
 import { draft, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 function planFor(given: Scenario, changes: Partial<TaskDraft>, level = ENTRY_VERSION) {

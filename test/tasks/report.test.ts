@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { OccurrenceHistory } from '../../src/tasks/ledger-history.ts';
-import { buildTaskReport } from '../../src/tasks/report.ts';
+import type { OccurrenceHistory } from '../../src/tasks/ledger/ledger-history.ts';
+import { buildTaskReport } from '../../src/tasks/ledger/report.ts';
 import type { Task } from '../../src/tasks/task.ts';
 import { START_MS } from './scenario.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { definitionToDraft } from '../../src/tasks/decide.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { definitionToDraft } from '../../src/tasks/decide/decide.ts';
 import { errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import type { ChangeCommand, UpdateTask } from '../../src/tasks/command.ts';
-import { reconstructTaskAtVersion } from '../../src/tasks/decide.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
+import type { ChangeCommand, UpdateTask } from '../../src/tasks/decide/command.ts';
+import { reconstructTaskAtVersion } from '../../src/tasks/decide/decide.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { Task } from '../../src/tasks/task.ts';
 import { Scenario } from './scenario.ts';
 

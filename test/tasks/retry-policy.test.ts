@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { countAttempts } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY_POLICY, FIRST_RELEASE_RETRY_POLICY, RETAINED_ATTEMPTS_MAX } from '../../src/tasks/limits.ts';
-import { classifyTargetFailure } from '../../src/tasks/outage.ts';
-import { type AttemptOutcome, decideOutcome } from '../../src/tasks/outcome.ts';
-import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retry-policy.ts';
+import { classifyTargetFailure } from '../../src/tasks/retries/outage.ts';
+import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retries/retry-policy.ts';
+import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
 import { randomizedTest } from '../randomized.ts';
 import { errorOutcome, responseOutcome, Scenario, START_MS } from './scenario.ts';

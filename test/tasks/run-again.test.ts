@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { decideChange } from '../../src/tasks/decide.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import type { AttemptOutcome } from '../../src/tasks/outcome.ts';
+import { decideChange } from '../../src/tasks/decide/decide.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import type { AttemptOutcome } from '../../src/tasks/runs/outcome.ts';
 import { Scenario, START_MS } from './scenario.ts';
 
 const SECOND_MS = 1_000;

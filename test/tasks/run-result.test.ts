@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeEntry, encodeEntry } from '../../src/tasks/entry-codec.ts';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
-import { decideOutcome } from '../../src/tasks/outcome.ts';
+import { decodeEntry, encodeEntry } from '../../src/tasks/log/entry-codec.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import { decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { Scenario } from './scenario.ts';
 
 const OUTPUT = '{"id": 12345678901234567890}';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import { Scenario } from './scenario.ts';
 

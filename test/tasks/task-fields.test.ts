@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseRfc3339 } from '../../src/http/requests/task-draft.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { ENTRY_VERSION } from '../../src/tasks/entry-version.ts';
-import { applyFeatureGates } from '../../src/tasks/feature-gates.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
+import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from './scenario.ts';
 

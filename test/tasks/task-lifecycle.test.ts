@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/store/state/rows.ts';
-import { decideClaim } from '../../src/tasks/claim.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
-import { decideChange } from '../../src/tasks/decide.ts';
-import { FEATURE_LEVELS } from '../../src/tasks/entry-version.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { decideChange } from '../../src/tasks/decide/decide.ts';
 import { INSTANT_PAST_MAX_MS, OPEN_RUNS_MAX } from '../../src/tasks/limits.ts';
+import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import { decideClaim } from '../../src/tasks/runs/claim.ts';
 import { draft, errorOutcome, eventTypesOf, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;

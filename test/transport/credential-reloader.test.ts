@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ok, refused } from '../../src/result.ts';
+import { ok, refused } from '../../src/base/result.ts';
 import { CredentialReloader, type NatsSecretFiles } from '../../src/transport/credential-reloader.ts';
 import type { NatsCredential, NatsSecrets } from '../../src/transport/nats-access.ts';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';

@@ -5,7 +5,7 @@ import { attemptMachine } from '../../machines/attempt.ts';
 import { executionMachine } from '../../machines/execution.ts';
 import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
 import { serializeExecution } from '../../src/http/responses/task-json.ts';
-import type { TaskDraft } from '../../src/tasks/command.ts';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { RETAINED_ATTEMPTS_MAX } from '../../src/tasks/limits.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
 import { deriveAttemptPath, deriveRunPath } from '../../src/ui/statechart/run-path.ts';

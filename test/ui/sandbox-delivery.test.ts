@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createRandom } from '../../src/sim/random.ts';
-import { decodeEntry } from '../../src/tasks/entry-codec.ts';
-import type { TaskEvent } from '../../src/tasks/event.ts';
+import type { TaskEvent } from '../../src/tasks/evolve/event.ts';
+import { decodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import type { NoteRecord, TracedEntry, TraceRecord } from '../../src/trace/format.ts';
 import { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';

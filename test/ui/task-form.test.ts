@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { serializeDuration } from '../../src/duration.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
+import { serializeDuration } from '../../src/text/duration.ts';
 import type { TaskWithBody } from '../../src/ui/api/responses.ts';
 import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
 import {

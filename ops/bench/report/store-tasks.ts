@@ -1,8 +1,8 @@
 import { openStores } from '../../../src/node/startup/open-stores.ts';
 import type { NodeId } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
-import { encodeEntry } from '../../../src/tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
+import { encodeEntry } from '../../../src/tasks/log/entry-codec.ts';
+import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { nextTaskId } from '../../../src/tasks/task.ts';
 import { collectFailures } from '../../../test/support/ignored-events.ts';
 import type { Scenario } from '../../../test/tasks/scenario.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { hasCompactRuns, isRunConversionComplete } from '../../../src/tasks/run-conversion.ts';
+import { hasCompactRuns, isRunConversionComplete } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type TaskId } from '../../../src/tasks/task.ts';
 import { call } from '../../faults/call.ts';
 import type { NodeProcess } from '../../faults/node-process.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import { YEARLY_TASK } from '../../../test/e2e/client.ts';
 import { TASK_WITH_ALL_FIELDS } from '../../../test/e2e/every-field.ts';
 import { call } from '../../faults/call.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createRandom } from '../../../src/sim/random.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import { call } from '../../faults/call.ts';
 import { createChaosClient } from '../../faults/client.ts';
 import { startWorkload } from '../../faults/clients.ts';

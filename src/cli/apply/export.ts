@@ -1,9 +1,9 @@
 import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
-import { serializeDuration } from '../../duration.ts';
 import { extractRawJson } from '../../http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { serializeDuration } from '../../text/duration.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';

@@ -1,10 +1,10 @@
 import { ADMIN_OPERATIONS } from '../../admin/operations.ts';
-import { parseDuration } from '../../duration.ts';
+import { invariant } from '../../base/invariant.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { lazyValidatorCompiler, toFieldErrors } from '../../http/requests/schema-validation.ts';
-import { invariant } from '../../invariant.ts';
-import { ok, type Result, refused } from '../../result.ts';
-import { parseHealthCheckPrefix, parseHealthCheckUrl } from '../../tasks/health-checks.ts';
-import { mergeRetention, toRetentionJson, validateRetentionAges } from '../../tasks/retention-policy.ts';
+import { mergeRetention, toRetentionJson, validateRetentionAges } from '../../tasks/retention/retention-policy.ts';
+import { parseHealthCheckPrefix, parseHealthCheckUrl } from '../../tasks/retries/health-checks.ts';
+import { parseDuration } from '../../text/duration.ts';
 import type { OperationSectionName } from './section-names.ts';
 import type { JsonObject } from './task-files.ts';
 

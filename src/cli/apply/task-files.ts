@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parse as parseToml, TomlDate, TomlError } from 'smol-toml';
 import { isMap, isNode, isSeq } from 'yaml';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { tokenize } from '../../schedule/cron-expression.ts';
 import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { normalizeToml, suggestTomlFix } from '../did-you-mean.ts';
 import { escapeControlCharacters } from '../terminal.ts';

@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { ExitCode } from '../action.ts';
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { createNodePool, parseNodeUrls } from '../../client/node-pool.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
-import { tryParseJson } from '../../try-parse-json.ts';
+import { tryParseJson } from '../../text/try-parse-json.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 

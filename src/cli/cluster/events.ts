@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { createServerSentEventReader, type ServerSentEvent } from '../../server-sent-events.ts';
+import { createServerSentEventReader, type ServerSentEvent } from '../../text/server-sent-events.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api-client.ts';
 import {

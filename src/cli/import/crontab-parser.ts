@@ -3,7 +3,7 @@ import { formatRanges } from '../../schedule/format-values.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { findZone } from '../../schedule/time-zone.ts';
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { detectUserColumn, findLeadingUser, mayStartWithUser, type UserColumnHints } from './crontab-users.ts';
 import type { LineDiagnostic } from './import-entry.ts';
 

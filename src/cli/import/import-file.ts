@@ -1,6 +1,6 @@
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { type SchedulerDialect, translateDayFields } from '../../schedule/dialect-differences.ts';
-import { normalizeLineEndings } from '../../text-encoding.ts';
+import { normalizeLineEndings } from '../../text/text-encoding.ts';
 import { type CrontabTask, parseCrontabFile } from './crontab-parser.ts';
 import { CRONTAB_SETTINGS } from './crontab-settings.ts';
 import type { ImportEntry, ImportFile } from './import-entry.ts';

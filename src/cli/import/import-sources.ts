@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path';
-import { ok, type Result, refused } from '../../result.ts';
-import { normalizeLineEndings } from '../../text-encoding.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import { normalizeLineEndings } from '../../text/text-encoding.ts';
 import { readTextFileWithLimit } from '../read-text-file.ts';
 import { escapeControlCharacters, formatNameList } from '../terminal.ts';
 import type { ImportFile } from './import-entry.ts';

@@ -1,5 +1,5 @@
-import { serializeDuration } from '../../duration.ts';
-import { shellQuote } from '../../shell-quote.ts';
+import { serializeDuration } from '../../text/duration.ts';
+import { shellQuote } from '../../text/shell-quote.ts';
 import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
 import { convertSettings, type SettingReport } from './setting-table.ts';
 import { convertCalendarEvent } from './systemd-calendar.ts';

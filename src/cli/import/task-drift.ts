@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { parseDuration, serializeDuration } from '../../duration.ts';
 import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
-import { shellQuote } from '../../shell-quote.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { parseDuration, serializeDuration } from '../../text/duration.ts';
+import { shellQuote } from '../../text/shell-quote.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { formatNameList } from '../terminal.ts';
 import { type ImportedTask, normalizeSchedule } from './import-plan.ts';

@@ -11,8 +11,7 @@ export const PAGES = {
   directory: 'dist/ui',
   builder: 'ops/scripts/build-ui.ts',
   sources: [
-    ...['src/ui', 'machines', 'src/raft', 'src/tasks', 'src/schedule', 'src/trace', 'src/sim', 'src/result.ts'],
-    ...['src/brand.ts', 'src/duration.ts', 'src/invariant.ts', 'src/try-parse-json.ts', 'src/server-sent-events.ts'],
+    ...['src/ui', 'machines', 'src/raft', 'src/tasks', 'src/schedule', 'src/trace', 'src/sim', 'src/base', 'src/text'],
     ...['ops/scripts/standalone-page.ts', 'ops/statecharts'],
   ],
   except: [],

@@ -4,7 +4,8 @@ import type { Logger } from 'pino';
 import type { NatsEventPublisher } from '../../admin/nats-events.ts';
 import type { NatsService } from '../../admin/nats-service.ts';
 import type { HostProcessControls } from '../../admin/operation.ts';
-import { type Clock, systemClock } from '../../clock.ts';
+import { type Clock, systemClock } from '../../base/clock.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
@@ -19,7 +20,6 @@ import { DEFAULT_MAX_IN_FLIGHT } from '../../node/limits.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { type PeeringOptions, ReceiverRegistry, startNode } from '../../node/startup/start-node.ts';
 import type { NodeId } from '../../raft/types.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import type { PackageManifest } from '../version.ts';
 import type { PeeringSettings } from './configuration.ts';
 import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './configuration-rules.ts';

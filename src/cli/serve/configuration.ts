@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { NatsConnectionConfig, NatsCredential, NatsSecretFiles } from '../../node/startup/start-node.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
 import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';

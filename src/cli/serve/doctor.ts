@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { systemClock } from '../../clock.ts';
+import { systemClock } from '../../base/clock.ts';
 import {
   createSecretStore,
   isNamespaceDirectory,

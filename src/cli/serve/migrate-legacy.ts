@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { CallbackRules } from '../../delivery/validate-callback.ts';
 import { draftLegacyTask } from '../../http/requests/task-draft.ts';
 import type { LegacyMigration, MigrationEvents } from '../../legacy/migrate.ts';

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import type { Logger } from 'pino';
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
 import type { PeeringSettings } from './configuration.ts';
 

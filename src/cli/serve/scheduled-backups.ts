@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
-import { systemClock } from '../../clock.ts';
+import { systemClock } from '../../base/clock.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { createBackupBucket } from '../../recovery/backup-bucket.ts';
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';

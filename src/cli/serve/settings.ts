@@ -3,7 +3,6 @@ import { LOG_LEVELS, type LogLevel } from '../../admin/operation.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
 import { TRACE_CONTEXT_MODES, type TraceContextMode } from '../../delivery/trace-context.ts';
 import { parseCidrs, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
-import { parseDuration, serializeDuration } from '../../duration.ts';
 import {
   DEFAULT_MAX_IN_FLIGHT,
   IN_FLIGHT_LIMIT_MAX,
@@ -16,9 +15,10 @@ import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from 
 import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
-import { normalizeUrl } from '../../tasks/normalize-url.ts';
+import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
+import { parseDuration, serializeDuration } from '../../text/duration.ts';
 import { findPasteArtifact } from '../did-you-mean.ts';
 import { isWildcardHost } from './listen-address.ts';
 

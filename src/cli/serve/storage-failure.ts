@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { StorageRefused } from '../../recovery/offline-commands.ts';
-import { shellQuote } from '../../shell-quote.ts';
+import { shellQuote } from '../../text/shell-quote.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 

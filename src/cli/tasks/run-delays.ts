@@ -6,7 +6,7 @@ import {
   formatWaitDuration,
   RUN_WAIT_REASONS,
   WITHHELD_CAUSES,
-} from '../../tasks/waits.ts';
+} from '../../tasks/runs/waits.ts';
 import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 

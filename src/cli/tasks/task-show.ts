@@ -1,7 +1,7 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/outage.ts';
+import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';

@@ -17,20 +17,20 @@ import {
   FEATURE_LEVEL_TIMEOUT_MS,
   UNAVAILABLE_RETRY_AFTER_MS,
 } from '../../service/limits.ts';
-import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
-import { type CommandId, formatCommandResultKey } from '../../tasks/command.ts';
-import type { StateMeta } from '../../tasks/entities.ts';
-import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import type { TaskEvent } from '../../tasks/event.ts';
-import { findOperationRecord } from '../../tasks/evolve-cluster.ts';
-import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,
   isNodeLocalOperation,
   type OperationRecord,
   redactForAudit,
-} from '../../tasks/operation.ts';
+} from '../../tasks/cluster/operation.ts';
+import { type CommandId, formatCommandResultKey } from '../../tasks/decide/command.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
+import { findOperationRecord } from '../../tasks/evolve/evolve-cluster.ts';
+import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
+import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
+import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
 import {
   AdminExecutor,
   type AdminExecutorOptions,

@@ -1,5 +1,5 @@
-import type { Clock } from '../../clock.ts';
-import { unreachable } from '../../invariant.ts';
+import type { Clock } from '../../base/clock.ts';
+import { unreachable } from '../../base/invariant.ts';
 import type { OperationOutcome, UnavailableReason } from '../../node/api.ts';
 import type { MembershipChange, TransferOutcome } from '../../raft/ports.ts';
 import { type InstanceId, type LogIndex, type MemberId, memberId, type NodeId } from '../../raft/types.ts';
@@ -7,16 +7,16 @@ import { proposeAsync } from '../../replication/proposal-queue.ts';
 import type { Replica } from '../../replication/replica.ts';
 import type { LeaderForwarder } from '../../rpc/leader-rpc.ts';
 import type { RpcRequest } from '../../rpc/messages.ts';
-import type { CommandId } from '../../tasks/command.ts';
-import type { StateMeta } from '../../tasks/entities.ts';
-import { findOpenOperation } from '../../tasks/evolve-cluster.ts';
-import { OPERATION_REASON_CHARS_MAX } from '../../tasks/limits.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,
   isNodeLocalOperation,
   type OperationRecord,
-} from '../../tasks/operation.ts';
+} from '../../tasks/cluster/operation.ts';
+import type { CommandId } from '../../tasks/decide/command.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import { findOpenOperation } from '../../tasks/evolve/evolve-cluster.ts';
+import { OPERATION_REASON_CHARS_MAX } from '../../tasks/limits.ts';
 import { NEW_MEMBER_CONTACT_TIMEOUT_MS, NEW_MEMBER_POLL_INTERVAL_MS } from '../limits.ts';
 
 /**

@@ -1,23 +1,27 @@
-import { unreachable } from '../../invariant.ts';
+import { unreachable } from '../../base/invariant.ts';
 import type { OperationRefusalCode } from '../../node/api.ts';
 import type { LogIndex, Member } from '../../raft/types.ts';
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
-import type { StateMeta } from '../../tasks/entities.ts';
-import { ENTRY_VERSION, FEATURE_LEVELS } from '../../tasks/entry-version.ts';
-import type { TaskEvent } from '../../tasks/event.ts';
-import { isExpired } from '../../tasks/grant.ts';
-import { HEALTH_CHECKS_MAX } from '../../tasks/health-checks.ts';
+import { isExpired } from '../../tasks/access/grant.ts';
+import { findStoredToken, TOKENS_MAX } from '../../tasks/access/tokens.ts';
 import {
   ALL_NAMESPACES_CALENDARS_MAX,
   CALENDARS_CHARS_MAX,
   CALENDARS_EVENTS_CHARS_MAX,
   CALENDARS_MAX,
   CONFIGURED_LIMITS_MAX,
-} from '../../tasks/named-limits.ts';
-import type { ClusterOperation } from '../../tasks/operation.ts';
-import { findQuota, mergeQuota, QUOTAS_MAX } from '../../tasks/quotas.ts';
-import { mergeRetention, type RetentionChanges, validateRetentionAges } from '../../tasks/retention-policy.ts';
-import { findStoredToken, TOKENS_MAX } from '../../tasks/tokens.ts';
+} from '../../tasks/cluster/named-limits.ts';
+import type { ClusterOperation } from '../../tasks/cluster/operation.ts';
+import { findQuota, mergeQuota, QUOTAS_MAX } from '../../tasks/cluster/quotas.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import {
+  mergeRetention,
+  type RetentionChanges,
+  validateRetentionAges,
+} from '../../tasks/retention/retention-policy.ts';
+import { HEALTH_CHECKS_MAX } from '../../tasks/retries/health-checks.ts';
 
 /** The input for validating an admin operation on the leader. Validation is a pure function of it. */
 export interface OperationValidationContext {

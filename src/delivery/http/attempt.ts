@@ -1,8 +1,8 @@
 import type { Dispatcher } from 'undici';
 import { transition } from 'xstate';
 import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } from '../../../machines/attempt.ts';
-import type { Clock, Timer } from '../../clock.ts';
-import { InvariantBroken } from '../../invariant.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { InvariantBroken } from '../../base/invariant.ts';
 import type { CallbackErrorCode, CallbackOutcome, CallbackRequest, WithheldReason } from './callback.ts';
 import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
 import { buildRequestHeaders } from './callback-headers.ts';

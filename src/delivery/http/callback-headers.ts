@@ -1,5 +1,5 @@
-import { ok, type Result, refused } from '../../result.ts';
-import { getTraceparent, getTracestate } from '../../tasks/trace-context.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import { getTraceparent, getTracestate } from '../../tasks/callbacks/trace-context.ts';
 import type { CallbackRequest } from './callback.ts';
 
 export const CALLBACK_HEADERS_MAX = 32;

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './ssrf-guard.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { Client } from 'undici';
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { CallbackUrl } from './callback-url.ts';
 import type { GuardedConnector } from './guarded-connector.ts';

@@ -1,4 +1,4 @@
-import { YoungGenerationMap } from '../../young-map.ts';
+import { YoungGenerationMap } from '../../collections/young-map.ts';
 import { countFreeTargetSlots } from './slots.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { type LookupAddress, lookup as systemLookup } from 'node:dns';
 import { connect, isIP, type Socket } from 'node:net';
 import { buildConnector } from 'undici';
-import type { Clock, Timer } from '../../clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
 import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';

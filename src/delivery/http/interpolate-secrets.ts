@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { CallbackRequest } from './callback.ts';
 import {
   buildRequestHeaders,

@@ -1,4 +1,4 @@
-import { invariant } from '../../invariant.ts';
+import { invariant } from '../../base/invariant.ts';
 
 /** All limits of the sender (invariant I10). Each field documents what happens when its limit is reached. */
 export interface SenderLimits {

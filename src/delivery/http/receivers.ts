@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { Client } from 'undici';
-import type { Clock, Timer } from '../../clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import type { Connection } from './connection-pools.ts';
 import { SENDER_LIMITS } from './limits.ts';

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { invariant } from '../../invariant.ts';
+import { invariant } from '../../base/invariant.ts';
 
 const HTTP_PREFIX = 'HTTP/1.';
 const [LF, CR] = [10, 13];

@@ -1,9 +1,9 @@
 import type { AttemptState } from '../../../machines/attempt.ts';
-import type { Clock, Timer } from '../../clock.ts';
-import { invariant } from '../../invariant.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { invariant } from '../../base/invariant.ts';
+import { YoungGenerationMap } from '../../collections/young-map.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import type { StoredWait } from '../../tasks/waits.ts';
-import { YoungGenerationMap } from '../../young-map.ts';
+import type { StoredWait } from '../../tasks/runs/waits.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
 import { TargetRequestCounter, type TargetRequestStats } from './busiest-targets.ts';
 import type { CaCertificateEnvVars } from './ca-certificates.ts';

@@ -1,8 +1,8 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { Clock } from '../../clock.ts';
-import { invariant } from '../../invariant.ts';
-import { ok, type Result, refused } from '../../result.ts';
+import type { Clock } from '../../base/clock.ts';
+import { invariant } from '../../base/invariant.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 
 /**
  * The SSRF guard decides which addresses callbacks may reach. Any client that may create tasks can make this node

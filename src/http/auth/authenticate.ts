@@ -2,7 +2,7 @@ import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIPv4, isIPv6 } from 'node:net';
 import type { ClusterToken, TokenCheckResult, TokenVerifier } from '../../service/token-authenticator.ts';
-import type { Role } from '../../tasks/grant.ts';
+import type { Role } from '../../tasks/access/grant.ts';
 import { REQUEST_HEADERS_MAX, TOKEN_RETRY_AFTER_MS, URL_CHARS_MAX } from '../limits.ts';
 import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
 

@@ -1,6 +1,6 @@
 import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
-import { createMissingNamespaceRefusal, createScopedNode } from '../../service/scoped-node.ts';
-import { hasRole, type Role } from '../../tasks/grant.ts';
+import { createMissingNamespaceRefusal, createScopedNode } from '../../node/scoped-node.ts';
+import { hasRole, type Role } from '../../tasks/access/grant.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
 import { type ApiError, apiError, fieldError, refusalToApiError } from '../responses/api-error.ts';
 import type { HandlerDeps } from '../responses/respond.ts';

@@ -1,4 +1,4 @@
-import { type Result, refused } from '../../result.ts';
+import { type Result, refused } from '../../base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 
 /** Error types and helpers shared by the calendar parsers. */

@@ -1,7 +1,7 @@
-import { ok } from '../../result.ts';
+import { ok } from '../../base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import { UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
 import {
   CALENDAR_ENTRIES_MAX,

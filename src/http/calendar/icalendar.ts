@@ -1,4 +1,4 @@
-import { ok } from '../../result.ts';
+import { ok } from '../../base/result.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
 import { type CalendarResult, DAY_MS, refuseCalendar, truncateForMessage } from './calendar-error.ts';

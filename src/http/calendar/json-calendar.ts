@@ -1,7 +1,7 @@
-import { ok } from '../../result.ts';
+import { ok } from '../../base/result.ts';
 import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { tryParseJson } from '../../try-parse-json.ts';
+import { tryParseJson } from '../../text/try-parse-json.ts';
 import { describeJsonError, extractRawJsonItems, findJsonSpan } from '../requests/json-body.ts';
 import type { CalendarEntry, Marker } from './calendar-entry.ts';
 import {

@@ -1,6 +1,6 @@
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { decodeText, detectEncoding, normalizeLineEndings } from '../../text-encoding.ts';
+import { decodeText, detectEncoding, normalizeLineEndings } from '../../text/text-encoding.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
 import { type CalendarResult, DAY_MS, refuseCalendar } from './calendar-error.ts';
 import { parseDayList } from './day-list.ts';

@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../clock.ts';
-import { invariant } from '../../invariant.ts';
-import type { Result } from '../../result.ts';
+import type { Clock } from '../../base/clock.ts';
+import { invariant } from '../../base/invariant.ts';
+import type { Result } from '../../base/result.ts';
 import type { Authenticator, Caller } from '../auth/authenticate.ts';
 import { authorize } from '../auth/authorize.ts';
 import { FAST_PATH_HEAD_BYTES_MAX, REQUEST_BODY_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';

@@ -1,8 +1,8 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Clock, Timer } from '../../clock.ts';
-import { qualifyReceiverName } from '../../tasks/receiver.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { qualifyReceiverName } from '../../tasks/callbacks/receiver.ts';
 import type { Authenticator, Caller } from '../auth/authenticate.ts';
 import { TOKEN_POLL_INTERVAL_MS } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { UPGRADE_GATE_POLL_INTERVAL_MS, UPGRADE_UNREADY_GRACE_MS } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 

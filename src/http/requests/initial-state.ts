@@ -1,6 +1,6 @@
 import { type Static, Type } from 'typebox';
-import { ok, type Result, refused } from '../../result.ts';
-import type { InitialState } from '../../tasks/initial-state.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import type { InitialState } from '../../tasks/decide/initial-state.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../../tasks/limits.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';

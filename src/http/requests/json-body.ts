@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { ok, type Result, refused } from '../../result.ts';
-import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../text-encoding.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
 import { escapeJsonPointer } from './schema-validation.ts';

@@ -1,4 +1,4 @@
-import { ok, type Result } from '../../result.ts';
+import { ok, type Result } from '../../base/result.ts';
 import type { ApiError } from '../responses/api-error.ts';
 import { extractRawJson, findJsonSyntaxError, type JsonBody, parseJsonBody } from './json-body.ts';
 

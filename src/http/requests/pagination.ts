@@ -1,6 +1,6 @@
 import { type TSchema, Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { DeadLetter, DuePosition, ExecutionPosition, FailingTask, MissedRunsCursor } from '../../node/api.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import {
   CURSOR_CHARS_MAX,

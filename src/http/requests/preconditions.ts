@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { crc32 } from 'node:zlib';
-import { ok, type Result, refused } from '../../result.ts';
-import type { RequestConditions, TaskVersion } from '../../tasks/command.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import type { RequestConditions, TaskVersion } from '../../tasks/decide/command.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiResponse, HeaderParameter } from '../route.ts';

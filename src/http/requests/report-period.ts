@@ -1,11 +1,11 @@
 import { Type } from 'typebox';
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import { startOfDayMs, toLocalEpochDay } from '../../schedule/days-off.ts';
 import { describeUnknownZone, parseZoneName } from '../../schedule/parse-zone.ts';
 import { findZone, UTC_ZONE, type Zone } from '../../schedule/time-zone.ts';
-import { LEDGER_RETENTION_MS } from '../../tasks/ledger.ts';
-import type { ReportPeriod } from '../../tasks/report.ts';
+import { LEDGER_RETENTION_MS } from '../../tasks/ledger/ledger.ts';
+import type { ReportPeriod } from '../../tasks/ledger/report.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, type TimeBound } from './time-bound.ts';
 

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { type TSchema, Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { Consistency } from '../../node/api.ts';
-import { ok, type Result, refused } from '../../result.ts';
-import type { CreateTask } from '../../tasks/command.ts';
-import { parseTraceContext, type TraceContext } from '../../tasks/trace-context.ts';
+import { parseTraceContext, type TraceContext } from '../../tasks/callbacks/trace-context.ts';
+import type { CreateTask } from '../../tasks/decide/command.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiRequest, HeaderParameter } from '../route.ts';

@@ -1,6 +1,6 @@
-import { parseDuration } from '../../duration.ts';
 import { parseInstant } from '../../schedule/instant.ts';
 import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
+import { parseDuration } from '../../text/duration.ts';
 
 /** The start or end of a time range in the past. A date becomes an instant only once its time zone is known. */
 export type TimeBound =

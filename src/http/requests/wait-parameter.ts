@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
-import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../duration.ts';
 import type { Consistency } from '../../node/api.ts';
 import type { TaskId } from '../../tasks/task.ts';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../text/duration.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
 import type { ApiContext, ApiRequest } from '../route.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from './shared-parameters.ts';

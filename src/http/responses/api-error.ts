@@ -1,5 +1,5 @@
 import type { OperationOutcome, SubmitOutcome, UnavailableReason } from '../../node/api.ts';
-import type { Refusal } from '../../tasks/command.ts';
+import type { Refusal } from '../../tasks/decide/command.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { BACKPRESSURE_RETRY_AFTER_MS } from '../limits.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from './error-catalogue.ts';

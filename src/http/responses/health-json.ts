@@ -1,4 +1,4 @@
-import { HEALTHY, type TaskHealth } from '../../tasks/health.ts';
+import { HEALTHY, type TaskHealth } from '../../tasks/health/health.ts';
 
 const toInstant = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
 

@@ -1,6 +1,6 @@
 import type { AdminErrorCode } from '../../admin/operation.ts';
 import type { UnavailableReason } from '../../node/api.ts';
-import type { RefusalCode } from '../../tasks/command.ts';
+import type { RefusalCode } from '../../tasks/decide/command.ts';
 
 export interface ErrorCatalogueEntry {
   /** `code` in the envelope of the original API. */

@@ -1,9 +1,9 @@
 import { type TSchema, Type } from 'typebox';
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health-states.ts';
+import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
+import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/runs/waits.ts';
 import { CALLBACK_METHODS } from '../../tasks/task.ts';
-import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/waits.ts';
 import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { ERROR_CODES } from './error-catalogue.ts';

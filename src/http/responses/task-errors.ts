@@ -1,4 +1,4 @@
-import type { RefusalCode } from '../../tasks/command.ts';
+import type { RefusalCode } from '../../tasks/decide/command.ts';
 import type { ErrorCatalogueEntry } from './operation-errors.ts';
 
 type TaskErrorCode =

@@ -1,17 +1,17 @@
-import { serializeDuration } from '../../duration.ts';
-import { callbackAtLastAttempt } from '../../tasks/callback-history.ts';
-import { overrideCallbackBody } from '../../tasks/callback-text.ts';
-import { formatSchedule, getScheduleTimeZone } from '../../tasks/decide.ts';
-import { nextPollAtMs } from '../../tasks/due-times.ts';
+import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
+import { overrideCallbackBody } from '../../tasks/callbacks/callback-text.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { formatSchedule, getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import { type Attempt, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import type { TaskHealth } from '../../tasks/health.ts';
-import { getJobDeadlineMs } from '../../tasks/job.ts';
-import { isReceiverUrl } from '../../tasks/receiver.ts';
+import type { TaskHealth } from '../../tasks/health/health.ts';
+import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
+import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
+import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
-import { type QueuedStatus, sumWaits, toWait } from '../../tasks/waits.ts';
+import { serializeDuration } from '../../text/duration.ts';
 import { serializeHealthFields } from './health-json.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { AssumedSettings } from '../../node/api.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { encodeCalendar } from '../../schedule/calendar-content.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
+import { CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../tasks/cluster/named-limits.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
-import { CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../tasks/named-limits.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { type Clock, resolveWithin } from '../../clock.ts';
+import { type Clock, resolveWithin } from '../../base/clock.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { OpenBackup } from '../../recovery/backup-destination.ts';
 import { BACKUP_DOWNLOADS_MAX, BACKUP_IDLE_TIMEOUT_MS } from '../../recovery/limits.ts';

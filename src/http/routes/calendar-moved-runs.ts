@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { Schedule } from '../../schedule/types.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../scheduler/schedule-planner.ts';
-import type { SchedulePlanner } from '../../tasks/due-times.ts';
+import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import { DAY_MS } from '../calendar/calendar-error.ts';
 import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext } from '../route.ts';

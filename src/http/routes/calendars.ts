@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
+import { createMissingNamespaceRefusal } from '../../node/scoped-node.ts';
 import {
   type CalendarContent,
   decodeCalendar,
@@ -9,7 +10,6 @@ import {
 } from '../../schedule/calendar-content.ts';
 import { qualifyCalendarName, resolveCalendarName } from '../../schedule/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
-import { createMissingNamespaceRefusal } from '../../service/scoped-node.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';

@@ -1,11 +1,11 @@
 import { Type } from 'typebox';
-import type { Clock, Timer } from '../../clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { EventStartPosition, SubscribeRefusal } from '../../observability/events/event-feed.ts';
 import { EVENT_KINDS, type FeedEvent } from '../../observability/events/feed-event.ts';
 import type { EventSubscriber, EventSubscription } from '../../observability/events/subscription.ts';
 import { ALL_NAMESPACES_SUBSCRIBERS_MAX, SUBSCRIBERS_MAX } from '../../observability/limits.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { parseTaskName, TASK_NAME_PATTERN } from '../../tasks/task-name.ts';
 import {
   EVENT_HEARTBEAT_MS,

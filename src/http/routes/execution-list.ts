@@ -1,11 +1,11 @@
 import { Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { ExecutionFilter, ExecutionWithTask } from '../../node/api.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
-import { originOf } from '../../tasks/health.ts';
-import { parseTargetKeys } from '../../tasks/outage.ts';
+import { originOf } from '../../tasks/health/health.ts';
+import { parseTargetKeys } from '../../tasks/retries/outage.ts';
+import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import { parseTaskId } from '../../tasks/task.ts';
-import type { QueuedStatus } from '../../tasks/waits.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import {

@@ -1,10 +1,10 @@
 import { Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { Consistency, DeadLetter, RunFailure, SchedulerNode } from '../../node/api.ts';
-import { ok, type Result, refused } from '../../result.ts';
+import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { DELIVERY_GUARANTEES } from '../../tasks/fields/choices.ts';
-import { matchesTagFilter } from '../../tasks/notification.ts';
-import { parseTargetKeys } from '../../tasks/outage.ts';
-import { resolveCallbackUrl } from '../../tasks/receiver.ts';
+import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
+import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX, TASK_NAME_CHARS_MAX } from '../limits.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';

@@ -1,9 +1,9 @@
 import { Type } from 'typebox';
 import { dependsOnTaskId } from '../../schedule/preview.ts';
-import { getImplicitAnchorMs, getSeed, listUnexportedState } from '../../tasks/initial-state.ts';
-import { toLimitJson } from '../../tasks/named-limits.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
-import { toRetentionJson } from '../../tasks/retention-policy.ts';
+import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
+import { getImplicitAnchorMs, getSeed, listUnexportedState } from '../../tasks/decide/initial-state.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { toRetentionJson } from '../../tasks/retention/retention-policy.ts';
 import { parseTaskId, type Task } from '../../tasks/task.ts';
 import { type InitialStateJson, initialStateSchema } from '../requests/initial-state.ts';
 import { fieldError, unavailableError } from '../responses/api-error.ts';

@@ -1,20 +1,20 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode, TaskOccurrences } from '../../node/api.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { findZone, UTC_ZONE } from '../../schedule/time-zone.ts';
+import { checkConditions } from '../../tasks/decide/conditions.ts';
+import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
+import type { Execution } from '../../tasks/execution.ts';
 import {
   type BackfillRequest,
   type BackfillScan,
   EMPTY_BACKFILL_SCAN,
   findLastReplanMs,
   scanBackfillDueTimes,
-} from '../../tasks/backfill.ts';
-import { checkConditions } from '../../tasks/conditions.ts';
-import { getScheduleTimeZone } from '../../tasks/decide.ts';
-import { nextPollAtMs, type SchedulePlanner } from '../../tasks/due-times.ts';
-import type { Execution } from '../../tasks/execution.ts';
-import { isFutureRun } from '../../tasks/preclaim.ts';
+} from '../../tasks/occurrences/backfill.ts';
+import { nextPollAtMs, type SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
+import { isFutureRun } from '../../tasks/runs/preclaim.ts';
 import type { Task } from '../../tasks/task.ts';
 import {
   BACKFILL_BATCH_SIZE,

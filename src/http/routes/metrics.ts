@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { type Metric, Registry } from '@prometheus-io/client';
 import { Type } from 'typebox';
-import type { Histogram } from '../../histogram.ts';
+import type { Histogram } from '../../collections/histogram.ts';
 import type { NodeMetrics, QueueMetrics, SchedulerNode, WorkerMetrics } from '../../node/api.ts';
 import { stripCalendarNamespace } from '../../schedule/calendars.ts';
 import type { ApiRoute } from '../route.ts';

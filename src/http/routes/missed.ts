@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import type { MissedTimesWithTask } from '../../node/api.ts';
-import { matchesTagFilter } from '../../tasks/notification.ts';
+import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
 import type { TaskRecord } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../limits.ts';

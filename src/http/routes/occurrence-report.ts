@@ -1,10 +1,10 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
 import type { TaskFilter, TaskOccurrences } from '../../node/api.ts';
-import { getScheduleTimeZone } from '../../tasks/decide.ts';
-import { OUTCOME_CATEGORIES } from '../../tasks/ledger-history.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
-import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../tasks/report.ts';
+import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
+import { OUTCOME_CATEGORIES } from '../../tasks/ledger/ledger-history.ts';
+import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../tasks/ledger/report.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../limits.ts';

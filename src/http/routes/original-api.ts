@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { Type } from 'typebox';
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import { extractRawJson, type JsonBody } from '../requests/json-body.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../requests/shared-parameters.ts';

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../node/api.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
-import type { QueuedStatus } from '../../tasks/waits.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
 import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';

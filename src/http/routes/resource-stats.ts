@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type {
   ExecutionWithTask,
   LimitStats,
@@ -9,7 +10,6 @@ import type {
 } from '../../node/api.ts';
 import { PATHS_PER_TARGET_MAX } from '../../observability/path-latency.ts';
 import type { RequestSummary } from '../../observability/request-histogram.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { WAIT_REASONS } from '../../scheduler/queues/queue-kinds.ts';
 import {
   DETAILS_IN_LIST_MAX,
@@ -18,7 +18,7 @@ import {
   SLOW_PATHS_MAX,
   TARGET_STATS_MAX,
 } from '../../service/resource-stats.ts';
-import { toLimitJson } from '../../tasks/named-limits.ts';
+import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import { enumSchema } from '../requests/task-schema.ts';

@@ -1,10 +1,10 @@
 import { type Static, Type } from 'typebox';
-import { invariant } from '../../invariant.ts';
-import { ok, type Result } from '../../result.ts';
+import { invariant } from '../../base/invariant.ts';
+import { ok, type Result } from '../../base/result.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
 import { dependsOnTaskId, describeFire, describeMaxJitter, describeRestrictions } from '../../schedule/preview.ts';
 import type { Schedule } from '../../schedule/types.ts';
-import type { Refusal, TaskDraft } from '../../tasks/command.ts';
+import type { Refusal, TaskDraft } from '../../tasks/decide/command.ts';
 import {
   type DecisionContext,
   decideChange,
@@ -12,13 +12,13 @@ import {
   decideUpdate,
   getScheduleTimeZone,
   SCHEDULE_FIELDS,
-} from '../../tasks/decide.ts';
-import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import { applyOccurrencePlan } from '../../tasks/evolve-occurrences.ts';
-import { createTask } from '../../tasks/new-task.ts';
-import { previewRuns, type UpcomingRun } from '../../tasks/preview.ts';
-import { planPut } from '../../tasks/put.ts';
+} from '../../tasks/decide/decide.ts';
+import { planPut } from '../../tasks/decide/put.ts';
+import { applyOccurrencePlan } from '../../tasks/evolve/evolve-occurrences.ts';
+import { createTask } from '../../tasks/evolve/new-task.ts';
+import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
+import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
+import { previewRuns, type UpcomingRun } from '../../tasks/occurrences/preview.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { PREVIEW_COUNT_DEFAULT, PREVIEW_COUNT_MAX } from '../limits.ts';
 import { buildCountParameterSchema } from '../requests/pagination.ts';

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
-import { serializeDuration } from '../../duration.ts';
 import { STATISTICS_WINDOWS, type StatisticsCounts, type StatisticsWindow } from '../../observability/statistics.ts';
+import { serializeDuration } from '../../text/duration.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import type { ApiRoute } from '../route.ts';
 

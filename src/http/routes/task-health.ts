@@ -1,7 +1,7 @@
 import { type TSchema, Type } from 'typebox';
 import { HEALTH_CANDIDATES_MAX, INCIDENTS_MAX } from '../../service/limits.ts';
-import { CAUSE_KINDS } from '../../tasks/health-states.ts';
-import type { Incident } from '../../tasks/incidents.ts';
+import { CAUSE_KINDS } from '../../tasks/health/health-states.ts';
+import type { Incident } from '../../tasks/health/incidents.ts';
 import { INCIDENT_TASKS_MAX } from '../../tasks/limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from '../requests/shared-parameters.ts';

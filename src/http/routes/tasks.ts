@@ -11,13 +11,13 @@ import type {
   TaskView,
 } from '../../node/api.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
-import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/command.ts';
-import { checkConditions } from '../../tasks/conditions.ts';
-import { nextPollAtMs } from '../../tasks/due-times.ts';
+import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/decide/command.ts';
+import { checkConditions } from '../../tasks/decide/conditions.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { assessTaskAlone, HEALTHY } from '../../tasks/health.ts';
-import { HEALTH_STATES, type HealthState } from '../../tasks/health-states.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { assessTaskAlone, HEALTHY } from '../../tasks/health/health.ts';
+import { HEALTH_STATES, type HealthState } from '../../tasks/health/health-states.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../tasks/task-name.ts';
 import {

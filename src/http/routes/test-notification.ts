@@ -1,9 +1,13 @@
 import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { NOTIFICATION_FORMATS } from '../../tasks/fields/choices.ts';
 import { URL_DESCRIPTION } from '../../tasks/fields/notification-field.ts';
-import { NOTIFICATION_TAG, type NotificationRecipient, serializeNotificationBody } from '../../tasks/notification.ts';
+import {
+  NOTIFICATION_TAG,
+  type NotificationRecipient,
+  serializeNotificationBody,
+} from '../../tasks/notifications/notification.ts';
 import type { Task } from '../../tasks/task.ts';
 import { parseJsonBody } from '../requests/json-body.ts';
 import { draftTask } from '../requests/task-draft.ts';

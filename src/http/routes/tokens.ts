@@ -1,8 +1,8 @@
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ClusterToken } from '../../service/token-authenticator.ts';
-import { ROLES, type Role } from '../../tasks/grant.ts';
-import { TOKEN_RECEIVERS_MAX, TOKEN_TAGS_MAX } from '../../tasks/tokens.ts';
+import { ROLES, type Role } from '../../tasks/access/grant.ts';
+import { TOKEN_RECEIVERS_MAX, TOKEN_TAGS_MAX } from '../../tasks/access/tokens.ts';
 import { generateToken, hashToken } from '../auth/authenticate.ts';
 import { RECEIVER_NAME_PATTERN } from '../connections/receiver-upgrade.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { machines } from '../../../machines/all.ts';
 import { createTraceHeader } from '../../admin/read-operations.ts';
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../../trace/trace-page.ts';
 import type { TraceQuery } from '../../trace/trace-query.ts';

@@ -4,7 +4,7 @@ import { extname, join, relative, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
-import { invariant } from '../../invariant.ts';
+import { invariant } from '../../base/invariant.ts';
 import { closeOnStall } from '../connections/backpressure.ts';
 import { UI_BYTES_MAX, UI_FILES_MAX } from '../limits.ts';
 

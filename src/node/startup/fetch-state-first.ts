@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
-import type { Clock } from '../../clock.ts';
-import { toActorClock } from '../../clock.ts';
+import type { Clock } from '../../base/clock.ts';
+import { toActorClock } from '../../base/clock.ts';
 import { PendingNode } from '../../cluster/discovery.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Clock, systemClock, type Timer } from '../../clock.ts';
+import { type Clock, systemClock, type Timer } from '../../base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, IndexedConfiguration } from '../../raft/types.ts';
 import { rebuildStateInOpenDirectory } from '../../recovery/rebuild-state.ts';
@@ -14,7 +14,7 @@ import { openProjection } from '../../store/state/sqlite-projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import { removeStaleTempDirs } from '../../store/temp-dir.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { NodeEvents } from '../dependencies.ts';
 import type { PrewarmedResources } from './prewarm.ts';
 

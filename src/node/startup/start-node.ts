@@ -1,5 +1,5 @@
 import { existsSync, statSync } from 'node:fs';
-import { systemClock } from '../../clock.ts';
+import { systemClock } from '../../base/clock.ts';
 import { createCallbackProxy, type ProxyOptions } from '../../delivery/http/callback-proxy.ts';
 import { scaleSenderLimits } from '../../delivery/http/limits.ts';
 import { ReceiverRegistry } from '../../delivery/http/receivers.ts';
@@ -20,8 +20,8 @@ import { isCorruptionError, StorageRefused } from '../../store/log/log-store.ts'
 import { createFileSnapshotStore } from '../../store/snapshots/file-snapshot-store.ts';
 import { snapshotPath } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
 import type { NotificationFormat } from '../../tasks/fields/choices.ts';
+import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { NatsSecretFiles } from '../../transport/credential-reloader.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../transport/nats-access.ts';
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
@@ -43,7 +43,7 @@ import {
   startLogMaintenance,
 } from './open-stores.ts';
 
-export { qualifyReceiverName } from '../../tasks/receiver.ts';
+export { qualifyReceiverName } from '../../tasks/callbacks/receiver.ts';
 export type { NatsConnectionConfig, NatsConnectionEvents, NatsCredential, NatsSecretFiles, PeeringOptions };
 export { ReceiverRegistry };
 

@@ -1,8 +1,8 @@
-import type { Clock, Timer } from '../../clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { termAt } from '../../raft/raft-log.ts';
 import type { LogIndex } from '../../raft/types.ts';
-import { ok, type Result, refused } from '../../result.ts';
-import type { EntryContent } from '../../tasks/entry.ts';
+import type { EntryContent } from '../../tasks/log/entry.ts';
 import {
   ALL_NAMESPACES_SUBSCRIBERS_MAX,
   FEED_PUBLISH_INTERVAL_MS,

@@ -1,4 +1,4 @@
-import { ok } from '../../result.ts';
+import { ok } from '../../base/result.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { EventFeed } from './event-feed.ts';
 import type { FeedEvent } from './feed-event.ts';

@@ -3,7 +3,7 @@ import { recentEntry } from '../../raft/raft-log.ts';
 import type { ClusterId, Entry, LogIndex, Term } from '../../raft/types.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import type { EntryContent } from '../../tasks/entry.ts';
+import type { EntryContent } from '../../tasks/log/entry.ts';
 import {
   FEED_BATCH_EVENTS_MAX,
   FEED_CACHE_CHARS_MAX,

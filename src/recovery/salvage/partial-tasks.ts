@@ -2,15 +2,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import type { Schedule } from '../../schedule/types.ts';
-import { definitionToDraft, qualifyCalendarNames } from '../../tasks/decide.ts';
-import { decodeEntry } from '../../tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
-import type { TaskCreated } from '../../tasks/event.ts';
+import { definitionToDraft, qualifyCalendarNames } from '../../tasks/decide/decide.ts';
+import { getSeed } from '../../tasks/decide/initial-state.ts';
+import type { TaskCreated } from '../../tasks/evolve/event.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { getSeed } from '../../tasks/initial-state.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
-import { carryOverScheduleState } from '../../tasks/same-schedule.ts';
+import { decodeEntry } from '../../tasks/log/entry-codec.ts';
+import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
+import { carryOverScheduleState } from '../../tasks/occurrences/same-schedule.ts';
 import {
   CALLBACK_METHODS,
   type Callback,

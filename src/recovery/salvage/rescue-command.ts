@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, realpathSync, renameSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import { systemClock } from '../../clock.ts';
+import { systemClock } from '../../base/clock.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { ClusterId, LogIndex, NodeId } from '../../raft/types.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { readIdentity } from '../../store/data-directory.ts';
 import { syncDirectory } from '../../store/durable-file.ts';
 import { lockDirectoryReadOnly } from '../../store/exclusive-lock.ts';

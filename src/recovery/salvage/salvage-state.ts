@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Clock, systemClock } from '../../clock.ts';
+import { type Clock, systemClock } from '../../base/clock.ts';
 import { REPLAY_READ_BYTES } from '../../replication/limits.ts';
 import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';

@@ -1,5 +1,5 @@
 import Database from 'better-sqlite3';
-import { createPeriodicYield } from '../../clock.ts';
+import { createPeriodicYield } from '../../base/clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { decodeCalendar } from '../../schedule/calendar-content.ts';
 import { isNonNegativeInteger, parseChecksummedJson } from '../../store/checksummed-json.ts';

@@ -1,5 +1,5 @@
-import type { TaskEvent } from '../../tasks/event.ts';
-import { classifyTargetFailure } from '../../tasks/outage.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
+import { classifyTargetFailure } from '../../tasks/retries/outage.ts';
 import type { AttemptResult } from './target-health.ts';
 
 const SUCCESS: AttemptResult = { kind: 'success', reason: '' };

@@ -1,4 +1,4 @@
-import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/receiver.ts';
+import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/callbacks/receiver.ts';
 import {
   FLAP_WINDOW_MS,
   PROBE_INTERVAL_MAX_MS,

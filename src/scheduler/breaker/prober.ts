@@ -1,4 +1,4 @@
-import type { Clock } from '../../clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../delivery/http/callback.ts';
 import type { Sender } from '../../delivery/http/sender.ts';
 import { HEALTH_CHECK_TIMEOUT_MS, PROBES_IN_FLIGHT_MAX } from '../limits.ts';

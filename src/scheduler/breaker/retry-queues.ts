@@ -1,16 +1,16 @@
 import type { DuePosition } from '../../store/state/projection.ts';
-import { supersededAtMs } from '../../tasks/backlog-policy.ts';
-import type { SchedulePlanner } from '../../tasks/due-times.ts';
 import { countAttempts, type Execution } from '../../tasks/execution.ts';
-import { type BacklogAlert, getBacklogAlert } from '../../tasks/notification.ts';
-import { classifyTargetFailure } from '../../tasks/outage.ts';
+import { type BacklogAlert, getBacklogAlert } from '../../tasks/notifications/notification.ts';
+import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
+import { supersededAtMs } from '../../tasks/retries/backlog-policy.ts';
+import { classifyTargetFailure } from '../../tasks/retries/outage.ts';
 import {
   finalAttemptAtMs,
   isAwaitingRetry,
   mayExpediteRetry,
   previousAttemptStartMs,
   runStartedAtMs,
-} from '../../tasks/retry-policy.ts';
+} from '../../tasks/retries/retry-policy.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import {
   CLAIM_BATCH_SIZE,

@@ -1,6 +1,7 @@
+import { isReceiverUrl, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import type { RecordedOutage, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import {
   type FailureKind,
   isGatewayError,
@@ -8,9 +9,8 @@ import {
   isUnreachable,
   parseTargetKeys,
   type TargetRecovery,
-} from '../../tasks/outage.ts';
-import { isReceiverUrl, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/receiver.ts';
-import type { TargetHealthView } from '../../tasks/retry-policy.ts';
+} from '../../tasks/retries/outage.ts';
+import type { TargetHealthView } from '../../tasks/retries/retry-policy.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import {
   BREAKER_SWEEP_INTERVAL_MS,
@@ -39,7 +39,7 @@ import type { TrackedTarget } from './tracked-target.ts';
  * - a health check that an operator has configured fails;
  * - an `at_most_once` run got a gateway error, and the next such runs of its route would be lost the same way.
  *
- * After other failures, only the run's own retries back off (`src/tasks/retry-policy.ts`), and a success on its route wakes
+ * After other failures, only the run's own retries back off (`src/tasks/retries/retry-policy.ts`), and a success on its route wakes
  * them (`retry-queues.ts`).
  */
 export interface TargetHealthListener {

@@ -1,5 +1,5 @@
 import { type TargetState, transitionTarget } from '../../tasks/lifecycle.ts';
-import type { TargetRecovery } from '../../tasks/outage.ts';
+import type { TargetRecovery } from '../../tasks/retries/outage.ts';
 import { IDLE_TARGET_TTL_MS, RECOVERY_IDLE_MS, RECOVERY_IDLE_WITH_BACKLOG_MS } from '../limits.ts';
 import type { QueueGate } from '../queues/queue-key.ts';
 

@@ -1,4 +1,4 @@
-import type { ClaimHolder, TaskEvent } from '../../tasks/event.ts';
+import type { ClaimHolder, TaskEvent } from '../../tasks/evolve/event.ts';
 
 /** The number of open claims of one node incarnation. */
 export interface HolderClaimCount extends ClaimHolder {

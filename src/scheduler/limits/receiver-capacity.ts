@@ -9,7 +9,7 @@ import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import { type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { FEATURE_LEVELS } from '../../tasks/entry-version.ts';
+import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 
 interface ReceiverCapacityOptions {
   readonly core: RaftCore;

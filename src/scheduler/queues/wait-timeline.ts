@@ -1,4 +1,4 @@
-import { type StoredWait, sumWaits, type WaitReason, withDuration } from '../../tasks/waits.ts';
+import { type StoredWait, sumWaits, type WaitReason, withDuration } from '../../tasks/runs/waits.ts';
 import { WAIT_SEGMENTS_MAX } from '../limits.ts';
 
 export interface WaitCause {

@@ -1,5 +1,5 @@
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { ClusterId, Configuration, LogIndex, Member } from '../../raft/types.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import {
   type NodeIdentity,
   openDataDirectory,

@@ -1,8 +1,8 @@
 import { copyFileSync, existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { Configuration, Incarnation, InstanceId, NodeId } from '../../raft/types.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { generateRandomId, type NodeIdentity, toSingleNodeIdentity, writeIdentity } from '../data-directory.ts';
 import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';

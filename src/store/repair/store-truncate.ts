@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { Configuration, LogIndex } from '../../raft/types.ts';
-import { ok, type Result, refused } from '../../result.ts';
 import { syncDirectory, syncFile } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
 import { finishLogReplacement, hasOtherVoters, rewriteLog } from '../log/log-recovery.ts';

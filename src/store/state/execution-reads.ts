@@ -1,5 +1,5 @@
 import type { Execution } from '../../tasks/execution.ts';
-import { dependsOnTask, matchesExecution, matchesExecutionTask } from '../../tasks/execution-filter.ts';
+import { dependsOnTask, matchesExecution, matchesExecutionTask } from '../../tasks/runs/execution-filter.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { Overlay } from './overlay.ts';
 import type { Projection, ProjectionPage } from './projection.ts';

@@ -1,5 +1,10 @@
 import type Database from 'better-sqlite3';
-import { dependsOnTask, isInDueRange, matchesExecution, matchesExecutionTask } from '../../tasks/execution-filter.ts';
+import {
+  dependsOnTask,
+  isInDueRange,
+  matchesExecution,
+  matchesExecutionTask,
+} from '../../tasks/runs/execution-filter.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { isExecutionIndexComplete, SCHEDULED_AT_SQL } from './execution-index.ts';
 import type { ExecutionPosition, ExecutionQuery } from './projection.ts';

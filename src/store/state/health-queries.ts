@@ -1,5 +1,5 @@
 import type Database from 'better-sqlite3';
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { WorkerRequest, WorkerResponse } from './projection-protocol.ts';
 import { encodeNamespaceAsTag } from './row-columns.ts';

@@ -1,9 +1,9 @@
-import { InvariantBroken, invariant } from '../../invariant.ts';
+import { InvariantBroken, invariant } from '../../base/invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
-import type { EntityRef } from '../../tasks/entry.ts';
-import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
 import type { Execution } from '../../tasks/execution.ts';
+import type { EntityRef } from '../../tasks/log/entry.ts';
+import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import type { ProjectionCounts } from './projection.ts';
 import { formatRunKey } from './rows.ts';

@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
-import { invariant } from '../../invariant.ts';
-import { decodeCreatedTasks } from '../../tasks/entry-codec.ts';
+import { invariant } from '../../base/invariant.ts';
+import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';

@@ -1,7 +1,7 @@
 import type Database from 'better-sqlite3';
-import { ageCutoffMs } from '../../tasks/clock-jumps.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { computePruneMargin, type RunRetention, resolveRetention } from '../../tasks/retention-policy.ts';
+import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
+import { computePruneMargin, type RunRetention, resolveRetention } from '../../tasks/retention/retention-policy.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { compareTaskIds, type PrunableTask, type PruneCriteria } from './projection.ts';
 import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX, SEARCH_ROWS_MAX } from './projection-limits.ts';

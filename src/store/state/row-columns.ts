@@ -1,6 +1,6 @@
-import { nextPollAtMs } from '../../tasks/due-times.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { failingSinceMs } from '../../tasks/failing-run.ts';
+import { failingSinceMs } from '../../tasks/health/failing-run.ts';
+import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import type { MissedDueTimes } from './projection.ts';

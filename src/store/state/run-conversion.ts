@@ -14,7 +14,7 @@ interface ConversionStep {
   readonly through: RunRef | null;
 }
 
-/** Prepares one step of the conversion of stored runs to their compact form (src/tasks/run-conversion.ts). */
+/** Prepares one step of the conversion of stored runs to their compact form (src/tasks/retention/run-conversion.ts). */
 export function prepareRunConversion(
   database: Database.Database,
 ): (after: RunRef, throughTaskId: TaskId) => ConversionStep {

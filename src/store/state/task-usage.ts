@@ -1,4 +1,4 @@
-import type { Quotas } from '../../tasks/quotas.ts';
+import type { Quotas } from '../../tasks/cluster/quotas.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { compareTaskIds, type TaskUsage } from './projection.ts';
 import type { ProjectionClient } from './projection-client.ts';

@@ -1,6 +1,6 @@
-import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration, serializeDuration } from '../../duration.ts';
-import { ok, type Result, refused } from '../../result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { DaySpan } from '../../schedule/types.ts';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration, serializeDuration } from '../../text/duration.ts';
 
 /** A JSON Schema that carries the TypeScript type of its valid values. `is` exists only for the compiler. */
 export type TypedJsonSchema<T> = Readonly<Record<string, unknown>> & { readonly is?: T };

@@ -1,5 +1,5 @@
-import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../duration.ts';
-import { ok, refused } from '../../result.ts';
+import { ok, refused } from '../../base/result.ts';
+import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../text/duration.ts';
 import {
   describeAgeRange,
   isRetentionAgeInRange,
@@ -7,7 +7,7 @@ import {
   RETAINED_RUNS_MAX,
   type RunRetention,
   serializeRetentionAge,
-} from '../retention-policy.ts';
+} from '../retention/retention-policy.ts';
 import type { FieldCodec } from './field-codecs.ts';
 
 interface HistoryJson {

@@ -1,5 +1,5 @@
-import { ok, refused } from '../../result.ts';
-import { parseCallbackUrl } from '../normalize-url.ts';
+import { ok, refused } from '../../base/result.ts';
+import { parseCallbackUrl } from '../callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
 import type { FieldCodec, TypedJsonSchema } from './field-codecs.ts';
 

@@ -1,4 +1,4 @@
-import type { MemberChange } from '../../tasks/cluster-history.ts';
+import type { MemberChange } from '../../tasks/cluster/cluster-history.ts';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse, Target } from '../api/responses.ts';
 import { isolateBidi } from '../components/names.ts';
 import { formatDuration } from '../components/relative-time.ts';

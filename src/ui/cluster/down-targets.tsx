@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { targetCoversUrl } from '../../tasks/outage.ts';
-import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/receiver.ts';
+import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { targetCoversUrl } from '../../tasks/retries/outage.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { Target, TargetList, Task } from '../api/responses.ts';

@@ -1,6 +1,6 @@
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext, useLayoutEffect, useState } from 'preact/hooks';
-import { hasRole, type Role } from '../../tasks/grant.ts';
+import { hasRole, type Role } from '../../tasks/access/grant.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import type { PageContext } from '../page.ts';
 import { Alert } from './alert.tsx';

@@ -1,4 +1,4 @@
-import { matchesTarget } from '../../tasks/target-filter.ts';
+import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { StepRecord, TraceHeader, TransitionRecord } from '../../trace/format.ts';
 import { replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';

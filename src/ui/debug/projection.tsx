@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { buildTaskHistory } from '../../tasks/evolve.ts';
+import { buildTaskHistory } from '../../tasks/evolve/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { EntityChange, FoldedEntry, TraceEntityStore } from '../../trace/traced-tasks.ts';

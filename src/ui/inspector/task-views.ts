@@ -1,5 +1,5 @@
-import { resolveCallbackUrl } from '../../tasks/receiver.ts';
-import { describeWaitCause } from '../../tasks/waits.ts';
+import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { describeWaitCause } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution, Task, TaskRecord } from '../api/responses.ts';
 import { formatTaskLabel } from '../components/names.ts';
 import { deriveAttemptPath, deriveRunPath, RELEASED, RESPONSE_STARTED } from '../statechart/run-path.ts';

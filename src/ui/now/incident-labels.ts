@@ -1,4 +1,4 @@
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { Incident } from '../api/responses.ts';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';

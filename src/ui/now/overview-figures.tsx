@@ -1,5 +1,5 @@
 import { CirclePlay, ListOrdered, Percent, Timer } from 'lucide-preact';
-import { HEALTH_STATES } from '../../tasks/health-states.ts';
+import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import type { ActiveRunsResponse, HealthReport, StatisticsResponse } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { type KeyFigure, KeyFigures } from '../components/key-figures.tsx';

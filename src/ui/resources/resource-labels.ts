@@ -1,5 +1,5 @@
-import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/receiver.ts';
-import { getWorkerNamespace } from '../../tasks/target-filter.ts';
+import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/callbacks/receiver.ts';
+import { getWorkerNamespace } from '../../tasks/callbacks/target-filter.ts';
 import type { PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 

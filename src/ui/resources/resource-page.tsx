@@ -1,4 +1,4 @@
-import { getTargetOrigin } from '../../tasks/target-filter.ts';
+import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
 import type { PageContext } from '../page.ts';
 import type { Route } from '../route.ts';
 import { CalendarList, CalendarPage } from './calendar-pages.tsx';

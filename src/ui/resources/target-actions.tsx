@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { TARGET_CONCURRENCY_MAX } from '../../tasks/named-limits.ts';
-import { isReceiverUrl } from '../../tasks/receiver.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { TARGET_CONCURRENCY_MAX } from '../../tasks/cluster/named-limits.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { TargetUsageResponse } from '../api/responses.ts';

@@ -1,5 +1,5 @@
 import { Cpu, Globe } from 'lucide-preact';
-import { isReceiverUrl } from '../../tasks/receiver.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { TargetUsageResponse } from '../api/responses.ts';
 import { formatMilliseconds } from '../components/numbers.ts';
 import { PageHeader } from '../components/page-header.tsx';

@@ -1,5 +1,5 @@
 import { Timer } from 'lucide-preact';
-import { isReceiverUrl } from '../../tasks/receiver.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { PathLatencyResponse, TargetUsageResponse } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
 import { Badge } from '../components/badge.tsx';

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/receiver.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { PathLatencyResponse, TargetStatsResponse, TargetUsageResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Badge } from '../components/badge.tsx';

@@ -1,6 +1,6 @@
-import { parseDuration } from '../../duration.ts';
-import { resolveCallbackUrl } from '../../tasks/receiver.ts';
-import { targetMatchesUrl } from '../../tasks/target-filter.ts';
+import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
+import { parseDuration } from '../../text/duration.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { PaginatedResponse, Task } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';

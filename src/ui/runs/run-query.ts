@@ -1,4 +1,4 @@
-import { NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { RunListFilter } from '../route.ts';
 

@@ -1,4 +1,4 @@
-import type { WaitReason } from '../../tasks/waits.ts';
+import type { WaitReason } from '../../tasks/runs/waits.ts';
 import type { Execution } from '../api/responses.ts';
 import { describeAttemptError } from '../tasks/run-labels.ts';
 

@@ -1,4 +1,4 @@
-import { formatWaitDuration } from '../../tasks/waits.ts';
+import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, ListedExecution } from '../api/responses.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
 import { formatDateTime } from '../components/relative-time.ts';

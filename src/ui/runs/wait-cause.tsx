@@ -1,4 +1,4 @@
-import { describeWaitCause, type WaitReason } from '../../tasks/waits.ts';
+import { describeWaitCause, type WaitReason } from '../../tasks/runs/waits.ts';
 import { limitUrl, targetUrl } from '../route.ts';
 
 /** Shows why a run waits, as a phrase that follows "queued". The limit or target links to its page. */

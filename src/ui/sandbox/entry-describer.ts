@@ -1,5 +1,5 @@
-import { decodeEntry } from '../../tasks/entry-codec.ts';
-import type { TaskEvent } from '../../tasks/event.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
+import { decodeEntry } from '../../tasks/log/entry-codec.ts';
 
 /** The meaning of a log entry of the sandbox. Such an entry contains one decision about one task. */
 export interface EntryDescription {

@@ -1,7 +1,7 @@
-import { ok } from '../../result.ts';
+import { ok } from '../../base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';
-import type { SchedulePlanner } from '../../tasks/due-times.ts';
-import { toSingleSpan } from '../../tasks/evolve-occurrences.ts';
+import { toSingleSpan } from '../../tasks/evolve/evolve-occurrences.ts';
+import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 
 const DAY_MS = 86_400_000;
 

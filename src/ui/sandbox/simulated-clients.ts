@@ -1,9 +1,9 @@
 import type { Host } from '../../sim/host.ts';
 import type { World } from '../../sim/world.ts';
-import type { TaskDraft } from '../../tasks/command.ts';
-import { decideCreate } from '../../tasks/decide.ts';
-import { encodeEntry } from '../../tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../tasks/entry-version.ts';
+import type { TaskDraft } from '../../tasks/decide/command.ts';
+import { decideCreate } from '../../tasks/decide/decide.ts';
+import { encodeEntry } from '../../tasks/log/entry-codec.ts';
+import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { extractMemberNodeId } from './narrator.ts';
 import { oneTimePlanner } from './one-time-planner.ts';

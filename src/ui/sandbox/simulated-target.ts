@@ -1,6 +1,6 @@
 import type { Host } from '../../sim/host.ts';
 import type { World } from '../../sim/world.ts';
-import type { AttemptOutcome } from '../../tasks/outcome.ts';
+import type { AttemptOutcome } from '../../tasks/runs/outcome.ts';
 
 /** The name of the target's lane in the sequence diagram. */
 export const TARGET_LANE = 'target';

@@ -1,4 +1,4 @@
-import { hasRole, type Role } from '../../tasks/grant.ts';
+import { hasRole, type Role } from '../../tasks/access/grant.ts';
 import type { Execution, NamedTask, Task } from '../api/responses.ts';
 import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { formatTaskLabel } from '../components/names.ts';

@@ -1,4 +1,4 @@
-import type { CauseKind } from '../../tasks/health-states.ts';
+import type { CauseKind } from '../../tasks/health/health-states.ts';
 import type { Task } from '../api/responses.ts';
 import { limitUrl, targetUrl } from '../route.ts';
 

@@ -1,4 +1,4 @@
-import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notification.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';

@@ -1,5 +1,5 @@
-import { isTargetFailure } from '../../tasks/outage.ts';
-import { describeWithheld, formatWaitDuration } from '../../tasks/waits.ts';
+import { isTargetFailure } from '../../tasks/retries/outage.ts';
+import { describeWithheld, formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Attempt, LastRun } from '../api/responses.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
 

@@ -1,4 +1,4 @@
-import { describeWait, formatWaitDuration, type Wait } from '../../tasks/waits.ts';
+import { describeWait, formatWaitDuration, type Wait } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 
 /** Divides the lifetime of a run into spans. Time for which the node recorded no reason is labelled as such. */

@@ -1,4 +1,4 @@
-import { describeWaitCause } from '../../tasks/waits.ts';
+import { describeWaitCause } from '../../tasks/runs/waits.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { limitUrl, targetUrl } from '../route.ts';
 import { describeAttempt, formatElapsed } from './run-labels.ts';

@@ -1,8 +1,8 @@
 import { Settings2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
+import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
-import { parseTargetKeys } from '../../tasks/outage.ts';
-import { resolveCallbackUrl } from '../../tasks/receiver.ts';
+import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { Calendar, PaginatedResponse, TaskWithBody } from '../api/responses.ts';

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { HEALTH_STATES } from '../../tasks/health-states.ts';
+import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import type { HealthReport, PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';

@@ -1,5 +1,5 @@
-import { serializeDuration } from '../../duration.ts';
 import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { serializeDuration } from '../../text/duration.ts';
 import type { Task } from '../api/responses.ts';
 import { POLICY_FIELDS, toPolicyForm } from './policy-form.ts';
 

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { formatWaitDuration } from '../../tasks/waits.ts';
+import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { pluralize } from '../components/numbers.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CommandId } from '../../../src/tasks/command.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { until } from '../../e2e/node-process.ts';
 import {
   by,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CommandId } from '../../../src/tasks/command.ts';
-import type { AdminOperationOutcome } from '../../../src/tasks/operation.ts';
+import type { AdminOperationOutcome } from '../../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { until } from '../../e2e/node-process.ts';
 import {
   by,

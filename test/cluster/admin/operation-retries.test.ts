@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Clock } from '../../../src/clock.ts';
+import type { Clock } from '../../../src/base/clock.ts';
 import { AdminService, type AdminServiceOptions } from '../../../src/cluster/admin/admin-service.ts';
 import { memberIdOf } from '../../../src/raft/quorum.ts';
 import type { Member } from '../../../src/raft/types.ts';
-import type { CommandId } from '../../../src/tasks/command.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
-import type { AdminOperationOutcome, ClusterOperation, OperationRecord } from '../../../src/tasks/operation.ts';
+import type { AdminOperationOutcome, ClusterOperation, OperationRecord } from '../../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
+import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 
 const ID = 'again' as CommandId;
 const NOW_MS = 1_000_000;

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type OperationValidationContext, validateOperation } from '../../../src/cluster/admin/validate.ts';
 import type { Member } from '../../../src/raft/types.ts';
+import { CONFIGURED_LIMITS_MAX } from '../../../src/tasks/cluster/named-limits.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';
-import { CONFIGURED_LIMITS_MAX } from '../../../src/tasks/named-limits.ts';
 
 function createContext(drained: readonly string[], unresponsive: readonly string[] = []): OperationValidationContext {
   const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }) as unknown as Member);

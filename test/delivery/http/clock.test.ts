@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { NODE_TIMER_MS_MAX, systemClock } from '../../../src/clock.ts';
+import { NODE_TIMER_MS_MAX, systemClock } from '../../../src/base/clock.ts';
 
 test('a system clock timer fires once, asynchronously, and can be cancelled', async () => {
   let fired = 0;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
-import { type Clock, systemClock } from '../../../src/clock.ts';
+import { type Clock, systemClock } from '../../../src/base/clock.ts';
 import { createNameServerProbe, createSharedDnsLookup, type DnsLookup } from '../../../src/delivery/http/dns-lookup.ts';
 import { until } from './sender-fixture.ts';
 

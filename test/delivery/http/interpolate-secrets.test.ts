@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ok, refused } from '../../../src/base/result.ts';
 import { parseCallbackUrl } from '../../../src/delivery/http/callback-url.ts';
 import { interpolateAndSign, needsSecrets } from '../../../src/delivery/http/interpolate-secrets.ts';
 import { redactSecrets } from '../../../src/delivery/http/redact-secrets.ts';
 import type { SecretStore } from '../../../src/delivery/http/secrets.ts';
-import { ok, refused } from '../../../src/result.ts';
 
 const SECRET_VALUES: Readonly<Record<string, string>> = {
   slack: 'T0/B0/xyz',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { systemClock } from '../../../src/clock.ts';
+import { systemClock } from '../../../src/base/clock.ts';
 import type { CallbackOutcome, CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import { createSender, type Sender, type SenderOptions } from '../../../src/delivery/http/sender.ts';
 import {

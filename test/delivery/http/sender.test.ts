@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { InvariantBroken } from '../../../src/invariant.ts';
+import { InvariantBroken } from '../../../src/base/invariant.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
 import { startHttpTarget, startRawTarget } from './test-servers.ts';
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { InvariantBroken } from '../../../src/base/invariant.ts';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
 import { createFairQueue } from '../../../src/delivery/http/fair-queue.ts';
 import {
@@ -11,9 +12,8 @@ import {
   validateSenderLimits,
 } from '../../../src/delivery/http/limits.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
-import { InvariantBroken } from '../../../src/invariant.ts';
 import { IN_FLIGHT_LIMIT_MAX } from '../../../src/node/limits.ts';
-import { TARGET_CONCURRENCY_MAX } from '../../../src/tasks/named-limits.ts';
+import { TARGET_CONCURRENCY_MAX } from '../../../src/tasks/cluster/named-limits.ts';
 import { randomizedTest } from '../../randomized.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
 import { startHttpTarget, startRawTarget } from './test-servers.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../../src/clock.ts';
+import { systemClock } from '../../../src/base/clock.ts';
 import type { ApiRequest, ApiRoute } from '../../../src/http/route.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { type ProjectionThread, startProjectionThread } from '../../../src/store/state/projection-client.ts';

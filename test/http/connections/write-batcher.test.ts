@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { describe, test } from 'node:test';
-import { systemClock } from '../../../src/clock.ts';
+import { systemClock } from '../../../src/base/clock.ts';
 import { createWriteBatcher } from '../../../src/http/connections/write-batcher.ts';
 import { WRITE_BATCH_MS_MAX } from '../../../src/http/limits.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCallbackGuard } from '../../../src/delivery/validate-callback.ts';
-import { HEALTH_CHECK_URL_CHARS_MAX, HEALTH_CHECKS_MAX } from '../../../src/tasks/health-checks.ts';
+import { HEALTH_CHECK_URL_CHARS_MAX, HEALTH_CHECKS_MAX } from '../../../src/tasks/retries/health-checks.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from '../test-server.ts';
 
 const API = 'https://api.example';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { getRequiredRole } from '../../../src/http/auth/authorize.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { UNAVAILABLE_TOKEN_VERIFIER } from '../../../src/service/token-authenticator.ts';
-import { hasRole, ROLES, type Role } from '../../../src/tasks/grant.ts';
+import { hasRole, ROLES, type Role } from '../../../src/tasks/access/grant.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertEnvelope, assertProblem, createTestServer, jsonBodyOf, type TestServer } from '../test-server.ts';
 

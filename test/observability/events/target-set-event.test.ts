@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decodeFeedEntry, toFeedEvents } from '../../../src/observability/events/feed-event.ts';
 import type { ClusterId } from '../../../src/raft/types.ts';
-import { encodeEntry } from '../../../src/tasks/entry-codec.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
+import { encodeEntry } from '../../../src/tasks/log/entry-codec.ts';
+import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 
 test('the TargetSet event has a health_check field only if a health check changed', () => {
   const settings = { target: 'http://a', concurrency: 400 };

@@ -10,7 +10,7 @@ import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot-read
 import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/run-conversion.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/retention/run-conversion.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { createTemporaryDirectory } from '../../cli/cli-harness.ts';
 import { testNode } from '../../store/log-directory.ts';

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TargetHealthTracker } from '../../../src/scheduler/breaker/target-health.ts';
 import { BREAKERS_MAX, IDLE_TARGET_TTL_MS, PROBE_INTERVAL_MAX_MS } from '../../../src/scheduler/limits.ts';
-import type { TaskDraft } from '../../../src/tasks/command.ts';
-import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
+import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { DEFAULT_RETRY_POLICY } from '../../../src/tasks/limits.ts';
-import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import {
   LONG_TICK_MS,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RateLimiter } from '../../../src/scheduler/limits/rate-limiter.ts';
 import { RATE_OWNER_FAILOVER_MS } from '../../../src/scheduler/limits.ts';
-import { parseRate } from '../../../src/tasks/named-limits.ts';
+import { parseRate } from '../../../src/tasks/cluster/named-limits.ts';
 
 const parseRateOrFail = (text: string) => {
   const rate = parseRate(text);

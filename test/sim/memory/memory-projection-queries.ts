@@ -22,13 +22,13 @@ import {
   listMissedDueTimes,
 } from '../../../src/store/state/row-columns.ts';
 import { countsAsHistory } from '../../../src/store/state/rows.ts';
-import { isInScope } from '../../../src/tasks/access-scope.ts';
-import { nextPollAtMs } from '../../../src/tasks/due-times.ts';
+import { isInScope } from '../../../src/tasks/access/access-scope.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/execution-filter.ts';
-import { failingSinceMs } from '../../../src/tasks/failing-run.ts';
-import { NOTIFICATION_TAG } from '../../../src/tasks/notification.ts';
+import { failingSinceMs } from '../../../src/tasks/health/failing-run.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
+import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
+import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/execution-filter.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 
 type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;

@@ -1,4 +1,4 @@
-import { InvariantBroken, invariant } from '../../../src/invariant.ts';
+import { InvariantBroken, invariant } from '../../../src/base/invariant.ts';
 import type { LogIndex } from '../../../src/raft/types.ts';
 import {
   type LastIncluded,
@@ -26,9 +26,9 @@ import {
   formatRunKey,
 } from '../../../src/store/state/rows.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
-import type { EntityRef } from '../../../src/tasks/entry.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { hasCompactRuns } from '../../../src/tasks/run-conversion.ts';
+import type { EntityRef } from '../../../src/tasks/log/entry.ts';
+import { hasCompactRuns } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
 import { createMemoryQueries } from './memory-projection-queries.ts';
 

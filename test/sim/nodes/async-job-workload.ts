@@ -1,9 +1,9 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import type { TaskDraft } from '../../../src/tasks/command.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import { hasOpenAttempt } from '../../../src/tasks/execution.ts';
-import { JOB_ERRORS, type JobReport } from '../../../src/tasks/job.ts';
+import { JOB_ERRORS, type JobReport } from '../../../src/tasks/runs/job.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import { claimNumberOf } from './delivery-checker.ts';

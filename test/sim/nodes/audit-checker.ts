@@ -1,6 +1,6 @@
 import type { OperationOutcome } from '../../../src/node/api.ts';
-import type { CommandId } from '../../../src/tasks/command.ts';
-import type { OperationRecord } from '../../../src/tasks/operation.ts';
+import type { OperationRecord } from '../../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { assertRule } from '../checks/rule.ts';
 
 /**

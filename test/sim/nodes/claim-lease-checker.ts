@@ -1,6 +1,6 @@
 import type { Message } from '../../../src/raft/messages.ts';
 import type { MemberId } from '../../../src/raft/types.ts';
-import type { ExecutionDoubted, TaskEvent } from '../../../src/tasks/event.ts';
+import type { ExecutionDoubted, TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';

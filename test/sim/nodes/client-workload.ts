@@ -1,8 +1,8 @@
 import type { ReadOutcome, SubmitOutcome } from '../../../src/node/api.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { ChangeCommand, Command, TaskDraft } from '../../../src/tasks/command.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
-import { isPreclaimed } from '../../../src/tasks/preclaim.ts';
+import type { ChangeCommand, Command, TaskDraft } from '../../../src/tasks/decide/command.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
+import { isPreclaimed } from '../../../src/tasks/runs/preclaim.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule, SafetyBroken } from '../checks/rule.ts';
 import { hasExtendedFaults } from '../fault.ts';

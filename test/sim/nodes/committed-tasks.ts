@@ -1,11 +1,11 @@
 import { memberIdOf } from '../../../src/raft/quorum.ts';
 import type { Entry, LogIndex, MemberId } from '../../../src/raft/types.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
-import { applyEntry } from '../../../src/tasks/entry.ts';
-import { decodeEntry } from '../../../src/tasks/entry-codec.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { listLedgerPageKeys } from '../../../src/tasks/ledger.ts';
+import { listLedgerPageKeys } from '../../../src/tasks/ledger/ledger.ts';
+import { applyEntry } from '../../../src/tasks/log/entry.ts';
+import { decodeEntry } from '../../../src/tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import { openMemoryProjection } from '../memory/memory-projection.ts';

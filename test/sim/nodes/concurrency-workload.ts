@@ -1,9 +1,9 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import { createFairQueue } from '../../../src/delivery/http/fair-queue.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
-import type { CommandId } from '../../../src/tasks/command.ts';
+import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { hasOpenAttempt } from '../../../src/tasks/execution.ts';
-import type { ClusterOperation } from '../../../src/tasks/operation.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';

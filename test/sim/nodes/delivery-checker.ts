@@ -1,12 +1,12 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
-import { FEATURE_LEVELS } from '../../../src/tasks/entry-version.ts';
-import type { AttemptWithheld, ExecutionDoubted, TaskEvent } from '../../../src/tasks/event.ts';
+import type { AttemptWithheld, ExecutionDoubted, TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import { nominalMsOf } from '../../../src/tasks/execution.ts';
-import { clipSpan } from '../../../src/tasks/ledger.ts';
-import { buildOccurrenceHistory, type Outcome } from '../../../src/tasks/ledger-history.ts';
-import { isVisibleToClients } from '../../../src/tasks/preclaim.ts';
+import { clipSpan } from '../../../src/tasks/ledger/ledger.ts';
+import { buildOccurrenceHistory, type Outcome } from '../../../src/tasks/ledger/ledger-history.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
+import { isVisibleToClients } from '../../../src/tasks/runs/preclaim.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { CommittedTasks } from './committed-tasks.ts';

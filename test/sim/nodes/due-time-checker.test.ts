@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import { formatScheduledExecutionId } from '../../../src/tasks/execution.ts';
 import { Scenario, START_MS } from '../../tasks/scenario.ts';
 import { ExemptionCounter } from '../exemptions.ts';

@@ -6,7 +6,7 @@ import type {
   TaskEvent,
   TaskReplanned,
   TaskUpdated,
-} from '../../../src/tasks/event.ts';
+} from '../../../src/tasks/evolve/event.ts';
 import { formatScheduledExecutionId } from '../../../src/tasks/execution.ts';
 import type { DueSpan, TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';

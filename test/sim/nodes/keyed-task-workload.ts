@@ -1,7 +1,7 @@
 import type { SubmitOutcome } from '../../../src/node/api.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { Command, TaskDraft } from '../../../src/tasks/command.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { Command, TaskDraft } from '../../../src/tasks/decide/command.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';

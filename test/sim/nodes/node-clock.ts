@@ -1,4 +1,4 @@
-import type { Clock } from '../../../src/clock.ts';
+import type { Clock } from '../../../src/base/clock.ts';
 import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS, MESSAGE_DELAY_MS_MAX } from '../../../src/replication/limits.ts';
 import type { FailingDisk } from '../../../src/sim/disk.ts';
 import type { Host } from '../../../src/sim/host.ts';

@@ -1,4 +1,5 @@
-import type { Clock } from '../../../src/clock.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { refused } from '../../../src/base/result.ts';
 import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../../src/delivery/limits.ts';
@@ -7,7 +8,6 @@ import { Node } from '../../../src/node/node.ts';
 import { readRaftConfigurations } from '../../../src/node/startup/open-stores.ts';
 import type { RaftRole } from '../../../src/raft/role.ts';
 import type { ClusterId, Entry, Incarnation, LogIndex, MemberId } from '../../../src/raft/types.ts';
-import { refused } from '../../../src/result.ts';
 import { QUEUE_LIMITS, type QueueLimits } from '../../../src/scheduler/limits.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { Host } from '../../../src/sim/host.ts';

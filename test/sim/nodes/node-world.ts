@@ -15,7 +15,7 @@ import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { createSimulationTrace, type SimulationTrace } from '../../../src/sim/trace.ts';
 import type { TraceFile } from '../../../src/sim/trace-file.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
 import { IGNORED_EVENTS } from '../../support/ignored-events.ts';
 import { assertRule, SafetyBroken } from '../checks/rule.ts';

@@ -1,8 +1,8 @@
 import type { OperationOutcome } from '../../../src/node/api.ts';
 import { memberIdOf } from '../../../src/raft/quorum.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { CommandId } from '../../../src/tasks/command.ts';
-import type { ClusterOperation } from '../../../src/tasks/operation.ts';
+import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
 import type { OperationKind, PlannedOperation } from './operations.ts';

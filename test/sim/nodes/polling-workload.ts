@@ -1,5 +1,5 @@
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { Command } from '../../../src/tasks/command.ts';
+import type { Command } from '../../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { Disruption, LeaseChecker } from './lease-checker.ts';

@@ -1,5 +1,5 @@
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { CreateTask, TaskDraft } from '../../../src/tasks/command.ts';
+import type { CreateTask, TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { hasExtendedFaults } from '../fault.ts';
 import type { NodeWorld } from './node-world.ts';
 

@@ -1,7 +1,7 @@
 import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
-import type { CommandId } from '../../../src/tasks/command.ts';
-import type { NamedLimit } from '../../../src/tasks/operation.ts';
+import type { NamedLimit } from '../../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeWorld } from './node-world.ts';
 import { buildCreateTask, type RandomActor, startRandomActor } from './random-actor.ts';

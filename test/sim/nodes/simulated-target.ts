@@ -2,7 +2,7 @@ import type { CallbackOutcome, CallbackRequest } from '../../../src/delivery/htt
 import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import { parseReceiverName } from '../../../src/tasks/receiver.ts';
+import { parseReceiverName } from '../../../src/tasks/callbacks/receiver.ts';
 
 type ArrivalListener = (nodeId: string, incarnation: number, request: CallbackRequest, status: number | null) => void;
 

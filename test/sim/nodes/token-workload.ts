@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/sim/random.ts';
-import type { ClusterOperation } from '../../../src/tasks/operation.ts';
+import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';

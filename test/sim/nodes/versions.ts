@@ -1,7 +1,7 @@
 import type { Configuration, Entry } from '../../../src/raft/types.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { toReleasedMessage } from '../../../src/sim/released.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
 import { hasExtendedFaults } from '../fault.ts';
 import type { NodeHost } from './node-process.ts';

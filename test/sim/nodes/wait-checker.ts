@@ -1,8 +1,8 @@
 import { resolveTaskTarget } from '../../../src/scheduler/queues/queue-key.ts';
-import type { TaskEvent } from '../../../src/tasks/event.ts';
+import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
+import { type StoredWait, totalWaitMs } from '../../../src/tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { type StoredWait, totalWaitMs } from '../../../src/tasks/waits.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { ExemptionCounter } from '../exemptions.ts';
 

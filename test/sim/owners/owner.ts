@@ -1,6 +1,6 @@
 import type { Schedule } from '../../../src/schedule/types.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import type { TaskDraft } from '../../../src/tasks/command.ts';
+import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { draft } from '../../tasks/scenario.ts';
 

@@ -1,4 +1,4 @@
-import type { TaskDraft } from '../../../src/tasks/command.ts';
+import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 
 /**
  * A naive model of which due times of a task are sent, computed from a plain list. It shares no logic with xcron's

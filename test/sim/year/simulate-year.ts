@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { TaskDraft } from '../../../src/tasks/command.ts';
+import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/naive-cron.ts';
 import { startMemoryCluster } from '../../support/memory-cluster.ts';
 import { draft } from '../../tasks/scenario.ts';

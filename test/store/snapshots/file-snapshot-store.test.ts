@@ -17,7 +17,7 @@ import {
 import { toSnapshotChunk } from '../../../src/store/snapshots/snapshot-store.ts';
 import { STORE_FORMAT_VERSION } from '../../../src/store/store-format.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/entry-version.ts';
+import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { snapshotStoreContract } from '../../contract/snapshot-store.ts';

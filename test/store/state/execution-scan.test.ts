@@ -5,7 +5,7 @@ import { EXECUTION_INDEX_MARKER } from '../../../src/store/state/execution-index
 import type { ExecutionPosition, Projection } from '../../../src/store/state/projection.ts';
 import { EXECUTION_SCAN_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import type { ExecutionFilter } from '../../../src/tasks/execution-filter.ts';
+import type { ExecutionFilter } from '../../../src/tasks/runs/execution-filter.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';

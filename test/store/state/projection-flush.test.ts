@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { type Clock, systemClock } from '../../../src/clock.ts';
+import { type Clock, systemClock } from '../../../src/base/clock.ts';
 import { OVERLAY_BACKPRESSURE_FACTOR } from '../../../src/store/state/projection-limits.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { applyToProjection, createTasksDueAt } from '../../contract/projection.ts';

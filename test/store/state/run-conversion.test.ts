@@ -4,7 +4,7 @@ import Database from 'better-sqlite3';
 import { RUN_CONVERSION_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/run-conversion.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/retention/run-conversion.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';

@@ -1,0 +1,33 @@
+import type { TaskDefinition } from '../task.ts';
+
+/**
+ * Receivers: a worker connects to a node under a receiver name, and receives its callbacks over that connection, so it
+ * needs no inbound address. The callback URL is `xcron://NAME/path`. Names are scoped to a namespace.
+ */
+const SCHEME = 'xcron://';
+const NAME = /^xcron:\/\/([a-z0-9-]+)/;
+
+/** The outage reason when no receiver is connected. */
+export const NOT_CONNECTED_REASON = 'not_connected';
+
+export const isReceiverUrl = (url: string): boolean => url.startsWith(SCHEME);
+
+/** Returns the internal name of a receiver, which has the namespace as a suffix. Receiver names contain no dots. */
+export const qualifyReceiverName = (namespace: string | undefined, name: string): string =>
+  namespace === undefined ? name : `${name}.${namespace}`;
+
+/** Returns the URL of a receiver, given its internal name. */
+export const formatReceiverUrl = (receiver: string): string => `${SCHEME}${receiver}`;
+
+/** Returns the internal name of the receiver in this URL, or null if it is not a receiver URL. */
+export const parseReceiverName = (url: string): string | null =>
+  isReceiverUrl(url) ? (url.slice(SCHEME.length).split(/[/?#]/, 1)[0] ?? null) : null;
+
+/** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
+export const resolveCallbackUrl = ({
+  namespace,
+  callback: { url },
+}: Pick<TaskDefinition, 'namespace'> & { readonly callback: { readonly url: string } }): string =>
+  namespace === undefined || !isReceiverUrl(url)
+    ? url
+    : url.replace(NAME, (_, name: string) => formatReceiverUrl(qualifyReceiverName(namespace, name)));

@@ -1,0 +1,134 @@
+import type { TokenGrant } from '../access/grant.ts';
+import type { CommandId } from '../decide/command.ts';
+import type { RetentionChanges } from '../retention/retention-policy.ts';
+import type { QuotaChanges } from './quotas.ts';
+
+/** A limit that several tasks share. At least one of the two fields is set. */
+export interface NamedLimit {
+  /** The maximum number of callbacks in flight. */
+  readonly concurrency?: number;
+  /** The maximum number of callbacks that may start per `perMs` milliseconds. */
+  readonly rate?: { readonly count: number; readonly perMs: number };
+}
+
+/** An operator's overrides for one target (scheme, host and port). */
+export interface TargetSettings {
+  /** The maximum number of concurrent requests to the target, across all nodes. */
+  readonly concurrency: number;
+}
+
+/** Sets the health check of a URL prefix. Both values are normalized (health-checks.ts). */
+export interface HealthCheckChange {
+  readonly prefix: string;
+  /** Null removes the health check. */
+  readonly url: string | null;
+}
+
+/**
+ * An admin operation on the cluster. Each operation is committed with its requester before it is executed, so the log
+ * is the audit trail. The state holds the newest operations.
+ */
+export type ClusterOperation =
+  | {
+      readonly type: 'add-member';
+      readonly nodeId: string;
+      readonly instance: string;
+      /** A learner automatically becomes a voter once it is up to date. */
+      readonly kind: 'learner' | 'worker';
+    }
+  | { readonly type: 'promote-member'; readonly nodeId: string }
+  | {
+      readonly type: 'remove-member';
+      readonly nodeId: string;
+      /** Remove the member even if the remaining reachable voters do not form a majority. */
+      readonly acceptLostMajority: boolean;
+    }
+  /**
+   * Transfers leadership. `to` is null if the leader should choose the best candidate. The committed operation then
+   * contains the choice.
+   */
+  | { readonly type: 'transfer-leadership'; readonly to: string | null }
+  /** The node gets no new claims and cannot be the leader until it is undrained. */
+  | {
+      readonly type: 'drain-node';
+      readonly nodeId: string;
+      /** Drain the node even if no other node is left to send callbacks. */
+      readonly acceptNoSender: boolean;
+    }
+  | { readonly type: 'undrain-node'; readonly nodeId: string }
+  /** No task fires until scheduling is resumed. Then the misfire policies decide about the missed due times. */
+  | { readonly type: 'pause-scheduling' }
+  | { readonly type: 'resume-scheduling' }
+  | { readonly type: 'set-limit'; readonly name: string; readonly limit: NamedLimit }
+  | { readonly type: 'remove-limit'; readonly name: string }
+  | { readonly type: 'set-retention'; readonly changes: RetentionChanges }
+  | { readonly type: 'set-quota'; readonly namespace: string; readonly changes: QuotaChanges }
+  /** Changes a target's settings. An absent setting stays unchanged. */
+  | {
+      readonly type: 'set-target';
+      readonly target: string;
+      /** Null restores the default. Always present before entry version 10. */
+      readonly concurrency?: number | null;
+      /** The health check to set or remove. Since entry version 10. */
+      readonly healthCheck?: HealthCheckChange;
+    }
+  /**
+   * Creates or replaces a holiday calendar. `days` is the result of `encodeCalendar`, and the audit log omits it. The
+   * events are dropped during an upgrade from entry version 9, and if they exceed `CALENDARS_EVENTS_CHARS_MAX`.
+   */
+  | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string; readonly expected?: string }
+  /** Both operations require the stored form `expected`, if given. It is empty for a calendar that must not exist. */
+  | { readonly type: 'remove-calendar'; readonly name: string; readonly expected?: string }
+  /** Creates an API token. The audit log omits `hash`. */
+  | ({ readonly type: 'create-token'; readonly name: string; readonly hash?: string } & TokenGrant)
+  | { readonly type: 'revoke-token'; readonly name: string }
+  /** Only the named node can execute this operation. */
+  | { readonly type: 'compact-log' | 'back-up'; readonly nodeId: string }
+  | { readonly type: 'set-log-level'; readonly nodeId: string; readonly level: string }
+  | { readonly type: 'set-trace'; readonly nodeId: string; readonly on: boolean };
+
+export interface OperationRecord {
+  readonly requestId: CommandId;
+  readonly operation: ClusterOperation;
+  readonly by: string;
+  /** The namespace of the caller's token, if it has one. Since entry version 10. */
+  readonly tenant?: string;
+  /** Log time of the request. */
+  readonly atMs: number;
+  /**
+   * The outcome. Absent while the operation is running, or if the node that executed it was lost, in which case the
+   * outcome is unknown.
+   */
+  readonly ended?: { readonly end: AdminOperationOutcome; readonly atMs: number };
+}
+
+/** The outcome of an admin operation, as reported by the node that executed it. */
+export type AdminOperationOutcome =
+  | { readonly kind: 'done' }
+  | { readonly kind: 'refused'; readonly reason: string }
+  /** The operation may have succeeded, but the node could not confirm it. */
+  | { readonly kind: 'unknown' };
+
+/** Whether the operation is executed by the node that it names, which need not be the leader. */
+export const isNodeLocalOperation = (
+  operation: ClusterOperation,
+): operation is Extract<
+  ClusterOperation,
+  { readonly type: 'compact-log' | 'back-up' | 'set-log-level' | 'set-trace' }
+> =>
+  operation.type === 'compact-log' ||
+  operation.type === 'back-up' ||
+  operation.type === 'set-log-level' ||
+  operation.type === 'set-trace';
+
+/**
+ * Removes a calendar's days and a token's hash and cursor key for the audit log. The events that apply the operation
+ * still contain them.
+ */
+export function redactForAudit(operation: ClusterOperation): ClusterOperation {
+  if (operation.type === 'set-calendar' || operation.type === 'remove-calendar')
+    return { type: operation.type, name: operation.name };
+  if (operation.type !== 'create-token') return operation;
+  const { hash: _, cursorKey: __, ...rest } = operation;
+  return rest;
+}

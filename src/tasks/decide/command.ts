@@ -1,0 +1,210 @@
+import type { Brand } from '../../base/brand.ts';
+import type { TraceContext } from '../callbacks/trace-context.ts';
+import type { DeliveryGuarantee, MisfirePolicy, OverlapPolicy, PastInstantPolicy } from '../fields/choices.ts';
+import type { DraftFields } from '../fields/field-types.ts';
+import type { BodyOverride, Callback, DueSpan, RetryPolicy, TaskId } from '../task.ts';
+import type { InitialState } from './initial-state.ts';
+
+/**
+ * Client commands, named in the imperative. Their syntax is already validated; this module decides whether they are
+ * valid for the current state.
+ */
+
+/**
+ * A task as submitted by a client. Optional fields (see `TASK_FIELDS`) that are absent or null take their default
+ * value.
+ */
+export interface TaskDraft extends DraftFields {
+  /** Absent if the task is in no namespace. A task's namespace never changes. */
+  readonly namespace?: string;
+  /** Absent or null if the task has no key. */
+  readonly key?: string | null;
+  /**
+   * The request's trace context. It is not part of the definition, and is stored only for a one-time task, whose
+   * callback continues the trace.
+   */
+  readonly trace?: TraceContext;
+  /** Applies to this request only, and is not stored. Without it, an instant that has passed is rejected. */
+  readonly ifPast?: PastInstantPolicy;
+  /** Applies only if this request creates the task. */
+  readonly initial?: InitialState;
+  readonly name: string | null;
+  readonly tags: readonly string[];
+  readonly schedule: string;
+  readonly timezone: string;
+  readonly dst: string;
+  readonly callback: Callback;
+  readonly retry: RetryPolicy;
+  readonly misfire: MisfirePolicy;
+  readonly overlap: OverlapPolicy;
+  readonly delivery: DeliveryGuarantee;
+}
+
+/** A partial update of a task. Absent fields stay unchanged. */
+export type TaskChanges = { readonly [K in Exclude<keyof TaskDraft, 'namespace' | 'initial'>]?: TaskDraft[K] };
+
+/** The set of tasks that a caller is authorized to access. */
+export interface AccessScope {
+  /** If set, the scope covers only tasks with at least one of these tags. Since entry version 8. */
+  readonly within?: readonly string[];
+  /** If set, the scope covers only tasks in this namespace. Since entry version 9. */
+  readonly namespace?: string;
+}
+
+export interface CreateTask extends AccessScope {
+  readonly type: 'CreateTask';
+  readonly draft: TaskDraft;
+  /** The idempotency key and a fingerprint of the request. Reusing the key with a different request is rejected. */
+  readonly idempotency: { readonly key: string; readonly fingerprint: string } | null;
+}
+
+/** Upsert: creates the task with this key, or updates it to match the draft. */
+export interface PutTask extends AccessScope {
+  readonly type: 'PutTask';
+  readonly draft: TaskDraft & { readonly key: string };
+  /** The precondition on the existing task. Members with entry version 8 send `any` if the task only has to exist. */
+  readonly version: ExpectedVersion | 'any';
+}
+
+/** The version that the task must have, or the request's conditions. Null for an unconditional command. */
+type ExpectedVersion = number | RequestConditions | null;
+
+/**
+ * The If-Match and If-None-Match conditions of a request (RFC 9110, section 13.1). `any` matches every task. Since
+ * entry version 9.
+ */
+export interface RequestConditions {
+  readonly match?: 'any' | readonly TaskVersion[];
+  readonly noneMatch?: 'any' | readonly TaskVersion[];
+}
+
+export interface TaskVersion {
+  /** If absent, the version matches any task. Released clients send versions in that form. */
+  readonly taskId?: TaskId;
+  readonly version: number;
+}
+
+interface TaskCommandBase extends AccessScope {
+  readonly taskId: TaskId;
+  readonly version: ExpectedVersion;
+}
+export interface UpdateTask extends TaskCommandBase {
+  readonly type: 'UpdateTask';
+  readonly changes: TaskChanges;
+}
+export interface PauseTask extends TaskCommandBase {
+  readonly type: 'PauseTask';
+}
+export interface ResumeTask extends TaskCommandBase {
+  readonly type: 'ResumeTask';
+}
+export interface CancelTask extends TaskCommandBase {
+  readonly type: 'CancelTask';
+}
+export interface RunTask extends TaskCommandBase {
+  readonly type: 'RunTask';
+  /** Overrides the task's body for this run only. */
+  readonly own?: BodyOverride;
+  /** The trace context of the request. */
+  readonly trace?: TraceContext;
+  readonly idempotency?: CreateTask['idempotency'];
+}
+
+/** Skips the next run. The run is identified by its due time, so that a repeated request does not skip a second run. */
+export interface SkipRun extends TaskCommandBase {
+  readonly type: 'SkipRun';
+  readonly dueAtMs: number;
+}
+
+/** Runs past due times. The caller has already excluded the due times that have run (backfill.ts). */
+export interface BackfillTask extends TaskCommandBase {
+  readonly type: 'BackfillTask';
+  /** The start of the requested range. */
+  readonly sinceMs: number;
+  readonly spans: readonly DueSpan[];
+  /** The task's `replannedAtMs` at the time when the due times were scanned. */
+  readonly replannedAtMs: number | null;
+  /** The task's `runCount` at that time. If it is unchanged, the scan has seen every backfill. */
+  readonly runCount?: number;
+  /** The task's version at that time. After a resume, the schedule may have sent some of the due times. */
+  readonly scannedVersion?: number;
+  readonly again: boolean;
+}
+
+/** Cancels all backfill runs of the task that have not started. */
+export interface StopBackfill extends TaskCommandBase {
+  readonly type: 'StopBackfill';
+}
+
+/** Retries a run that failed permanently or is waiting. The run keeps its id and gets as many attempts as a new run. */
+export interface RetryRun extends TaskCommandBase {
+  readonly type: 'RetryRun';
+  readonly run: number;
+}
+
+/** Immediately sends all runs of the task that are waiting for their next attempt or for their target. */
+export interface RetryWaitingRuns extends TaskCommandBase {
+  readonly type: 'RetryWaiting';
+}
+
+/** Commands on individual runs. They do not modify the task, so its version stays the same. */
+export type ManualRunCommand = RunTask | RetryRun | RetryWaitingRuns | SkipRun | BackfillTask | StopBackfill;
+export type ChangeCommand = UpdateTask | PauseTask | ResumeTask | CancelTask | ManualRunCommand;
+export type Command = CreateTask | PutTask | ChangeCommand;
+
+export type RefusalCode =
+  | 'task_not_found'
+  | 'version_mismatch'
+  | 'task_paused'
+  | 'task_not_paused'
+  | 'task_finished'
+  | 'task_busy'
+  | 'run_not_failed'
+  /** The run to skip is not the next one. */
+  | 'run_not_next'
+  | 'limit_unknown'
+  | 'quota_exceeded'
+  | 'task_too_large'
+  /** Another scheduled or paused task has this key. */
+  | 'key_taken'
+  /** The request would move a task outside the scope of the caller's token. */
+  | 'tags_refused'
+  /** The task would be created outside of the namespace of the token. */
+  | 'namespace_refused'
+  | 'schedule_exhausted'
+  | 'schedule_refused'
+  | 'instant_past'
+  | 'timezone_refused'
+  /** A member runs a version that cannot read the new log entry. */
+  | 'feature_level_too_low'
+  | 'idempotency_key_reused';
+
+export interface Refusal {
+  readonly code: RefusalCode;
+  readonly message: string;
+  /** JSON Pointers to the wrong fields in the client's request. */
+  readonly errors: readonly { readonly path: string; readonly message: string }[];
+  /** The other task that causes the conflict. */
+  readonly taskId?: TaskId;
+}
+
+export const createRefusal = (code: RefusalCode, message: string, path?: string): Refusal => ({
+  code,
+  message,
+  errors: path === undefined ? [] : [{ path, message }],
+});
+
+/**
+ * The id of a write, used for deduplication. The node that receives the write generates the id once, and all retries
+ * reuse it, so a write with an unknown outcome can be retried safely.
+ */
+export type CommandId = Brand<string, 'CommandId'>;
+
+/**
+ * Command results share a table with the idempotency keys. Clients cannot collide with this prefix, because a header
+ * cannot contain a line break.
+ */
+const COMMAND_KEY_PREFIX = 'command\n';
+
+export const formatCommandResultKey = (commandId: CommandId): string => `${COMMAND_KEY_PREFIX}${commandId}`;
+export const isCommandResultKey = (key: string): boolean => key.startsWith(COMMAND_KEY_PREFIX);

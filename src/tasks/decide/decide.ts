@@ -1,0 +1,679 @@
+import { unreachable } from '../../base/invariant.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import type { OccurrenceSpan, Schedule, ScheduleRestrictionsInput } from '../../schedule/types.ts';
+import { checkScope } from '../access/access-scope.ts';
+import { isReceiverUrl } from '../callbacks/receiver.ts';
+import { downgradeTraceContext } from '../callbacks/trace-context.ts';
+import type { StateMeta } from '../entities.ts';
+import type { DueTimesSkipped, TaskCreated, TaskEvent, TaskUpdated } from '../evolve/event.ts';
+import { applyOccurrencePlan, consumeOccurrences } from '../evolve/evolve-occurrences.ts';
+import { createTask } from '../evolve/new-task.ts';
+import type { Execution } from '../execution.ts';
+import {
+  extractDraftRestrictions,
+  extractScheduleRestrictions,
+  RESTRICTION_FIELDS,
+  storeDraftFields,
+} from '../fields/stored-fields.ts';
+import { transitionTask } from '../lifecycle.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { getNamespacedKey } from '../namespaced-key.ts';
+import { expectAfterChange, nextDeadlineWatch, validateSuccessDeadline } from '../notifications/success-deadline.ts';
+import { describeSkipped, hasReachedMaxRuns, nextDueMs, type SchedulePlanner } from '../occurrences/due-times.ts';
+import {
+  effectiveNowMs,
+  planFirstDueTime,
+  planUpdatedSchedule,
+  waitedBeforePause,
+  waitingDueMs,
+} from '../occurrences/plan-due-time.ts';
+import { carryOverScheduleState, isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
+import { listOverdueOccurrences, splitOverdue } from '../occurrences/schedule-change.ts';
+import { becameDueWhilePaused, isFutureRun } from '../runs/preclaim.ts';
+import type { DueSpan, Task, TaskDefinition, TaskId, TaskState } from '../task.ts';
+import {
+  type ChangeCommand,
+  type CreateTask,
+  createRefusal,
+  type ManualRunCommand,
+  type Refusal,
+  type RetryRun,
+  type TaskChanges,
+  type TaskDraft,
+  type UpdateTask,
+} from './command.ts';
+import { checkConditions } from './conditions.ts';
+import { getImplicitAnchorMs, getSeed } from './initial-state.ts';
+import { decideManualRun, isManualRunCommand } from './manual-runs.ts';
+
+/**
+ * Input for deciding a command. Only the leader turns commands into events, and only once (invariant I3). The
+ * decision's preconditions are checked when it is applied (invariant I5): if the task has changed in between, the
+ * decision is rejected and the leader re-evaluates the command against the newer state.
+ */
+export interface DecisionContext {
+  readonly nowMs: number;
+  /** The log time of the newest entry. */
+  readonly logTimeMs: number;
+  readonly planner: SchedulePlanner;
+  readonly by: string;
+  /** The feature level: the newest entry version that every member can read. */
+  readonly level: number;
+  /** The named limits that a task may reference. */
+  readonly limits?: StateMeta['limits'] | undefined;
+}
+
+type DecisionResult = Result<LogDecision, Refusal>;
+
+/** Decides the creation of a task. `former` is the finished task that last held the key, or null. */
+export function decideCreate(
+  command: CreateTask,
+  taskId: TaskId,
+  context: DecisionContext,
+  former: TaskId | null = null,
+  purgedRuns = 0,
+): DecisionResult {
+  const unknownLimit = checkLimitExists(command.draft, context);
+  if (unknownLimit !== null) return unknownLimit;
+  const { initial: { paused, anchorMs = context.nowMs, seed, runs = 0 } = {}, maxRuns } = command.draft;
+  if (runs > 0 && runs >= (maxRuns ?? 0))
+    return refused(createRefusal('schedule_refused', 'initial.runs must be less than max_runs', '/initial/runs'));
+  const scheduledRuns = Math.max(purgedRuns, runs);
+  // An interval is anchored at the time at which it is parsed.
+  const parsed = parseDraftSchedule(command.draft, seed ?? taskId, {
+    ...context,
+    nowMs: anchorMs,
+    relativeToMs: context.nowMs,
+  });
+  if (!parsed.ok) return parsed;
+  const schedule = seed !== undefined && parsed.value.kind === 'cron' ? { ...parsed.value, seed } : parsed.value;
+  const planned = planFirstDueTime(schedule, context, command.draft.ifPast);
+  if (!planned.ok) return planned;
+  const { nextAtMs, isSkipped } = planned.value;
+  const { idempotency } = command;
+  const key = getNamespacedKey(command.draft);
+  const created: TaskCreated = {
+    type: 'TaskCreated',
+    taskId,
+    definition: buildDefinition(command.draft, schedule),
+    nextAtMs,
+    ...(idempotency === null ? {} : { idempotency }),
+    ...(scheduledRuns === 0 ? {} : { scheduledRuns }),
+    ...traceOf(command.draft, schedule, context),
+  };
+  const invalidDeadline = validateSuccessDeadline(created.definition, schedule);
+  if (invalidDeadline !== null) return invalidDeadline;
+  const events: TaskEvent[] = [created];
+  if (isSkipped) events.push(createInstantSkipped(taskId, nextAtMs));
+  else if (command.draft.expect != null)
+    events.push(createDeadlineEvent(createTask(created, context.by, context.nowMs), nextAtMs, context));
+  // The pause is part of the same decision, so the task cannot fire in between.
+  if (paused === true && !isSkipped) events.push({ type: 'TaskPaused', taskId, reason: 'asked' });
+  return ok({
+    requires: [
+      { type: 'task-is-new', taskId },
+      ...(idempotency === null ? [] : [{ type: 'key-is-free' as const, key: idempotency.key }]),
+      ...(key === null ? [] : [{ type: 'task-key-is-free' as const, key, former }]),
+    ],
+    events,
+    by: context.by,
+  });
+}
+
+/** Skips the only run of a one-time task, which completes the task. */
+const createInstantSkipped = (taskId: TaskId, atMs: number): DueTimesSkipped => ({
+  type: 'DueTimesSkipped',
+  taskId,
+  fromMs: atMs,
+  throughMs: atMs,
+  nextAtMs: null,
+});
+
+/** Only a one-time task stores the request's trace. Each run of a recurring schedule starts its own trace. */
+const traceOf = ({ trace }: Pick<TaskDraft, 'trace'>, schedule: Schedule, { level }: DecisionContext) =>
+  trace === undefined || schedule.kind !== 'once' || level < FEATURE_LEVELS.calendars
+    ? {}
+    : { trace: downgradeTraceContext(trace, level) };
+
+/** Creates the event that sets when the task's success deadline is checked next. */
+const createDeadlineEvent = (task: Task, fromMs: number, { planner }: DecisionContext): TaskEvent => ({
+  type: 'SuccessExpected',
+  taskId: task.taskId,
+  watch: nextDeadlineWatch(task, fromMs - 1, planner),
+});
+
+/** Whether the decision needs the open executions of the task. */
+export const needsOpenRuns = (command: ChangeCommand): boolean =>
+  command.type === 'CancelTask' ||
+  command.type === 'ResumeTask' ||
+  command.type === 'SkipRun' ||
+  command.type === 'RetryWaiting' ||
+  (command.type === 'UpdateTask' && changesSchedule(command));
+
+/**
+ * Decides a command on an existing task. `task` is the applied state, or undefined if the task does not exist. `open`
+ * holds the open executions if the command needs them, or the run to retry. `former` is the finished task that last
+ * held the new key.
+ */
+export function decideChange(
+  command: ChangeCommand,
+  task: Task | undefined,
+  open: readonly Execution[],
+  context: DecisionContext,
+  former: TaskId | null = null,
+): DecisionResult {
+  if (task === undefined) return refused(createRefusal('task_not_found', `no task has the id ${command.taskId}`));
+  const outOfScope = checkScope(command, task);
+  if (outOfScope !== null) return refused(outOfScope);
+  const conditionFailure = checkConditions(command.version, task);
+  if (conditionFailure !== null) return refused(conditionFailure);
+  if (task.finishedAtMs !== null && !mayRunAgain(command, task, context)) {
+    return refused(createRefusal('task_finished', `the task is ${task.state}, so it can no longer be changed`));
+  }
+  if (command.type === 'RetryRun' && !mayBeRetried(command, task, open, context)) {
+    const isKept = open.some(({ run }) => run === command.run);
+    const why = isKept ? 'is neither permanently failed nor waiting' : 'does not exist, or is no longer retained';
+    return refused(createRefusal('run_not_failed', `run ${command.run} of the task ${why}`));
+  }
+  const { taskId, version } = task;
+  // A new run of a finished task is guarded by the run number instead of the version, unless the request is
+  // conditional. Before a finished task could be updated, its version never changed.
+  const isConditional = command.version !== null && context.level >= FEATURE_LEVELS.reschedule;
+  const isFinished: Precondition = {
+    type: 'task-finished',
+    taskId,
+    ...(isManualRunCommand(command) && !isConditional ? {} : { version }),
+  };
+  const requires: Precondition[] = [
+    task.finishedAtMs === null ? { type: 'task-version', taskId, version } : isFinished,
+  ];
+  if (isManualRunCommand(command)) {
+    const decided = decideManualRun(command, task, open, context);
+    if (!decided.ok) return decided;
+    const { events } = decided.value;
+    return ok({
+      requires: [...requires, ...decided.value.requires, ...requireKeyOwnership(task)],
+      events,
+      by: context.by,
+    });
+  }
+  const withdrawn = runsWithdrawnBy(command, task, open, context);
+  const decided =
+    command.type === 'UpdateTask'
+      ? decideUpdate(command, task, withdrawn, context)
+      : decideEvent(command, task, withdrawn, context);
+  if (!decided.ok) return decided;
+  const { dropped = [], instantSkipped } = decided.value;
+  const event = addChangedFields(command, decided.value.event, context);
+  // The event contains the next due time. If the task fires in between, that due time would be used twice.
+  if (event.type === 'TaskUpdated' && task.state === 'scheduled' && task.nextAtMs !== null)
+    requires.push({ type: 'task-due', taskId, dueAtMs: task.nextAtMs });
+  // The next due time of a paused task moves only when a clock error is corrected. This event must not undo the
+  // correction.
+  if (task.state === 'paused' && 'nextAtMs' in event && context.level >= FEATURE_LEVELS.runs)
+    requires.push({ type: 'paused-due', taskId, dueAtMs: task.nextAtMs });
+  requires.push(...requireKeyOwnership(task));
+  const key = getNamespacedKey(event.type === 'TaskUpdated' ? event.definition : task.definition);
+  if (key !== null && key !== getNamespacedKey(task.definition))
+    requires.push({ type: 'task-key-is-free', key, former });
+  if (event.type === 'TaskResumed' && event.nextAtMs === null) requires.push(...requireOpenExecution(open, withdrawn));
+  const events = separateMissed(event, task, context);
+  const replaced = runsReplacedBy(event, task, open, withdrawn, context);
+  if (replaced.length > 0) events.push({ type: 'RunsReplaced', taskId, runs: replaced });
+  const runs = withdrawn.map(({ run }) => run);
+  const takenThroughMs = command.type === 'UpdateTask' ? effectiveNowMs(context) : null;
+  if (runs.length > 0) events.push({ type: 'ExecutionsWithdrawn', taskId, runs, takenThroughMs });
+  const ended = [...replaced, ...runs];
+  if (ended.length > 0) requires.push({ type: 'executions-open', taskId, runs: ended });
+  if (instantSkipped !== undefined && task.definition.expect !== undefined)
+    events.push({ type: 'SuccessExpected', taskId, watch: null });
+  if (instantSkipped === undefined && command.type === 'UpdateTask' && event.type === 'TaskUpdated')
+    events.push(...deadlineEventsAfterUpdate(command, event, task, dropped, context));
+  const skipped = event.type === 'TaskUpdated' ? spanSkippedByUpdate(event, task, context) : null;
+  const reason = context.level < FEATURE_LEVELS.preclaimState ? {} : ({ reason: 'changed' } as const);
+  if (skipped !== null) {
+    const described = describeSkipped(task, skipped.fromMs, skipped.throughMs, context.planner);
+    events.push({ type: 'DueTimesSkipped', taskId, ...skipped, ...reason, ...described });
+  }
+  if (context.level >= FEATURE_LEVELS.calendars) events.push(...dropped.map((one) => ({ ...one, ...reason })));
+  if (instantSkipped !== undefined) events.push(instantSkipped);
+  return ok({ requires, events, by: context.by });
+}
+
+/** Skips the occurrences that were missed before a pause, so that `labelOverdue` finds only those of the pause. */
+function separateMissed(event: TaskEvent, task: Task, context: DecisionContext): TaskEvent[] {
+  const { taskId, nextAtMs: fromMs } = task;
+  const hasUnsent = 'unsent' in event && event.type !== 'SuccessExpected';
+  if (!hasUnsent || fromMs === null || context.level < FEATURE_LEVELS.occurrences) return [event];
+  const { missed: occurrences, throughMs, laterMs, unsent } = splitOverdue(task, fromMs, context);
+  const missed = { type: 'DueTimesSkipped', taskId, fromMs, throughMs, reason: 'changed', occurrences } as const;
+  const skip = laterMs === null ? missed : { ...missed, nextAtMs: laterMs };
+  return occurrences.length === 0 ? [event] : [skip, { ...event, unsent }];
+}
+
+/** After an update, a run that is due stays expected, unless the client changes the deadline or moves an instant. */
+function deadlineEventsAfterUpdate(
+  command: UpdateTask,
+  { definition, nextAtMs, plan }: TaskUpdated,
+  task: Task,
+  dropped: readonly DueTimesSkipped[],
+  context: DecisionContext,
+): readonly TaskEvent[] {
+  if ((definition.expect ?? task.definition.expect) === undefined) return [];
+  const isSameDeadline = JSON.stringify(definition.expect) === JSON.stringify(task.definition.expect);
+  // A finished task can resume firing, for example when `max_runs` is raised.
+  if (isSameDeadline && !changesSchedule(command) && nextAtMs === task.nextAtMs) return [];
+  const { nowMs, planner } = context;
+  const finishedAtMs = nextAtMs === null ? task.finishedAtMs : null;
+  // An edit of the schedule withdraws the preclaimed runs.
+  const lastScheduledAtMs = Math.min(task.lastScheduledAtMs ?? 0, changesSchedule(command) ? nowMs : Infinity);
+  const changed = { ...task, definition, finishedAtMs, nextAtMs, lastScheduledAtMs };
+  const updated = plan === undefined ? changed : applyOccurrencePlan(changed, plan);
+  const isMovedInstant =
+    definition.schedule.kind === 'once' && !isSameSchedule(definition.schedule, task.definition.schedule);
+  if (isSameDeadline && !isMovedInstant) return [expectAfterChange(updated, dropped, nowMs, planner, task)];
+  if (dropped.some((skip) => skip.dropped === 'moved')) {
+    const { keepsDueThroughMs: _, ...event } = expectAfterChange(updated, dropped, nowMs, planner);
+    return [event];
+  }
+  return [createDeadlineEvent(updated, Math.min(nextAtMs ?? nowMs, nowMs), context)];
+}
+
+/**
+ * Returns the overdue span that an update skips. Of several overdue runs only the latest is kept, and none is kept if
+ * the task becomes a one-time task.
+ */
+function spanSkippedByUpdate(
+  { definition, nextAtMs }: TaskUpdated,
+  task: Task,
+  context: DecisionContext,
+): DueSpan | null {
+  const waitingMs = waitingDueMs(task, context);
+  const fromMs = task.nextAtMs;
+  if (fromMs === null || waitingMs === null || (definition.schedule.kind !== 'once' && nextAtMs !== waitingMs))
+    return null;
+  const throughMs = definition.schedule.kind === 'once' ? waitingMs : waitingMs - 1;
+  return throughMs < fromMs ? null : { fromMs, throughMs };
+}
+
+/**
+ * Returns the open runs of a one-time task whose instant was moved. A new cron expression does not affect runs that
+ * started under the old one.
+ */
+function runsReplacedBy(
+  event: TaskEvent,
+  { definition: { schedule } }: Task,
+  open: readonly Execution[],
+  withdrawn: readonly Execution[],
+  { level }: DecisionContext,
+): readonly number[] {
+  const isMoved =
+    event.type === 'TaskUpdated' && schedule.kind === 'once' && !isSameSchedule(schedule, event.definition.schedule);
+  if (!isMoved || level < FEATURE_LEVELS.reschedule) return [];
+  return open.filter((one) => one.trigger === 'schedule' && !withdrawn.includes(one)).map(({ run }) => run);
+}
+
+/**
+ * Adds the names of the changed fields to the event, for the task's history. Older members do not support that part of
+ * the event.
+ */
+function addChangedFields(command: ChangeCommand, event: TaskEvent, { level }: DecisionContext): TaskEvent {
+  if (command.type !== 'UpdateTask' || event.type !== 'TaskUpdated' || level < FEATURE_LEVELS.clusterHistory)
+    return event;
+  const { trace: _trace, ifPast: _ifPast, ...changes } = command.changes;
+  const keepsSent =
+    level >= FEATURE_LEVELS.preclaimState && changes.callback !== undefined ? ({ keepsSent: true } as const) : {};
+  return { ...event, changed: Object.keys(changes).sort(), ...keepsSent };
+}
+
+/** A finished task may only run again if it still holds its key, because another task may have taken the key since. */
+function requireKeyOwnership({ taskId, definition, finishedAtMs }: Task): readonly Precondition[] {
+  const key = getNamespacedKey(definition);
+  return finishedAtMs === null || key === null ? [] : [{ type: 'has-task-key', key, taskId }];
+}
+
+function mayBeRetried(
+  { run }: RetryRun,
+  { definition: { schedule }, nextAtMs, lastScheduledAtMs }: Task,
+  open: readonly Execution[],
+  { level }: DecisionContext,
+): boolean {
+  const execution = open.find((one) => one.run === run);
+  if (execution === undefined) return false;
+  if (schedule.kind === 'once' && execution.trigger === 'schedule') {
+    // With `if_past`, the run of an instant can be due later than that instant.
+    const currentDueMs = Math.max(schedule.atMs, nextAtMs ?? lastScheduledAtMs ?? 0);
+    // The task has since been moved to another instant, and will run then.
+    if (execution.scheduledAtMs !== schedule.atMs && execution.scheduledAtMs !== currentDueMs) return false;
+  }
+  return execution.state === 'failed' || (execution.state === 'waiting' && level >= FEATURE_LEVELS.outages);
+}
+
+const RERUN_COMMAND_TYPES: readonly ChangeCommand['type'][] = ['RunTask', 'RetryRun', 'BackfillTask'];
+const mayRunAgain = ({ type }: ChangeCommand, { state }: Task, { level }: DecisionContext): boolean =>
+  state === 'completed' &&
+  ((RERUN_COMMAND_TYPES.includes(type) && level >= FEATURE_LEVELS.runs) ||
+    (type === 'UpdateTask' && level >= FEATURE_LEVELS.reschedule));
+
+/**
+ * A task with no further due times is resumed only for its open executions. If they all end before this decision is
+ * applied, the task would never complete, so one of them must still be open. An execution that is waiting for its next
+ * attempt cannot end while the task is paused, so it needs no check. Every version of xcron can read this precondition.
+ */
+function requireOpenExecution(open: readonly Execution[], withdrawn: readonly Execution[]): readonly Precondition[] {
+  const remaining = open.filter((execution) => !withdrawn.includes(execution));
+  const [first] = remaining;
+  const attempt = first?.attempts.at(-1)?.number;
+  if (first === undefined || attempt === undefined || remaining.some(({ state }) => state === 'waiting')) return [];
+  const type = first.state === 'running' ? 'job-open' : 'attempt-open';
+  return [{ type, taskId: first.taskId, run: first.run, attempt }];
+}
+
+/** All fields that affect the due times of a task. */
+export const SCHEDULE_FIELDS = ['schedule', 'timezone', 'dst', ...RESTRICTION_FIELDS] as const;
+
+const changesSchedule = ({ changes }: UpdateTask): boolean =>
+  SCHEDULE_FIELDS.some((field) => changes[field] !== undefined);
+
+/** Returns the preclaimed executions whose due time the task no longer has after this command (preclaim.ts). */
+function runsWithdrawnBy(
+  command: ChangeCommand,
+  task: Task,
+  open: readonly Execution[],
+  context: DecisionContext,
+): readonly Execution[] {
+  if (command.type === 'ResumeTask')
+    return open.filter((execution) => becameDueWhilePaused(task, execution, context.nowMs));
+  if (command.type !== 'UpdateTask' || !changesSchedule(command)) return [];
+  return open.filter((execution) => isFutureRun(execution, effectiveNowMs(context)));
+}
+
+function decideEvent(
+  command: Exclude<ChangeCommand, ManualRunCommand | UpdateTask>,
+  task: Task,
+  withdrawn: readonly Execution[],
+  context: DecisionContext,
+): Result<DecidedEvent<TaskEvent>, Refusal> {
+  const { taskId } = task;
+  switch (command.type) {
+    case 'PauseTask':
+      if (task.state === 'paused') return refused(createRefusal('task_paused', 'the task is already paused'));
+      return ok({ event: { type: 'TaskPaused', taskId, reason: 'asked' } });
+    case 'ResumeTask': {
+      if (task.state !== 'paused')
+        return refused(createRefusal('task_not_paused', 'only a paused task can be resumed'));
+      const [calendar] = context.planner.listMissingCalendars(task.definition.schedule);
+      if (calendar !== undefined) {
+        const { namespace } = task.definition;
+        const option = namespace === undefined ? '' : ` --namespace ${namespace}`;
+        const message = `calendar "${calendar}" does not exist, so the task would run on its days off: create it ("xcron calendar set ${calendar} FILE${option}"), or remove it from "except"`;
+        return refused(createRefusal('schedule_refused', message));
+      }
+      // Due times during the pause are skipped, because the client wanted no callbacks then. Everything before the next
+      // due time has been sent, even if the schedule has changed since.
+      const takenThroughMs = Math.max(task.lastScheduledAtMs ?? 0, (task.nextAtMs ?? 0) - 1);
+      // After the clock steps back, an instant that was already sent can appear to be in the future.
+      const isSent = task.nextAtMs === null && task.definition.schedule.kind === 'once';
+      const isWaiting = waitedBeforePause(task, context);
+      const unsent = isWaiting ? [] : listOverdueOccurrences(task, context);
+      const resumed = consumeOccurrences(task, unsent, context.nowMs);
+      const upcomingMs = isSent ? null : nextDueMs(resumed, Math.max(context.nowMs, takenThroughMs), context.planner);
+      const nextAtMs = isWaiting ? task.nextAtMs : upcomingMs;
+      if (nextAtMs === null && task.openRuns.length === withdrawn.length) {
+        const message = hasReachedMaxRuns(task)
+          ? 'the task has run as often as max_runs allows: raise it, or delete the task'
+          : 'the last due time passed while the task was paused: give it a new schedule, or delete it';
+        return refused(createRefusal('schedule_exhausted', message));
+      }
+      return ok({ event: { type: 'TaskResumed', taskId, nextAtMs, ...describeUnsent(unsent) } });
+    }
+    case 'CancelTask':
+      return ok({ event: { type: 'TaskCancelled', taskId, ...describeUnsent(listOverdueOccurrences(task, context)) } });
+    default:
+      return unreachable(command);
+  }
+}
+
+const describeUnsent = (unsent: readonly OccurrenceSpan[]): Pick<TaskUpdated, 'unsent'> =>
+  unsent.length === 0 ? {} : { unsent };
+
+interface DecidedEvent<Event extends TaskEvent> {
+  readonly event: Event;
+  /** The pending runs that the update drops. */
+  readonly dropped?: readonly DueTimesSkipped[];
+  /** Set if the update moves the task to an instant that has passed, and skips it. */
+  readonly instantSkipped?: DueTimesSkipped;
+}
+
+export function decideUpdate(
+  command: UpdateTask,
+  task: Task,
+  withdrawn: readonly Execution[],
+  context: DecisionContext,
+): Result<DecidedEvent<TaskUpdated>, Refusal> {
+  const { taskId, definition } = task;
+  const draft: TaskDraft = { ...definitionToDraft(definition), ...command.changes };
+  const unknownLimit = command.changes.limit == null ? null : checkLimitExists(command.changes, context);
+  if (unknownLimit !== null) return unknownLimit;
+  const { scheduledRuns = 0 } = task;
+  const requested = buildDefinition(draft, definition.schedule);
+  const invalidDeadline = validateSuccessDeadline(requested, definition.schedule);
+  if (invalidDeadline !== null && !changesSchedule(command)) return invalidDeadline;
+  const { maxRuns } = command.changes;
+  const isZoneRequested = command.changes.timezone !== undefined;
+  const wanted = changesSchedule(command)
+    ? parseUpdatedSchedule(draft, task, context, isZoneRequested)
+    : ok(definition.schedule);
+  if (!wanted.ok) return wanted;
+  // Users who keep tasks in files resubmit the same schedule, even if all of its due times have passed.
+  const isFinished = task.finishedAtMs !== null;
+  const isSame = isSameSchedule(definition.schedule, wanted.value);
+  const staysExhausted =
+    hasReachedMaxRuns(task) &&
+    requested.maxRuns === definition.maxRuns &&
+    isSameSeries(definition.schedule, wanted.value);
+  const keepsTimes =
+    !changesSchedule(command) || staysExhausted || (isSame && (isFinished || definition.schedule.kind === 'once'));
+  const isLimited = maxRuns != null || changesSchedule(command);
+  if (
+    hasReachedMaxRuns({ ...task, definition: requested }) &&
+    isLimited &&
+    !(isFinished && keepsTimes) &&
+    !staysExhausted
+  ) {
+    const message = `the schedule has already run ${scheduledRuns === 1 ? 'once' : `${scheduledRuns} times`}`;
+    return refused(createRefusal('schedule_refused', message, '/max_runs'));
+  }
+  if (keepsTimes) {
+    // If `maxRuns` is raised, a task that has already had its last run may continue.
+    const takenThroughMs = Math.max(effectiveNowMs(context), task.lastScheduledAtMs ?? 0);
+    const resumesFiring = maxRuns !== undefined && task.nextAtMs === null && definition.schedule.kind !== 'once';
+    const nextAtMs = resumesFiring
+      ? nextDueMs({ ...task, definition: requested }, takenThroughMs, context.planner)
+      : // The one-time run may have been preclaimed. Withdrawing it makes it due again.
+        (withdrawn[0]?.scheduledAtMs ?? task.nextAtMs);
+    return ok({
+      event: { type: 'TaskUpdated', taskId, definition: buildDefinition(draft, wanted.value), nextAtMs },
+    });
+  }
+  const parsed = parseDraftSchedule(draft, getSeed(definition.schedule, taskId), {
+    ...context,
+    relativeToMs: context.nowMs,
+  });
+  if (!parsed.ok) return parsed;
+  const schedule = carryOverScheduleState(definition.schedule, parsed.value, isZoneRequested);
+  const planned = planUpdatedSchedule(task, schedule, withdrawn, context, draft.ifPast);
+  if (!planned.ok) return planned;
+  const { nextAtMs, plan, skipped, unsent, isSkipped } = planned.value;
+  const hasPlan = Object.keys(plan).length > 0 || (task.consumed ?? task.carried) !== undefined;
+  const event: TaskUpdated = {
+    type: 'TaskUpdated',
+    taskId,
+    definition: buildDefinition(draft, schedule),
+    nextAtMs,
+    ...traceOf(command.changes, schedule, context),
+    ...(hasPlan ? { plan } : {}),
+    ...describeUnsent(unsent),
+  };
+  const skip = isSkipped && nextAtMs !== null ? { instantSkipped: createInstantSkipped(taskId, nextAtMs) } : {};
+  return validateSuccessDeadline(requested, schedule) ?? ok({ event, dropped: skipped, ...skip });
+}
+
+/**
+ * Parses an updated schedule as of the task's creation time, because the schedule may have ended since. Only relative
+ * times count from now.
+ */
+export const parseUpdatedSchedule = (
+  draft: TaskDraft,
+  { taskId, definition, createdAtMs }: Task,
+  context: DecisionContext,
+  isZoneRequested = false,
+): Result<Schedule, Refusal> => {
+  // The anchor of an imported interval is older than the task.
+  const startMs = Math.min(createdAtMs, getImplicitAnchorMs(definition.schedule) ?? createdAtMs);
+  const asCreated = { ...context, nowMs: Math.min(context.nowMs, startMs), relativeToMs: context.nowMs };
+  const parsed = parseDraftSchedule(draft, getSeed(definition.schedule, taskId), asCreated);
+  return parsed.ok ? ok(carryOverScheduleState(definition.schedule, parsed.value, isZoneRequested)) : parsed;
+};
+
+/** Rejects an unknown limit name, because a typo would otherwise let the task run without any limit. */
+function checkLimitExists({ limit }: Pick<TaskDraft, 'limit'>, { limits = {} }: DecisionContext) {
+  if (limit == null || Object.hasOwn(limits, limit)) return null;
+  const message = `limit ${JSON.stringify(limit)} does not exist: set it first ("xcron cluster set-limit")`;
+  return refused(createRefusal('limit_unknown', message, '/limit'));
+}
+
+interface ScheduleParseContext extends Pick<DecisionContext, 'nowMs' | 'planner' | 'level'> {
+  readonly relativeToMs?: number;
+}
+
+export function parseDraftSchedule(
+  draft: TaskDraft,
+  seed: string,
+  { nowMs, planner, level, relativeToMs }: ScheduleParseContext,
+): Result<Schedule, Refusal> {
+  const { schedule, timezone, dst } = draft;
+  const from = relativeToMs === undefined ? {} : { relativeToMs };
+  const requested = { timezone, dst, nowMs, seed, ...from };
+  const within = extractDraftRestrictions(draft);
+  const parsed = planner.parse(
+    schedule,
+    within === undefined ? requested : { ...requested, within: qualifyCalendarNames(within, draft) },
+  );
+  if (parsed.ok) return level < FEATURE_LEVELS.calendars ? ok(downgradeSchedule(parsed.value)) : parsed;
+  const { part, message } = parsed.error;
+  return refused(createRefusal(part === 'timezone' ? 'timezone_refused' : 'schedule_refused', message, `/${part}`));
+}
+
+/**
+ * Older members would store an interval without its time zone, and an instant without the originally requested text.
+ */
+function downgradeSchedule(schedule: Schedule): Schedule {
+  if (schedule.kind === 'once') return { kind: schedule.kind, format: schedule.format, atMs: schedule.atMs };
+  if (schedule.kind !== 'every') return schedule;
+  const { timezone: _, ...rest } = schedule;
+  return rest;
+}
+
+/** Prefixes calendar names with the task's namespace (src/schedule/calendars.ts). */
+export function qualifyCalendarNames(
+  within: ScheduleRestrictionsInput,
+  { namespace }: Pick<TaskDraft, 'namespace'>,
+): ScheduleRestrictionsInput {
+  const { except } = within;
+  if (namespace === undefined || except === undefined) return within;
+  return { ...within, except: except.map((one) => (typeof one === 'string' ? `${namespace}/${one}` : one)) };
+}
+
+/**
+ * Builds the stored definition from a draft. Default values are omitted, so that equal definitions have one canonical
+ * form.
+ */
+export function buildDefinition(draft: TaskDraft, schedule: Schedule): TaskDefinition {
+  const { namespace, key, name, tags, callback, retry, misfire, overlap, delivery, completion } = draft;
+  const required = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
+  // A deadline only applies to a target that reports its result later, or to a connected receiver that signals
+  // progress.
+  const hasDeadline = completion === 'report' || isReceiverUrl(callback.url);
+  const normalized = hasDeadline || draft.deadlineMs == null ? draft : { ...draft, deadlineMs: null };
+  const identity = { ...(namespace === undefined ? {} : { namespace }), ...(key == null ? {} : { key }) };
+  return storeDraftFields(normalized, { ...identity, ...required });
+}
+
+/**
+ * Returns the schedule's time zone, or null if it has none. An interval has one if it has excluded days or counts whole
+ * days.
+ */
+export function getScheduleTimeZone(schedule: Schedule): string | null {
+  if (schedule.kind === 'cron') return schedule.timezone;
+  return schedule.kind === 'every' ? (schedule.timezone ?? schedule.within?.except?.timezone ?? null) : null;
+}
+
+/**
+ * Returns the schedule as text. Released versions stored an instant as `at(…)`, which is ambiguous without its time
+ * zone, so that form is converted to ISO 8601.
+ */
+export const formatSchedule = (schedule: Schedule): string =>
+  schedule.kind === 'once' && schedule.format.includes('(') ? new Date(schedule.atMs).toISOString() : schedule.format;
+
+export function definitionToDraft({ schedule, ...rest }: TaskDefinition): TaskDraft {
+  const zone = {
+    timezone: getScheduleTimeZone(schedule) ?? 'UTC',
+    dst: schedule.kind === 'cron' ? schedule.dst : 'once',
+  } as const;
+  return { ...rest, schedule: formatSchedule(schedule), ...zone, ...extractScheduleRestrictions(schedule) };
+}
+
+/**
+ * Reconstructs the result of an earlier change for a client that retries its request. The task may have changed again
+ * since, and only its newest version is stored. The response must still carry the version of the original change: with
+ * a later version, the client's next If-Match would overwrite other clients' changes.
+ */
+export function reconstructTaskAtVersion(
+  task: Task,
+  version: number,
+  command: ChangeCommand,
+  context: DecisionContext,
+): Task {
+  if (task.version === version) return task;
+  const definition = command.type === 'UpdateTask' ? definitionAfter(command.changes, task, context) : task.definition;
+  const state = stateAt(task, version);
+  return { ...task, version, definition, state, finishedAtMs: state === 'cancelled' ? task.finishedAtMs : null };
+}
+
+/**
+ * Combines the requested changes with the current values of all other fields. A requested instant that has since passed
+ * is no longer valid and is omitted.
+ */
+function definitionAfter(changes: TaskChanges, task: Task, context: DecisionContext): TaskDefinition {
+  const isOther = ([field]: readonly [string, unknown]): boolean =>
+    !(SCHEDULE_FIELDS as readonly string[]).includes(field);
+  const others = Object.fromEntries(Object.entries(changes).filter(isOther)) as TaskChanges;
+  for (const requested of [changes, others]) {
+    const command = { type: 'UpdateTask', taskId: task.taskId, version: null, changes: requested } as const;
+    const updated = decideUpdate(command, task, [], context);
+    if (updated.ok) return updated.value.event.definition;
+  }
+  return task.definition;
+}
+
+/** Every client change incremented the version by one and added one of these records to the task's history. */
+const TRANSITION_BY_RECORD_TYPE = {
+  TaskUpdated: 'UPDATE',
+  TaskPaused: 'PAUSE',
+  TaskPausedAsGone: 'PAUSE',
+  TaskResumed: 'RESUME',
+  TaskCancelled: 'CANCEL',
+} as const;
+
+function stateAt({ records, version: newest }: Task, version: number): TaskState {
+  const moves = records.flatMap(({ type }) =>
+    type in TRANSITION_BY_RECORD_TYPE
+      ? [TRANSITION_BY_RECORD_TYPE[type as keyof typeof TRANSITION_BY_RECORD_TYPE]]
+      : [],
+  );
+  const until = moves.slice(0, Math.max(0, moves.length - (newest - version)));
+  const last = until.findLast((move) => move !== 'UPDATE');
+  return last === undefined ? 'scheduled' : transitionTask(last === 'RESUME' ? 'paused' : 'scheduled', last);
+}

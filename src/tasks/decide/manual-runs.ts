@@ -1,0 +1,240 @@
+import { unreachable } from '../../base/invariant.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import { downgradeTraceContext } from '../callbacks/trace-context.ts';
+import type { TaskEvent } from '../evolve/event.ts';
+import { consumeOccurrences, describeSkippedRun } from '../evolve/evolve-occurrences.ts';
+import { type Execution, formatManualExecutionId, formatScheduledExecutionId } from '../execution.ts';
+import { BACKFILLED_SPANS_MAX, BACKFILLS_MAX, OPEN_RUNS_MAX, SKIPPED_RUNS_MAX } from '../limits.ts';
+import type { Precondition } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { findLastReplanMs, nextBackfillRun, overlaps } from '../occurrences/backfill.ts';
+import {
+  describeSkipped,
+  nextDueMs,
+  nextPollAtMs,
+  restrictToCurrentSchedule,
+  type SchedulePlanner,
+} from '../occurrences/due-times.ts';
+import { isFutureRun } from '../runs/preclaim.ts';
+import type { Task } from '../task.ts';
+import {
+  type BackfillTask,
+  type ChangeCommand,
+  createRefusal,
+  type ManualRunCommand,
+  type Refusal,
+  type SkipRun,
+} from './command.ts';
+
+/**
+ * Decides client commands on individual runs: trigger a run now, retry a run, skip the next run, or backfill past due
+ * times.
+ */
+
+interface ManualDecision {
+  readonly requires: readonly Precondition[];
+  readonly events: readonly TaskEvent[];
+}
+type ManualDecisionResult = Result<ManualDecision, Refusal>;
+
+interface ManualRunContext {
+  /** The feature level: the newest entry version that every member can read. */
+  readonly level: number;
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+}
+
+const MANUAL_COMMAND_TYPES: Readonly<Record<ManualRunCommand['type'], true>> = {
+  RunTask: true,
+  RetryRun: true,
+  RetryWaiting: true,
+  SkipRun: true,
+  BackfillTask: true,
+  StopBackfill: true,
+};
+
+export const isManualRunCommand = (command: { readonly type: ChangeCommand['type'] }): command is ManualRunCommand =>
+  command.type in MANUAL_COMMAND_TYPES;
+
+export function decideManualRun(
+  command: ManualRunCommand,
+  task: Task,
+  open: readonly Execution[],
+  context: ManualRunContext,
+): ManualDecisionResult {
+  const { taskId } = task;
+  if (command.type === 'StopBackfill') return decideStopBackfill(task);
+  if (task.state === 'paused')
+    return refused(
+      createRefusal(
+        'task_paused',
+        'the task is paused: resume it first, or give it a new schedule if its last due time has passed',
+      ),
+    );
+  if (command.type === 'SkipRun') return decideSkipRun(command, task, open, context);
+  if (command.type === 'RetryWaiting') return decideRetryWaiting(task, open, context);
+  if (task.openRuns.length >= OPEN_RUNS_MAX) {
+    const message = `the task has ${task.openRuns.length} unfinished runs; at most ${OPEN_RUNS_MAX} are allowed`;
+    return refused(createRefusal('task_busy', message));
+  }
+  const run = task.runCount + 1;
+  switch (command.type) {
+    case 'RetryRun': {
+      const [execution] = open;
+      return ok({
+        requires: [
+          execution?.state === 'waiting'
+            ? requireStillWaiting(execution)
+            : { type: 'run-failed', taskId, run: command.run },
+        ],
+        events: [{ type: 'ExecutionRevived', taskId, run: command.run }],
+      });
+    }
+    case 'RunTask': {
+      const { own, idempotency = null, trace } = command;
+      const executionId = formatManualExecutionId(taskId, run);
+      const optionalFields = {
+        ...(own === undefined ? {} : { own }),
+        ...(idempotency === null ? {} : { idempotency }),
+        ...(trace === undefined || context.level < FEATURE_LEVELS.calendars
+          ? {}
+          : { trace: downgradeTraceContext(trace, context.level) }),
+      };
+      return ok({
+        requires: [
+          ...(idempotency === null ? [] : [{ type: 'key-is-free' as const, key: idempotency.key }]),
+          { type: 'run-is-next', taskId, run },
+        ],
+        events: [{ type: 'ExecutionRequested', taskId, run, executionId, ...optionalFields }],
+      });
+    }
+    case 'BackfillTask':
+      return decideBackfill(command, task, run, context);
+    default:
+      return unreachable(command);
+  }
+}
+
+const requireStillWaiting = ({ taskId, run, attempts }: Execution): Precondition => ({
+  type: 'attempt-due',
+  taskId,
+  run,
+  attempt: (attempts.at(-1)?.number ?? 0) + 1,
+});
+
+function decideRetryWaiting(task: Task, open: readonly Execution[], { nowMs }: ManualRunContext): ManualDecisionResult {
+  const { taskId } = task;
+  const waiting = open.filter((execution) => execution.state === 'waiting' && !isFutureRun(execution, nowMs));
+  const isDue = (nextPollAtMs(task) ?? Number.POSITIVE_INFINITY) <= nowMs;
+  if (waiting.length === 0 && !isDue) return refused(createRefusal('run_not_failed', 'the task has no waiting runs'));
+  const revived = waiting.map(({ run }): TaskEvent => ({ type: 'ExecutionRevived', taskId, run }));
+  return ok({
+    requires: waiting.map(requireStillWaiting),
+    events: isDue ? [...revived, { type: 'DueTimeHurried', taskId }] : revived,
+  });
+}
+
+function decideSkipRun(
+  { dueAtMs }: SkipRun,
+  task: Task,
+  open: readonly Execution[],
+  context: ManualRunContext,
+): ManualDecisionResult {
+  const { taskId, nextAtMs, sentEarly = [] } = task;
+  if (sentEarly.length >= SKIPPED_RUNS_MAX)
+    return refused(
+      createRefusal('task_busy', `${sentEarly.length} upcoming runs are already skipped: pause the task instead`),
+    );
+  const skipped = { type: 'DueTimesSkipped', taskId, fromMs: dueAtMs, throughMs: dueAtMs } as const;
+  const isNext: Precondition[] = nextAtMs === null ? [] : [{ type: 'task-due', taskId, dueAtMs: nextAtMs }];
+  // A node may already have preclaimed the run.
+  const held = open.find((execution) => execution.scheduledAtMs === dueAtMs && isFutureRun(execution, context.nowMs));
+  if (held !== undefined) {
+    const runs = [held.run];
+    return ok({
+      requires: [...isNext, { type: 'executions-open', taskId, runs }],
+      events: [
+        { ...skipped, nextAtMs, ...describeSkippedRun(task, held) },
+        { type: 'ExecutionsWithdrawn', taskId, runs, takenThroughMs: null },
+      ],
+    });
+  }
+  // A run that is postponed until the excluded days end is skipped together with the run that is due at that time.
+  const shownMs = nextPollAtMs(task);
+  if (nextAtMs === null || shownMs !== dueAtMs) {
+    const next = shownMs === null ? 'there is none' : `it is due at ${new Date(shownMs).toISOString()}`;
+    return refused(createRefusal('run_not_next', `only the next run can be skipped, and ${next}`, '/at'));
+  }
+  const described = describeSkipped(task, nextAtMs, dueAtMs, context.planner);
+  const after = consumeOccurrences(restrictToCurrentSchedule(task), described.occurrences ?? [], context.nowMs);
+  const events = [{ ...skipped, fromMs: nextAtMs, nextAtMs: nextDueMs(after, dueAtMs, context.planner), ...described }];
+  return ok({ requires: isNext, events });
+}
+
+function decideBackfill(
+  { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount, scannedVersion }: BackfillTask,
+  task: Task,
+  run: number,
+  { nowMs, planner }: ManualRunContext,
+): ManualDecisionResult {
+  const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
+  const first = nextBackfillRun(spans, task, planner);
+  const taken = [...backfills, ...(again || runCount === task.runCount ? [] : backfilled)];
+  const isTaken = spans.some(({ fromMs, throughMs }) => taken.some(overlaps(fromMs, throughMs)));
+  const endMs = task.state === 'scheduled' ? Math.min(nowMs, (nextAtMs ?? Number.POSITIVE_INFINITY) - 1) : nowMs;
+  const isStale = findLastReplanMs(task) !== scanReplannedAtMs || (scannedVersion ?? task.version) !== task.version;
+  // Since the due times were scanned, another backfill was requested or the schedule changed.
+  if (first === null || isTaken || isStale || spans.some(({ throughMs }) => throughMs > endMs))
+    return refused(createRefusal('version_mismatch', 'the task has changed since its due times were looked up'));
+  if (backfills.length >= BACKFILLS_MAX || backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX) {
+    const message =
+      backfills.length >= BACKFILLS_MAX
+        ? `${backfills.length} backfills of the task are in progress; wait until one of them has finished`
+        : `${backfilled.length} separate ranges of the task were backfilled; choose a range that is adjacent to one of them`;
+    return refused(createRefusal('task_busy', message));
+  }
+  const plan = { sinceMs: Math.min(sinceMs, first.scheduledAtMs), ...first, ...(again ? { again } : {}) } as const;
+  // If the clock steps back before this decision is applied, the schedule may send some of these due times itself.
+  const isNext: Precondition[] =
+    task.state === 'scheduled' && nextAtMs !== null ? [{ type: 'task-due', taskId, dueAtMs: nextAtMs }] : [];
+  return ok({
+    requires: [{ type: 'run-is-next', taskId, run }, ...isNext],
+    events: [createBackfillRunEvent(task, run, plan, planner)],
+  });
+}
+
+/**
+ * Creates the event for one backfill run. Unless the run is a repeat, it gets the execution id that the schedule would
+ * have given it.
+ */
+export function createBackfillRunEvent(
+  { taskId, definition }: Task,
+  run: number,
+  plan: NonNullable<Extract<TaskEvent, { type: 'ExecutionRequested' }>['backfill']>,
+  planner: SchedulePlanner,
+): TaskEvent {
+  const executionId =
+    plan.again === true ? formatManualExecutionId(taskId, run) : formatScheduledExecutionId(taskId, plan.scheduledAtMs);
+  const shiftMs = plan.scheduledAtMs - planner.nominalMs(definition.schedule, plan.scheduledAtMs);
+  return {
+    type: 'ExecutionRequested',
+    taskId,
+    run,
+    executionId,
+    backfill: plan,
+    ...(shiftMs === 0 ? {} : { shiftMs }),
+  };
+}
+
+function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {
+  const runs = backfills.map(({ run }) => run);
+  if (runs.length === 0) return refused(createRefusal('version_mismatch', 'the task has no backfill in progress'));
+  return ok({
+    requires: [
+      { type: 'executions-open', taskId, runs },
+      // Require that none of the runs has started. No run can start while the task is paused.
+      ...(state === 'paused' ? [] : runs.map((run) => ({ type: 'attempt-due' as const, taskId, run, attempt: 1 }))),
+    ],
+    events: [{ type: 'ExecutionsWithdrawn', taskId, runs, takenThroughMs: null }],
+  });
+}

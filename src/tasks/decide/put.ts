@@ -1,0 +1,140 @@
+import type { Result } from '../../base/result.ts';
+import { ok, refused } from '../../base/result.ts';
+import type { Schedule } from '../../schedule/types.ts';
+import { createOutOfScopeKeyRefusal, isInScope } from '../access/access-scope.ts';
+import { minifyJson } from '../callbacks/callback-text.ts';
+import { INSTANT_PAST_MAX_MS } from '../limits.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { hasReachedMaxRuns, nextDueMs } from '../occurrences/due-times.ts';
+import { isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
+import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from '../retention/purged-tasks.ts';
+import type { Callback, Task, TaskDefinition } from '../task.ts';
+import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
+import { checkConditions } from './conditions.ts';
+import { buildDefinition, type DecisionContext, definitionToDraft, parseUpdatedSchedule } from './decide.ts';
+
+/** The action that an upsert needs to make the task with a key match the request. */
+type PutPlan =
+  /** `scheduledRuns` carries over the run count of a purged task with the same key and schedule. */
+  | { readonly kind: 'create'; readonly scheduledRuns?: number }
+  | { readonly kind: 'change'; readonly changes: TaskChanges; readonly changed: readonly TaskDraftKey[] }
+  | { readonly kind: 'unchanged' }
+  | { readonly kind: 'over'; readonly task: Task };
+
+export type TaskDraftKey = keyof TaskDraft;
+
+/**
+ * Compares an upsert request with the newest task that held the key. Any node can do this, and nothing is written if
+ * nothing differs. Whether the task is paused is ignored. `purged` is the tombstone of a purged task.
+ */
+export function planPut(
+  command: Omit<PutTask, 'type'>,
+  holder: Task | undefined,
+  context: DecisionContext,
+  purged: PurgedTaskRuns | null = null,
+): Result<PutPlan, Refusal> {
+  const { draft, version } = command;
+  const task = holder !== undefined && isInScope(holder, command) ? holder : undefined;
+  if (holder?.finishedAtMs === null && task === undefined) return refused(createOutOfScopeKeyRefusal(draft.key));
+  const conditionFailure = checkConditions(version, task);
+  if (conditionFailure !== null) return refused(conditionFailure);
+  if (task === undefined || task.state === 'cancelled') {
+    const purgedTask = reconstructPurgedTask(draft, purged, context);
+    if (purgedTask !== null && !isNewPastInstant(draft, purgedTask, task))
+      return ok({ kind: 'over', task: purgedTask });
+    if (task !== undefined && hasPassed(draft, task, context)) return ok({ kind: 'unchanged' });
+    const scheduledRuns = previousRunCount(draft, purged, context);
+    return ok({ kind: 'create', ...(scheduledRuns === 0 ? {} : { scheduledRuns }) });
+  }
+  const parsed = parseUpdatedSchedule(draft, task, context);
+  if (!parsed.ok) return parsed;
+  const { definition } = task;
+  const requested = buildDefinition(draft, parsed.value);
+  const repeated = isRetriedRequest(parsed.value, task, context)
+    ? buildDefinition(draft, definition.schedule)
+    : requested;
+  // A finished task runs again if any other field has changed.
+  const isNewRequest = task.finishedAtMs !== null && changedFields(definition, repeated).length > 0;
+  const wanted = isNewRequest ? requested : repeated;
+  const changed = changedFields(definition, wanted);
+  if (changed.length === 0) return ok({ kind: 'unchanged' });
+  if (task.finishedAtMs === null) return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
+  const keepsTimes = isSameSchedule(wanted.schedule, definition.schedule);
+  const after = { ...task, definition: wanted };
+  if (context.level < FEATURE_LEVELS.reschedule)
+    return ok({
+      kind: keepsTimes && nextDueMs(after, context.nowMs, context.planner) === null ? 'unchanged' : 'create',
+    });
+  const staysFinished = keepsTimes || (hasReachedMaxRuns(after) && isSameSeries(wanted.schedule, definition.schedule));
+  const purgedTask = staysFinished ? null : reconstructPurgedTask(draft, null, context);
+  if (purgedTask !== null && !isNewPastInstant(draft, purgedTask, task)) return ok({ kind: 'over', task: purgedTask });
+  // With another expression or start, the client wants the full number of runs again.
+  if (!staysFinished && hasReachedMaxRuns(after)) return ok({ kind: 'create' });
+  return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
+}
+
+/**
+ * Whether `if_past` applies to an instant that is older than the retention of finished tasks. That requires a retained
+ * task with another schedule. Without one, the instant may belong to a task that ran and was purged.
+ */
+const isNewPastInstant = (
+  { ifPast }: TaskDraft,
+  { definition: { schedule } }: Task,
+  holder: Task | undefined,
+): boolean =>
+  ifPast !== undefined &&
+  schedule.kind === 'once' &&
+  holder !== undefined &&
+  !isSameSchedule(schedule, holder.definition.schedule);
+
+/**
+ * Whether a relative schedule such as `in 5 minutes` is a retry of the request that created the task. Clients retry
+ * when a response is lost, and the task may even have finished by then. Later, the same text requests a new run.
+ */
+function isRetriedRequest(
+  parsed: Schedule,
+  { definition: { schedule }, finishedAtMs }: Task,
+  { nowMs }: DecisionContext,
+) {
+  if (parsed.kind !== 'once' || schedule.kind !== 'once' || parsed.asked === undefined) return false;
+  return parsed.asked === schedule.asked && nowMs <= (finishedAtMs ?? nowMs) + INSTANT_PAST_MAX_MS;
+}
+
+/** Whether a cancelled task would have no due times left. Creating it again would then be rejected as a user error. */
+function hasPassed(draft: TaskDraft, task: Task, context: DecisionContext): boolean {
+  const schedule = parseUpdatedSchedule(draft, task, context);
+  if (!schedule.ok || !isSameSchedule(schedule.value, task.definition.schedule)) return false;
+  return context.planner.nextFireMs(schedule.value, context.nowMs) === null;
+}
+
+/** Picks the given fields from the draft. Null resets a field to its default. */
+const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): TaskChanges => ({
+  ...Object.fromEntries(fields.map((field) => [field, draft[field] ?? null])),
+  ...(draft.trace === undefined ? {} : { trace: draft.trace }),
+  ...(draft.ifPast === undefined ? {} : { ifPast: draft.ifPast }),
+});
+
+/** The fields that differ between two definitions. */
+function changedFields(before: TaskDefinition, after: TaskDefinition): readonly TaskDraftKey[] {
+  const [one, other] = [definitionToDraft(before), definitionToDraft(after)];
+  const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
+  return fields.filter((field) => {
+    if (field === 'tags') return !isDeepEqual(one.tags.toSorted(), other.tags.toSorted());
+    if (field === 'callback') return !isDeepEqual(normalizeCallback(one.callback), normalizeCallback(other.callback));
+    return !isDeepEqual(one[field], other[field]);
+  });
+}
+
+/** Minifies the JSON body for comparison, because users who keep tasks in files may reformat it. */
+const normalizeCallback = (callback: Callback): Callback =>
+  callback.body === null ? callback : { ...callback, body: minifyJson(callback.body) };
+
+/** Compares JSON values. Property order is ignored, and null equals undefined. */
+function isDeepEqual(one: unknown, other: unknown): boolean {
+  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null)
+    return (one ?? null) === (other ?? null);
+  if (Array.isArray(one) !== Array.isArray(other)) return false;
+  const [left, right] = [one, other] as readonly Readonly<Record<string, unknown>>[];
+  const members = new Set([...Object.keys(one), ...Object.keys(other)]);
+  return [...members].every((member) => isDeepEqual(left?.[member], right?.[member]));
+}

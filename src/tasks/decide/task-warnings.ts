@@ -1,0 +1,56 @@
+import { serializeDuration } from '../../text/duration.ts';
+import { dailyScheduleAt } from '../notifications/success-deadline.ts';
+import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import type { TaskDefinition } from '../task.ts';
+
+/** Warnings about task settings that are valid, but that probably do not have the effect that the user expects. */
+
+export interface WarningContext {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+  /** Whether the node has a failure URL for tasks without `on_failure`. */
+  readonly hasDefaultFailureUrl: boolean;
+}
+
+export const listTaskWarnings = (definition: TaskDefinition, context: WarningContext): readonly string[] =>
+  [checkFailureUrl(definition, context), checkJitter(definition, context), checkMisfire(definition)].filter(
+    (warning) => warning !== null,
+  );
+
+function checkFailureUrl({ expect, onFailure }: TaskDefinition, context: WarningContext): string | null {
+  if (expect === undefined) return null;
+  if (onFailure?.url === null) return '"expect" sends no notification, because the URL of "on_failure" is null';
+  if (onFailure !== undefined || context.hasDefaultFailureUrl) return null;
+  return '"expect" sends no notification, because there is no failure URL: set "on_failure" (--on-failure), or start the nodes with --on-failure-url';
+}
+
+/** How many upcoming deadlines are checked. Two weeks cover every weekday of a weekly pattern. */
+const DEADLINES_CHECKED_MAX = 14;
+
+/**
+ * One successful run meets a `succeeded_by` deadline, and jitter never delays a run past the next one. Jitter is
+ * therefore only a risk for a deadline that has a single run.
+ */
+function checkJitter({ expect, schedule }: TaskDefinition, { nowMs, planner }: WarningContext): string | null {
+  if (expect === undefined || !('byMinutes' in expect) || schedule.kind === 'once') return null;
+  const { jitter, ...within } = schedule.within ?? {};
+  if (jitter === undefined) return null;
+  const withoutJitter = { ...schedule, within };
+  const deadlines = dailyScheduleAt(expect, schedule);
+  let deadlineMs = planner.nextFireMs(deadlines, nowMs);
+  for (let checked = 0; checked < DEADLINES_CHECKED_MAX && deadlineMs !== null; checked += 1) {
+    const firstMs = planner.nextFireMs(withoutJitter, deadlineMs - 1);
+    deadlineMs = firstMs === null ? null : planner.nextFireMs(deadlines, firstMs);
+    if (firstMs === null || deadlineMs === null || firstMs + jitter.ms < deadlineMs) continue;
+    if ((planner.nextFireMs(withoutJitter, firstMs) ?? Number.POSITIVE_INFINITY) <= deadlineMs) continue;
+    const margin = serializeDuration(deadlineMs - firstMs);
+    return `"jitter" can delay a run past "succeeded_by", which is only ${margin} after its scheduled time: reduce the jitter, or set a later deadline`;
+  }
+  return null;
+}
+
+function checkMisfire({ misfire, overlap, schedule }: TaskDefinition): string | null {
+  if (misfire !== 'all' || schedule.kind === 'once' || (overlap !== 'skip' && overlap !== 'queue')) return null;
+  const sent = overlap === 'skip' ? 'oldest' : 'latest';
+  return `"misfire: all" with "overlap: ${overlap}" sends only the ${sent} missed run: use "overlap: allow", or backfill the other runs`;
+}

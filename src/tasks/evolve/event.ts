@@ -1,0 +1,596 @@
+import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
+import type { TokenGrant } from '../access/grant.ts';
+import type { TraceContext } from '../callbacks/trace-context.ts';
+import type { Election, MemberChange, RecordedMember } from '../cluster/cluster-history.ts';
+import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from '../cluster/operation.ts';
+import type { Quota } from '../cluster/quotas.ts';
+import type { CommandId } from '../decide/command.ts';
+import type { BackfillPlan, ExecutionId, JobProgress } from '../execution.ts';
+import type { NamespacedKey } from '../namespaced-key.ts';
+import type { RetentionChanges } from '../retention/retention-policy.ts';
+import type { TargetChanges } from '../retries/outage.ts';
+import type { StoredWait, WithheldCause } from '../runs/waits.ts';
+import type {
+  BodyOverride,
+  ConsumedOccurrences,
+  DueSpan,
+  Occurrence,
+  SkipReason,
+  TaskDefinition,
+  TaskId,
+} from '../task.ts';
+
+/**
+ * Events are facts and are named in the past tense. The leader has already computed everything that needs a clock,
+ * randomness or time zone data, so the events contain the results (invariant I3). The time of an event is the log time
+ * of its entry.
+ */
+
+export interface TaskCreated {
+  readonly type: 'TaskCreated';
+  readonly taskId: TaskId;
+  readonly definition: TaskDefinition;
+  readonly nextAtMs: number;
+  readonly idempotency?: { readonly key: string; readonly fingerprint: string };
+  /** The run count of an earlier task with the same key and schedule. Since entry version 9. */
+  readonly scheduledRuns?: number;
+  /**
+   * The request's trace context, for a one-time task. Since entry version 9, as is `trace` in `TaskUpdated` and
+   * `ExecutionRequested`.
+   */
+  readonly trace?: TraceContext;
+}
+/** The occurrences of a task after a change of its schedule or calendar (schedule-change.ts). */
+export interface OccurrencePlan {
+  readonly consumed?: ConsumedOccurrences;
+  readonly carried?: readonly Occurrence[];
+  /** The nominal times of dropped runs that are pending again. */
+  readonly restored?: readonly number[];
+}
+interface UnsentOccurrences {
+  /** Occurrences that were due and get no run, because of a pause or this cancellation. Since entry version 10. */
+  readonly unsent?: readonly OccurrenceSpan[];
+}
+export interface TaskUpdated extends UnsentOccurrences {
+  readonly type: 'TaskUpdated';
+  readonly taskId: TaskId;
+  readonly definition: TaskDefinition;
+  readonly nextAtMs: number | null;
+  /** The names of the fields that the client set. Since entry version 8. */
+  readonly changed?: readonly string[];
+  readonly trace?: TraceContext;
+  /** The task's history retains the previous callback (callback-history.ts). Since entry version 9. */
+  readonly keepsSent?: true;
+  /** Since entry version 10. */
+  readonly plan?: OccurrencePlan;
+}
+export interface TaskPaused {
+  readonly type: 'TaskPaused';
+  readonly taskId: TaskId;
+  /** `gone` means that the target responded with 410. */
+  readonly reason: 'asked' | 'gone';
+}
+export interface TaskResumed extends UnsentOccurrences {
+  readonly type: 'TaskResumed';
+  readonly taskId: TaskId;
+  readonly nextAtMs: number | null;
+}
+export interface TaskCancelled extends UnsentOccurrences {
+  readonly type: 'TaskCancelled';
+  readonly taskId: TaskId;
+}
+/** A manual run: a separate execution that is due immediately. The optional fields exist since entry version 8. */
+export interface ExecutionRequested {
+  readonly type: 'ExecutionRequested';
+  readonly taskId: TaskId;
+  readonly run: number;
+  readonly executionId: ExecutionId;
+  readonly own?: BodyOverride;
+  readonly trace?: TraceContext;
+  readonly idempotency?: { readonly key: string; readonly fingerprint: string };
+  /** Set for a run at a past due time. The run is queued behind earlier backfill runs. */
+  readonly backfill?: BackfillPlan & { readonly scheduledAtMs: number };
+  /** The due time minus the nominal time. Since entry version 10. */
+  readonly shiftMs?: number;
+}
+/**
+ * A manual retry of a run that failed permanently (since entry version 8), or of a run that is waiting for its next
+ * attempt or for its target (since version 9).
+ */
+export interface ExecutionRevived {
+  readonly type: 'ExecutionRevived';
+  readonly taskId: TaskId;
+  readonly run: number;
+}
+/**
+ * A one-time task was moved to another instant. The listed runs are cancelled if they are waiting, and otherwise are
+ * not retried. Since entry version 9.
+ */
+export interface RunsReplaced {
+  readonly type: 'RunsReplaced';
+  readonly taskId: TaskId;
+  readonly runs: readonly number[];
+}
+/**
+ * A task that reached its maximum number of runs is being purged. The run count is saved under its key, so that it does
+ * not restart from zero if the task is upserted again. Since entry version 9.
+ */
+export interface RunsRemembered {
+  readonly type: 'RunsRemembered';
+  readonly taskId: TaskId;
+  readonly key: NamespacedKey;
+  readonly schedule: Schedule;
+  readonly scheduledRuns: number;
+}
+/**
+ * A missed run is postponed until the task's excluded days are over. Without `run`, the event applies to the task's
+ * next due time. Since entry version 9.
+ */
+export interface RunPutOff {
+  readonly type: 'RunPutOff';
+  readonly taskId: TaskId;
+  readonly run?: number;
+  readonly untilMs: number;
+}
+/**
+ * A preclaimed run became due while its node was up. From now on it is treated as a run that was claimed at its due
+ * time. Since entry version 9.
+ */
+export interface ExecutionFellDue {
+  readonly type: 'ExecutionFellDue';
+  readonly taskId: TaskId;
+  readonly run: number;
+}
+/** A client forces a due task that is waiting for its target to be sent now. Since entry version 9. */
+export interface DueTimeHurried {
+  readonly type: 'DueTimeHurried';
+  readonly taskId: TaskId;
+}
+/**
+ * A policy of the task skipped all due times from `fromMs` through `throughMs`. `fromMs` is a due time, `throughMs`
+ * need not be one.
+ */
+export interface DueTimesSkipped {
+  readonly type: 'DueTimesSkipped';
+  readonly taskId: TaskId;
+  readonly fromMs: number;
+  readonly throughMs: number;
+  /** The next due time, if no callback is sent instead of the skipped ones. Since entry version 8. */
+  readonly nextAtMs?: number | null;
+  /** Why the due times were skipped. Since entry version 9. */
+  readonly reason?: SkipReason;
+  /**
+   * When the target's outage began. All due times missed in one outage share one record in the task's history. Since
+   * entry version 9.
+   */
+  readonly awaySinceMs?: number;
+  /** The nominal times, for the ledger. Since entry version 10, like `dropped`. */
+  readonly occurrences?: readonly OccurrenceSpan[];
+  /** A change dropped pending runs: it `moved` them into the past, or `excluded` them. */
+  readonly dropped?: 'moved' | 'excluded';
+}
+/** The node incarnation (one run of its process) that holds a claim. */
+export interface ClaimHolder {
+  readonly nodeId: string;
+  readonly incarnation: number;
+  /** Without the instance, another node with the same name could take over the claim. Since entry version 3. */
+  readonly instance?: string;
+  /** A worker that polls may get the attempt, and continues if the node is lost. Since entry version 10. */
+  readonly isPolled?: true;
+  /** The ids of the only poll that may get the attempt. Since entry version 11. */
+  readonly poll?: readonly string[];
+}
+interface Claim extends ClaimHolder {
+  readonly taskId: TaskId;
+  readonly run: number;
+  readonly attempt: number;
+  /** What the attempt waited for before the claim. Absent if nothing was recorded. Since entry version 10. */
+  readonly waits?: readonly StoredWait[];
+}
+/**
+ * Sets when the task's success deadline is checked next, and through which due time it has been checked. `watch` is
+ * null if no deadline remains. Since entry version 9.
+ */
+export interface SuccessExpected {
+  readonly type: 'SuccessExpected';
+  readonly taskId: TaskId;
+  readonly watch: DeadlineWatch | null;
+  /** Set by a change: a run that is expected and was due by this time stays expected. Since entry version 10. */
+  readonly keepsDueThroughMs?: number;
+  /** Set by a change: due runs that were not sent, and whose deadlines have not passed. Since entry version 10. */
+  readonly unsent?: readonly Occurrence[];
+}
+export interface DeadlineWatch {
+  readonly sinceMs: number;
+  readonly checkAtMs: number;
+  /** The run that has to succeed. Since entry version 10, like `resumesAtMs`. */
+  readonly expected?: Occurrence & { readonly isDropped?: true };
+  /** The schedule has changed since the run was due. It only says which runs to expect from this time on. */
+  readonly resumesAtMs?: number;
+  /** The runs after `expected` that were due before that change, and were not sent. */
+  readonly unsent?: readonly Occurrence[];
+}
+/**
+ * No run succeeded before the success deadline. The event names the run that should have succeeded, which may be in
+ * flight or may never have started. Since entry version 9.
+ */
+export interface SuccessMissed extends AttemptRef, NotifiedFlag {
+  readonly type: 'SuccessMissed';
+}
+/** Consumes a due time: starts an execution, claims its first attempt, and sets the task's next due time. */
+export interface ExecutionClaimed extends Claim {
+  readonly type: 'ExecutionClaimed';
+  readonly executionId: ExecutionId;
+  readonly scheduledAtMs: number;
+  readonly nextAtMs: number | null;
+  /** The due time minus the nominal time. Absent if they are equal. Since entry version 10. */
+  readonly shiftMs?: number;
+}
+/** Claims a later attempt, or the first attempt of a manual run. */
+export interface AttemptClaimed extends Claim {
+  readonly type: 'AttemptClaimed';
+}
+
+interface AttemptRef {
+  readonly taskId: TaskId;
+  readonly run: number;
+  readonly attempt: number;
+}
+/** An event that may carry the result of an attempt from its sender. */
+export interface AttemptResult extends AttemptRef {
+  /** What the attempt waited for on its node, after the claim. Since entry version 10. */
+  readonly waits?: readonly StoredWait[];
+}
+/** The timing and result of an attempt, as measured by its sender. */
+export interface AttemptMeasurement extends AttemptResult {
+  readonly startedAtMs: number;
+  readonly endedAtMs: number;
+  readonly status: number | null;
+  readonly error: string | null;
+  readonly excerpt: string | null;
+}
+interface NotifiedFlag {
+  /** A notification was created together with this event. Since entry version 8. */
+  readonly isTold?: true;
+}
+interface TargetFailureFlag {
+  /** The failure is attributed to the target, not to the run (outage.ts). Since entry version 9. */
+  readonly isAway?: true;
+}
+export interface ExecutionSucceeded extends AttemptMeasurement {
+  readonly type: 'ExecutionSucceeded';
+  /** The run's result, as JSON text. Since entry version 10. */
+  readonly output?: string;
+}
+export interface AttemptFailed extends AttemptMeasurement, TargetFailureFlag {
+  readonly type: 'AttemptFailed';
+  readonly nextAttemptAtMs: number;
+  /** The run is waiting for its target, so this failure does not use up an attempt. Since entry version 9. */
+  readonly isFree?: true;
+}
+/** The execution has failed permanently. */
+export interface ExecutionFailed extends Omit<AttemptMeasurement, 'startedAtMs'>, NotifiedFlag, TargetFailureFlag {
+  readonly type: 'ExecutionFailed';
+  /** Null if the last attempt was never sent, because the target was down for too long. */
+  readonly startedAtMs: number | null;
+}
+/** For at-most-once delivery: it is unknown whether the target received the request. */
+export interface ExecutionDoubted extends AttemptResult, NotifiedFlag, TargetFailureFlag {
+  readonly type: 'ExecutionDoubted';
+  readonly error: string;
+}
+/**
+ * The target is working on the run and will report the result later. The event is repeated when the target reports
+ * progress, or when it could not report because there was no leader. Since entry version 8.
+ */
+export interface JobAwaited extends AttemptResult {
+  readonly type: 'JobAwaited';
+  /** The report deadline. The attempt fails if no report arrives by this time. */
+  readonly silentAtMs: number;
+  /** The response with which the target accepted the run. */
+  readonly accepted?: { readonly startedAtMs: number; readonly status: number };
+  readonly word?: Omit<JobProgress, 'atMs'>;
+  /** A worker has renewed its lease on the attempt, which it got at this time. Since entry version 10. */
+  readonly leasedAtMs?: number;
+}
+/** The node incarnation that held the claim has ended. */
+export interface AttemptLost extends AttemptRef {
+  readonly type: 'AttemptLost';
+  readonly nextAttemptAtMs: number;
+}
+/** The request was not sent, for example because the task had changed since the claim. */
+export interface AttemptWithheld extends AttemptResult {
+  readonly type: 'AttemptWithheld';
+  /** Since entry version 10. */
+  readonly cause?: WithheldCause;
+  readonly nextAttemptAtMs: number;
+}
+
+/**
+ * Cancels preclaimed executions whose due times the task no longer has, because its schedule was replaced or it was
+ * paused at that time.
+ */
+export interface ExecutionsWithdrawn {
+  readonly type: 'ExecutionsWithdrawn';
+  readonly taskId: TaskId;
+  readonly runs: readonly number[];
+  /** Set after a schedule change: only due times up to this time count as used. */
+  readonly takenThroughMs: number | null;
+  /** The misfire policy excluded the runs, so they end as skipped instead of cancelled. Since entry version 9. */
+  readonly isSkipped?: true;
+}
+
+/** The cluster clock stepped: either it was wrong before, or it is wrong now. Since entry version 8. */
+export interface ClockJumped {
+  readonly type: 'ClockJumped';
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+/** The corrections to apply to one task after a clock error. */
+export interface ClockCorrection {
+  /** Due times after this no longer count as used, except for those in `sentEarly`. */
+  readonly takenThroughMs: number;
+  readonly sentEarly: readonly DueSpan[];
+  /** Executions with timestamps in the future. `byMs` is how far the timestamps were ahead. */
+  readonly runs: readonly number[];
+  readonly byMs: number;
+  /** The new start of an interval, if it would have started in the future. */
+  readonly anchorMs?: number;
+}
+/**
+ * The next due time no longer matched the schedule, because clocks had been wrong or time zone rules had changed. Since
+ * entry version 8.
+ */
+export interface TaskReplanned {
+  readonly type: 'TaskReplanned';
+  readonly taskId: TaskId;
+  readonly nextAtMs: number | null;
+  readonly setRight?: ClockCorrection;
+  /** Since entry version 10. */
+  readonly plan?: OccurrencePlan;
+}
+/**
+ * All tasks were scanned, and their due times follow this time zone database. If `setBackToMs` matches the last
+ * backward clock step, their due times also follow the corrected clock.
+ */
+export interface TasksLookedThrough {
+  readonly type: 'TasksLookedThrough';
+  readonly tzdata: string;
+  readonly setBackToMs: number | null;
+}
+
+export interface NodeStarted {
+  readonly type: 'NodeStarted';
+  readonly nodeId: string;
+  readonly instance: string;
+  readonly incarnation: number;
+  /** Adds the start to the cluster history. Since entry version 8. */
+  readonly isRecorded?: true;
+}
+/** A member became the leader. Since entry version 8. */
+export interface LeaderElected extends Election {
+  readonly type: 'LeaderElected';
+  readonly nodeId: string;
+  readonly term: number;
+}
+/** The leader records the current members and the changes since the last record. Since entry version 8. */
+export interface MembersRecorded {
+  readonly type: 'MembersRecorded';
+  readonly members: readonly RecordedMember[];
+  readonly changes: readonly MemberChange[];
+}
+
+/** Retention deletes old executions of a task. Every deletion is an event, in batches of limited size. */
+export interface HistoryPruned {
+  readonly type: 'HistoryPruned';
+  readonly taskId: TaskId;
+  readonly runs: readonly number[];
+  readonly throughRun: number;
+}
+export interface TaskRemoved {
+  readonly type: 'TaskRemoved';
+  readonly taskId: TaskId;
+  /** The remaining executions of the task, which are deleted with it. */
+  readonly runs: readonly number[];
+}
+export interface IdempotencyKeysExpired {
+  readonly type: 'IdempotencyKeysExpired';
+  readonly keys: readonly string[];
+}
+
+/**
+ * The result of a command. A command that is retried after a failover gets this result and is not executed again. Since
+ * entry version 2.
+ */
+export interface CommandDone {
+  readonly type: 'CommandDone';
+  readonly commandId: CommandId;
+  readonly taskId: TaskId;
+  /** The version of the task after a change. Since entry version 8. */
+  readonly version?: number;
+}
+
+/**
+ * The audit record of an admin operation, committed before the operation is executed. Since entry version 3, like the
+ * effects of operations.
+ */
+export interface OperationRequested {
+  readonly type: 'OperationRequested';
+  readonly requestId: CommandId;
+  readonly operation: ClusterOperation;
+  /** The namespace of the caller's token, if it has one. Since entry version 10. */
+  readonly tenant?: string;
+}
+/** Records the outcome of an admin operation in the audit log. Since entry version 5. */
+export interface OperationEnded {
+  readonly type: 'OperationEnded';
+  readonly requestId: CommandId;
+  readonly operation: ClusterOperation;
+  readonly end: AdminOperationOutcome;
+}
+/** Sets the secret from which report tokens are derived. It is generated once. Since entry version 8. */
+export interface ReportKeyChosen {
+  readonly type: 'ReportKeyChosen';
+  readonly reportKey: string;
+}
+/** Creates or replaces a named limit. Since entry version 8, as is `LimitRemoved`. */
+export interface LimitSet {
+  readonly type: 'LimitSet';
+  readonly name: string;
+  readonly limit: NamedLimit;
+}
+export interface LimitRemoved {
+  readonly type: 'LimitRemoved';
+  readonly name: string;
+}
+/** Replaces the quotas of a namespace. Null removes them. Since entry version 10. */
+export interface QuotaSet {
+  readonly type: 'QuotaSet';
+  readonly namespace: string;
+  readonly quota: Quota | null;
+}
+/** Converts the stored runs of the tasks up to this id to their compact form. Since entry version 10. */
+export interface RunsConverted {
+  readonly type: 'RunsConverted';
+  readonly throughTaskId: TaskId;
+}
+/** Changes the cluster's retention settings. Since entry version 10. */
+export interface RetentionSet {
+  readonly type: 'RetentionSet';
+  readonly changes: RetentionChanges;
+}
+/**
+ * Sets a target's maximum number of concurrent requests. A null `concurrency` restores the default. Since entry version
+ * 9.
+ */
+export interface TargetSet {
+  readonly type: 'TargetSet';
+  /** The target's origin, such as `https://api.example`. */
+  readonly target: string;
+  /** The value after the event, even if only the health check changes. */
+  readonly concurrency: number | null;
+  /** Absent if no health check changes. Since entry version 10. */
+  readonly healthCheck?: HealthCheckChange;
+}
+/**
+ * Sets a holiday calendar, in its stored form. Since entry version 9, as are `CalendarRemoved` and `CalendarFollowed`.
+ * Since entry version 10, `days` can include workdays and events (src/schedule/calendar-content.ts).
+ */
+export interface CalendarSet {
+  readonly type: 'CalendarSet';
+  /** The calendar's name, prefixed with its namespace if it has one. */
+  readonly name: string;
+  readonly days: string;
+}
+export interface CalendarRemoved {
+  readonly type: 'CalendarRemoved';
+  readonly name: string;
+}
+/** All tasks that reference the calendar were replanned for the change made at `changedAtMs`. */
+export interface CalendarFollowed {
+  readonly type: 'CalendarFollowed';
+  readonly name: string;
+  readonly changedAtMs: number;
+}
+/** Creates an API token. Since entry version 8, as is `TokenRevoked`. */
+export interface TokenCreated extends TokenGrant {
+  readonly type: 'TokenCreated';
+  readonly name: string;
+  readonly hash: string;
+}
+export interface TokenRevoked {
+  readonly type: 'TokenRevoked';
+  readonly name: string;
+}
+/**
+ * Records targets that have been down for a while or have recovered. Targets that change at about the same time share
+ * one event. Since entry version 9.
+ */
+export interface TargetsChanged extends TargetChanges {
+  readonly type: 'TargetsChanged';
+  /** Abandoned targets: no task calls them any more, so it is unknown whether they have recovered. */
+  readonly forsaken?: readonly string[];
+}
+/** Replaces the list of outages that no `TargetsChanged` has recorded yet. Since entry version 10. */
+export interface OutagesObserved {
+  readonly type: 'OutagesObserved';
+  readonly outages: TargetChanges['down'];
+}
+/** These URLs were notified that runs have waited a long time for this target. Since entry version 9. */
+export interface WaitingTold {
+  readonly type: 'WaitingTold';
+  readonly target: string;
+  readonly urls: readonly string[];
+}
+export interface SchedulingPaused {
+  readonly type: 'SchedulingPaused';
+}
+export interface SchedulingResumed {
+  readonly type: 'SchedulingResumed';
+}
+export interface NodeDrained {
+  readonly type: 'NodeDrained';
+  readonly nodeId: string;
+}
+export interface NodeUndrained {
+  readonly type: 'NodeUndrained';
+  readonly nodeId: string;
+}
+
+export type TaskEvent =
+  | TaskCreated
+  | TaskUpdated
+  | TaskPaused
+  | TaskResumed
+  | TaskCancelled
+  | ExecutionRequested
+  | ExecutionRevived
+  | SuccessExpected
+  | SuccessMissed
+  | DueTimeHurried
+  | RunPutOff
+  | ExecutionFellDue
+  | RunsReplaced
+  | RunsRemembered
+  | DueTimesSkipped
+  | ExecutionClaimed
+  | AttemptClaimed
+  | ExecutionSucceeded
+  | AttemptFailed
+  | ExecutionFailed
+  | ExecutionDoubted
+  | JobAwaited
+  | AttemptLost
+  | AttemptWithheld
+  | ExecutionsWithdrawn
+  | ClockJumped
+  | TaskReplanned
+  | TasksLookedThrough
+  | NodeStarted
+  | LeaderElected
+  | MembersRecorded
+  | HistoryPruned
+  | TaskRemoved
+  | IdempotencyKeysExpired
+  | CommandDone
+  | OperationRequested
+  | OperationEnded
+  | ReportKeyChosen
+  | TargetsChanged
+  | OutagesObserved
+  | WaitingTold
+  | SchedulingPaused
+  | LimitSet
+  | LimitRemoved
+  | RetentionSet
+  | RunsConverted
+  | QuotaSet
+  | TargetSet
+  | CalendarSet
+  | CalendarRemoved
+  | CalendarFollowed
+  | TokenCreated
+  | TokenRevoked
+  | SchedulingResumed
+  | NodeDrained
+  | NodeUndrained;

@@ -1,0 +1,273 @@
+import { castDraft, produce } from 'immer';
+import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState } from '../execution.ts';
+import { transitionExecution } from '../lifecycle.ts';
+import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from '../limits.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { areClaimsReturned, isUnsentPreclaim } from '../runs/preclaim.ts';
+import { type StoredWait, sumWaits, type WithheldCause } from '../runs/waits.ts';
+import type { Task } from '../task.ts';
+import type {
+  AttemptClaimed,
+  AttemptFailed,
+  AttemptLost,
+  AttemptMeasurement,
+  AttemptWithheld,
+  ClaimHolder,
+  ExecutionFailed,
+  ExecutionRequested,
+  JobAwaited,
+} from './event.ts';
+
+/**
+ * State transitions of a single execution. Every new state comes from the transition table of the execution machine.
+ */
+
+const TERMINAL_STATES: ReadonlySet<ExecutionState> = new Set([
+  'succeeded',
+  'failed',
+  'skipped',
+  'cancelled',
+  'unknown',
+]);
+export const isEnded = (execution: Execution): boolean => TERMINAL_STATES.has(execution.state);
+
+const openAttempt = (task: Task, number: number, sender: ClaimHolder, atMs: number): Attempt => ({
+  number,
+  nodeId: sender.nodeId,
+  incarnation: sender.incarnation,
+  ...(sender.instance === undefined ? {} : { instance: sender.instance }),
+  ...(sender.isPolled === undefined ? {} : { isPolled: true }),
+  ...(sender.isPolled && task.definition.timeoutMs !== undefined && { leaseMs: task.definition.timeoutMs }),
+  ...(sender.poll === undefined ? {} : { poll: sender.poll }),
+  version: task.version,
+  claimedAtMs: atMs,
+  result: 'open',
+  startedAtMs: null,
+  endedAtMs: null,
+  status: null,
+  error: null,
+  excerpt: null,
+});
+
+export function beginExecution(
+  task: Task,
+  begin: { run: number; executionId: ExecutionId; scheduledAtMs: number; sender: ClaimHolder; atMs: number },
+  version: number,
+): Execution {
+  const isPreclaim = begin.atMs < begin.scheduledAtMs && version >= FEATURE_LEVELS.preclaimState;
+  return {
+    executionId: begin.executionId,
+    taskId: task.taskId,
+    run: begin.run,
+    trigger: 'schedule',
+    scheduledAtMs: begin.scheduledAtMs,
+    late: begin.atMs - begin.scheduledAtMs > LATE_AFTER_MS || begin.scheduledAtMs < task.createdAtMs,
+    state: transitionExecution('due', isPreclaim ? 'HOLD' : 'CLAIM'),
+    attempts: [openAttempt(task, 1, begin.sender, begin.atMs)],
+    failures: 0,
+    nextAttemptAtMs: null,
+    createdAtMs: begin.atMs,
+    endedAtMs: null,
+  };
+}
+
+/** Adds the waits of a claim or a result to the newest attempt, and the cause if that attempt was withheld. */
+export function recordWaits(
+  execution: Execution,
+  { waits, cause }: { readonly waits?: readonly StoredWait[]; readonly cause?: WithheldCause },
+  version: number,
+): Execution {
+  const attempt = (waits ?? cause) === undefined ? undefined : execution.attempts.at(-1);
+  if (attempt === undefined || version < FEATURE_LEVELS.waits) return execution;
+  const waited = waits === undefined ? attempt : { ...attempt, waits: sumWaits(attempt.waits?.concat(waits) ?? waits) };
+  const recorded: Attempt = cause === undefined ? waited : { ...waited, withheldCause: cause };
+  return { ...execution, attempts: execution.attempts.with(-1, recorded) };
+}
+
+/** Turns a preclaimed run into what it would be if it had been claimed at its due time. */
+export function markPreclaimDue(execution: Execution): Execution {
+  const { state, scheduledAtMs, attempts } = execution;
+  if (state !== 'held') return execution;
+  return {
+    ...execution,
+    state: transitionExecution(state, 'FALL_DUE'),
+    attempts: attempts.map((attempt) => ({ ...attempt, claimedAtMs: scheduledAtMs })),
+    createdAtMs: scheduledAtMs,
+  };
+}
+
+export function requestExecution(task: Task, requested: ExecutionRequested, atMs: number): Execution {
+  const { run, executionId, own, backfill, trace } = requested;
+  return {
+    executionId,
+    taskId: task.taskId,
+    run,
+    trigger: backfill === undefined ? 'manual' : 'backfill',
+    scheduledAtMs: backfill?.scheduledAtMs ?? atMs,
+    late: false,
+    state: transitionExecution('due', 'REQUEST'),
+    attempts: [],
+    failures: 0,
+    nextAttemptAtMs: atMs,
+    createdAtMs: atMs,
+    endedAtMs: null,
+    ...(own === undefined ? {} : { own }),
+    ...(trace === undefined ? {} : { trace }),
+    ...(backfill === undefined ? {} : { backfill: planOf(backfill) }),
+  };
+}
+
+const planOf = ({ sinceMs, left, again }: BackfillPlan): BackfillPlan =>
+  again === undefined ? { sinceMs, left } : { sinceMs, left, again };
+
+export function claimAttempt(
+  execution: Execution,
+  task: Task,
+  claim: AttemptClaimed,
+  atMs: number,
+  version: number,
+): Execution {
+  return produce(execution, (draft) => {
+    draft.state = transitionExecution(execution.state, 'CLAIM');
+    draft.nextAttemptAtMs = null;
+    delete draft.backfill;
+    if (isUnsentPreclaim(execution) && atMs - execution.scheduledAtMs > LATE_AFTER_MS) draft.late = true;
+    draft.attempts.push(castDraft(openAttempt(task, claim.attempt, claim, atMs)));
+    if (draft.attempts.length <= RETAINED_ATTEMPTS_MAX) return;
+    // Returned claims must not displace the failures, which the retry policy reads, or the run's first claim.
+    const returned = execution.attempts.findIndex(({ result }, index) => index > 0 && result === 'withheld');
+    draft.attempts.splice(returned > 0 && version >= FEATURE_LEVELS.returnedClaims ? returned : 0, 1);
+  });
+}
+
+/**
+ * Resets the execution's failure count for a manual retry. Attempt numbers keep increasing, so that the target can
+ * distinguish the attempts.
+ */
+export const resetForRetry = (execution: Execution, atMs: number, version: number): Execution => ({
+  ...execution,
+  state: transitionExecution(execution.state, 'REVIVE'),
+  failures: 0,
+  nextAttemptAtMs: atMs,
+  endedAtMs: null,
+  ...(version < FEATURE_LEVELS.outages ? {} : { revivedAtMs: atMs }),
+});
+
+type TerminalTransition = 'SUCCEED' | 'FAIL';
+type MeasuredEvent = AttemptMeasurement | AttemptFailed | ExecutionFailed;
+
+const omitPoll = ({ poll: _, ...attempt }: Attempt): Attempt => attempt;
+
+export function endAttempt(
+  execution: Execution,
+  measured: MeasuredEvent,
+  transition: TerminalTransition | 'RETRY',
+  next: number,
+): Execution {
+  // Copies without Immer for speed, because this runs on every fire.
+  const { startedAtMs, endedAtMs, status, error, excerpt } = measured;
+  const isFree = 'isFree' in measured;
+  const targetFailure = 'isAway' in measured ? ({ isAway: true } as const) : {};
+  const result = transition === 'SUCCEED' ? 'succeeded' : 'failed';
+  const measurement = { result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure } as const;
+  const attempt = execution.attempts.at(-1);
+  const ended: Execution = {
+    ...execution,
+    state: transitionExecution(execution.state, transition),
+    attempts: attempt === undefined ? [] : execution.attempts.with(-1, { ...omitPoll(attempt), ...measurement }),
+    failures: execution.failures + (transition === 'SUCCEED' || isFree ? 0 : 1),
+  };
+  return transition === 'RETRY'
+    ? { ...ended, nextAttemptAtMs: next }
+    : { ...ended, nextAttemptAtMs: null, endedAtMs: next };
+}
+
+/** Marks the execution as running at its target, which reports the result later. */
+export function markJobRunning(
+  execution: Execution,
+  { silentAtMs, accepted, word, leasedAtMs }: JobAwaited,
+  atMs: number,
+): Execution {
+  // A renewal that follows the worker's result must not shorten the deadline of the accepted job.
+  if (leasedAtMs !== undefined && execution.attempts.at(-1)?.status !== null) return execution;
+  return produce(execution, (draft) => {
+    draft.state = transitionExecution(execution.state, 'AWAIT');
+    draft.nextAttemptAtMs = silentAtMs;
+    const attempt = draft.attempts.at(-1);
+    if (attempt === undefined) return;
+    Object.assign(attempt, accepted);
+    if (leasedAtMs !== undefined) attempt.startedAtMs ??= leasedAtMs;
+    if (word !== undefined) attempt.word = { atMs, ...word };
+  });
+}
+
+/** Requeues the execution after an attempt was lost or released, which is not the target's fault. */
+export function requeueExecution(
+  execution: Execution,
+  { type, nextAttemptAtMs }: AttemptLost | AttemptWithheld,
+  atMs: number,
+  version: number,
+): Execution {
+  const transition = type === 'AttemptLost' ? 'LOSE' : 'RELEASE';
+  return produce(execution, (draft) => {
+    draft.state = transitionExecution(execution.state, transition);
+    draft.nextAttemptAtMs = nextAttemptAtMs;
+    const attempt = draft.attempts.at(-1);
+    if (attempt !== undefined) {
+      attempt.result = transition === 'LOSE' ? 'lost' : 'withheld';
+      delete attempt.poll;
+      const isCounted = attempt.isPolled === true || version >= FEATURE_LEVELS.returnedClaims;
+      if (transition === 'RELEASE' && isCounted) draft.withheld = (draft.withheld ?? 0) + 1;
+      attempt.endedAtMs = atMs;
+    }
+  });
+}
+
+/** Corrects timestamps in the future. They came from a clock that was ahead by `byMs` and last showed `shownMs`. */
+export function correctExecutionTimes(execution: Execution, byMs: number, shownMs: number, atMs: number): Execution {
+  const { state, scheduledAtMs, attempts, createdAtMs, endedAtMs, nextAttemptAtMs } = execution;
+  return {
+    ...execution,
+    state: state === 'held' && scheduledAtMs <= shownMs ? transitionExecution(state, 'FALL_DUE') : state,
+    attempts: attempts.map((attempt) => correctAttemptTimes(attempt, atMs)),
+    createdAtMs: Math.min(createdAtMs, atMs),
+    endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
+    nextAttemptAtMs:
+      nextAttemptAtMs === null || nextAttemptAtMs <= atMs ? nextAttemptAtMs : Math.max(atMs, nextAttemptAtMs - byMs),
+  };
+}
+
+function correctAttemptTimes(attempt: Attempt, atMs: number): Attempt {
+  const { endedAtMs, word } = attempt;
+  return {
+    ...attempt,
+    endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
+    ...(word === undefined ? {} : { word: { ...word, atMs: Math.min(word.atMs, atMs) } }),
+  };
+}
+
+export function cancelExecution(execution: Execution, atMs: number, version: number): Execution {
+  const closed = closeExecution(execution, 'CANCEL', null, atMs);
+  return version < FEATURE_LEVELS.returnedClaims || areClaimsReturned(closed) ? closed : { ...closed, mayBeSent: true };
+}
+
+export function closeExecution(
+  execution: Execution,
+  transition: 'CANCEL' | 'DOUBT' | 'SKIP',
+  error: string | null,
+  atMs: number,
+): Execution {
+  return produce(execution, (draft) => {
+    draft.state = transitionExecution(execution.state, transition);
+    draft.nextAttemptAtMs = null;
+    draft.endedAtMs = atMs;
+    delete draft.backfill;
+    const attempt = draft.attempts.at(-1);
+    if (attempt?.result === 'open') {
+      attempt.result = 'lost';
+      attempt.endedAtMs = atMs;
+      attempt.error = error;
+      delete attempt.poll;
+    }
+  });
+}

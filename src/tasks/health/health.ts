@@ -1,0 +1,243 @@
+import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../callbacks/receiver.ts';
+import { type Execution, hasOpenAttempt } from '../execution.ts';
+import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS, TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
+import { nextDeadlineWatch } from '../notifications/success-deadline.ts';
+import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
+import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../retries/outage.ts';
+import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
+import type { Task } from '../task.ts';
+import { failingSinceMs } from './failing-run.ts';
+import type { CauseKind, HealthState } from './health-states.ts';
+
+/** Computes the health state of a task. The API, the CLI, the dashboard and the metrics all show this result. */
+
+export interface HealthCause {
+  readonly kind: CauseKind;
+  readonly target: string | null;
+  readonly limit: string | null;
+  /** The status or the error, such as `HTTP 503` or `timeout`. */
+  readonly detail: string | null;
+}
+
+/** One reason why a task is not healthy. */
+export interface HealthProblem {
+  readonly state: 'overdue' | 'failing' | 'blocked';
+  readonly sinceMs: number;
+  readonly cause: HealthCause;
+  /** The start of the outage, if the cause is one. */
+  readonly downSinceMs?: number;
+}
+
+export interface TaskHealth {
+  readonly state: HealthState;
+  /** Null for a healthy task. */
+  readonly sinceMs: number | null;
+  /** The first problem determines the state. An overdue task has a second one if it is also failing or blocked. */
+  readonly problems: readonly HealthProblem[];
+  /** The number of runs that have been held back for longer than the grace period, among those that were read. */
+  readonly queued: number;
+}
+
+export interface HealthFacts {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner | null;
+  /** Some runs of the task, in any order: the newest ones, open ones, and the last one that failed. */
+  readonly runs: readonly Execution[];
+  /** The start of the task's failures according to the `failing` table, which can lag behind `runs`. */
+  readonly failingSinceMs: number | undefined;
+  /** Why the subjects of `listLateRuns` are queued, according to the leader. */
+  readonly queued: ReadonlyMap<Task | Execution, QueuedStatus | null>;
+  /** The targets that are down. */
+  readonly outages: readonly Outage[];
+  /** The URL prefixes that have a health check. */
+  readonly checkedPrefixes: readonly string[];
+  readonly isSchedulingPaused: boolean;
+  readonly hasLeader: boolean;
+}
+
+export const HEALTHY: TaskHealth = { state: 'healthy', sinceMs: null, problems: [], queued: 0 };
+
+export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
+  if (task.state === 'cancelled') return HEALTHY;
+  const held = listHeldRuns(task, facts);
+  const blocked = findBlocked(task, held, facts);
+  const problems = [findOverdue(task, facts), findFailing(task, blocked, facts) ?? blocked].filter(
+    (problem) => problem !== null,
+  );
+  const [worst] = problems;
+  if (worst !== undefined) return { state: worst.state, sinceMs: worst.sinceMs, problems, queued: held.length };
+  if (task.state !== 'paused') return HEALTHY;
+  const pause = task.records.findLast(({ type }) => type.startsWith('TaskPaused'));
+  return { ...HEALTHY, state: 'paused', sinceMs: pause?.atMs ?? task.updatedAtMs };
+}
+
+/** Assesses a task without its runs and the state of the cluster. */
+export const assessTaskAlone = (task: Task): TaskHealth =>
+  assessHealth(task, {
+    nowMs: 0,
+    planner: null,
+    runs: [],
+    failingSinceMs: undefined,
+    queued: new Map(),
+    outages: [],
+    checkedPrefixes: [],
+    isSchedulingPaused: false,
+    hasLeader: false,
+  });
+
+const createCause = (kind: CauseKind, fields: Partial<HealthCause> = {}): HealthCause => ({
+  kind,
+  target: null,
+  limit: null,
+  detail: null,
+  ...fields,
+});
+
+function findOverdue(task: Task, { runs, planner }: HealthFacts): HealthProblem | null {
+  if (task.definition.expect === undefined) return null;
+  const ends = runs.map(({ state, endedAtMs }) => (state === 'succeeded' ? (endedAtMs ?? 0) : 0));
+  const succeededAtMs = Math.max(task.lastSuccessMs ?? 0, ...ends);
+  const { records } = task;
+  const missed = records.find(({ type, atMs }) => type === 'SuccessMissed' && atMs > succeededAtMs);
+  if (missed === undefined) return null;
+  // A full history may have lost the first missed deadline, so the schedule determines it.
+  const isCut = records.length >= TASK_HISTORY_RECORDS_MAX && (records[0]?.atMs ?? 0) > succeededAtMs;
+  const first =
+    isCut && planner !== null ? nextDeadlineWatch(task, Math.max(succeededAtMs, task.createdAtMs), planner) : null;
+  const sinceMs = Math.min(missed.atMs, first?.checkAtMs ?? missed.atMs);
+  return { state: 'overdue', sinceMs, cause: createCause('missed_deadline') };
+}
+
+function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFacts): HealthProblem | null {
+  const goodRun = Math.max(0, ...facts.runs.map(({ state, run }) => (state === 'succeeded' ? run : 0)));
+  const failing = facts.runs
+    .filter((execution) => execution.run > goodRun && failingSinceMs(execution) !== null)
+    .sort((a, b) => b.run - a.run);
+  const [newest] = failing;
+  if (newest === undefined) return null;
+  // A row that predates the last success describes earlier failures.
+  const { failingSinceMs: recordedMs = 0 } = facts;
+  const sinceMs = Math.min(
+    recordedMs > (task.lastSuccessMs ?? 0) ? recordedMs : Infinity,
+    ...failing.map((execution) => failingSinceMs(execution) ?? Infinity),
+  );
+  if (blocked?.downSinceMs !== undefined) return { ...blocked, state: 'failing', sinceMs };
+  const attempt = newest.attempts.findLast(({ result }) => result === 'failed' || result === 'lost');
+  const outage = attempt?.isAway === true || attempt?.startedAtMs == null ? findOutage(task, facts) : undefined;
+  if (outage !== undefined) return { state: 'failing', sinceMs, ...describeOutage(outage) };
+  const reason = attempt?.error ?? attempt?.status ?? null;
+  const detail = reason === null ? null : describeFailure(String(reason));
+  return { state: 'failing', sinceMs, cause: createCause('failed_runs', { target: originOf(task), detail }) };
+}
+
+/** A task's next due time, or one of its runs, that may have been held back for longer than the grace period. */
+interface LateRun {
+  readonly subject: Task | Execution;
+  readonly sinceMs: number;
+}
+
+export function listLateRuns(task: Task, { runs, nowMs }: Pick<HealthFacts, 'runs' | 'nowMs'>): readonly LateRun[] {
+  if (task.state !== 'scheduled') return [];
+  // With `overlap: queue`, a run waits for the previous one by design.
+  const isSerial = task.definition.overlap === 'queue' && task.openRuns.length > 0;
+  const due = runs
+    .filter(({ run }) => !isSerial || run === task.openRuns[0])
+    .map((run) => ({ subject: run, sinceMs: unsentSinceMs(run, nowMs) }));
+  return [{ subject: task, sinceMs: (isSerial ? null : nextPollAtMs(task)) ?? Infinity }, ...due].filter(
+    ({ sinceMs }) => sinceMs <= nowMs - BLOCKED_AFTER_MS,
+  );
+}
+
+/** Returns since when the run's current attempt has been due. Infinity if no attempt is due or claimed. */
+function unsentSinceMs(execution: Execution, nowMs: number): number {
+  const { state, attempts, nextAttemptAtMs, scheduledAtMs, createdAtMs } = execution;
+  const claimedAtMs = attempts.at(-1)?.claimedAtMs ?? Infinity;
+  const dueAtMs =
+    state === 'waiting' ? (nextAttemptAtMs ?? Infinity) : hasOpenAttempt(execution) ? claimedAtMs : Infinity;
+  // A node that finds no slot returns its claim, and the run is claimed again a moment later. The wait continues.
+  const isUnsent = attempts.length > 0 && attempts.every(({ result }) => result === 'withheld' || result === 'open');
+  if (!isUnsent || dueAtMs > nowMs + NO_FREE_SLOT_RETRY_MS) return Math.max(dueAtMs, scheduledAtMs);
+  return execution.trigger === 'schedule' ? scheduledAtMs : Math.max(createdAtMs, attempts[0]?.claimedAtMs ?? 0);
+}
+
+type HeldRun = Pick<LateRun, 'sinceMs'> & Pick<QueuedStatus, 'reason' | 'name'>;
+
+/** Lists the late runs that are not in flight and do not wait for an earlier run, oldest first. */
+function listHeldRuns(task: Task, facts: HealthFacts): readonly HeldRun[] {
+  const held = listLateRuns(task, facts).flatMap(({ subject, sinceMs }): readonly HeldRun[] => {
+    const { reason = null, name = null } = facts.queued.get(subject) ?? {};
+    if (reason === 'overlap') return [];
+    if (reason !== null || !('run' in subject)) return [{ sinceMs, reason, name }];
+    // Only the leader knows that a claimed run waits for a slot on its node.
+    if (subject.state !== 'waiting') return [];
+    const cause = subject.attempts.at(-1)?.withheldCause;
+    const hadNoSlot = cause === 'slot_timeout' || cause === 'queue_full';
+    return [{ sinceMs, reason: hadNoSlot ? 'target_concurrency' : null, name }];
+  });
+  return held.sort((a, b) => a.sinceMs - b.sinceMs);
+}
+
+const CAUSE_BY_WAIT_REASON: Readonly<Record<WaitReason, CauseKind>> = {
+  target_concurrency: 'target_concurrency',
+  task_concurrency: 'target_concurrency',
+  limit_concurrency: 'limit',
+  rate_limit: 'limit',
+  node_concurrency: 'node_concurrency',
+  namespace_quota: 'namespace_quota',
+  circuit_breaker: 'target_down',
+  retry_budget: 'target_down',
+  no_worker: 'no_worker',
+  paused: 'scheduling_paused',
+  no_leader: 'no_leader',
+  no_sender: 'no_sender',
+  overlap: 'queued',
+  backoff: 'queued',
+};
+
+function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): HealthProblem | null {
+  const sinceMs = held[0]?.sinceMs;
+  if (sinceMs === undefined) return null;
+  const blockedBy = (cause: HealthCause): HealthProblem => ({ state: 'blocked', sinceMs, cause });
+  if (facts.isSchedulingPaused) return blockedBy(createCause('scheduling_paused'));
+  if (!facts.hasLeader) return blockedBy(createCause('no_leader'));
+  const { reason = null, name = null } = held.find((run) => run.reason !== null) ?? {};
+  const kind = reason === null ? 'queued' : CAUSE_BY_WAIT_REASON[reason];
+  if (kind === 'limit') return blockedBy(createCause(kind, { limit: name ?? task.definition.limit ?? null }));
+  if (kind === 'no_sender' || kind === 'node_concurrency' || kind === 'namespace_quota')
+    return blockedBy(createCause(kind));
+  const outage = findOutage(task, facts);
+  if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
+  return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task) }));
+}
+
+/** Returns the widest outage that covers the task's URL. */
+function findOutage({ definition }: Task, { outages, checkedPrefixes }: HealthFacts): Outage | undefined {
+  const url = resolveCallbackUrl(definition);
+  if (outages.length === 0 || !URL.canParse(url)) return undefined;
+  const { origin, path, location } = parseTargetKeys(url);
+  const covers = ({ target }: Outage): boolean =>
+    target === origin ||
+    target === path ||
+    (isPathOfOrigin(`${location}/`, target) && checkedPrefixes.includes(target));
+  return outages.filter(covers).sort((a, b) => a.target.length - b.target.length)[0];
+}
+
+function describeOutage({ target, reason, sinceMs }: Outage): Pick<HealthProblem, 'cause' | 'downSinceMs'> {
+  const cause =
+    reason === NOT_CONNECTED_REASON
+      ? createCause('no_worker', { target })
+      : createCause('target_down', { target, detail: describeFailure(reason) });
+  return { cause, downSinceMs: sinceMs };
+}
+
+/** Formats an HTTP status or an error code. */
+function describeFailure(reason: string): string {
+  if (/^\d+$/.test(reason)) return `HTTP ${reason}`;
+  return reason.endsWith('_timeout') && !isUnreachable(reason) ? 'timeout' : reason;
+}
+
+/** The origin of the task's URL, which has no credentials, path or query. */
+export function originOf({ definition }: Task): string | null {
+  const url = resolveCallbackUrl(definition);
+  return URL.canParse(url) ? parseTargetKeys(url).origin : null;
+}

@@ -1,0 +1,109 @@
+import { isInScope } from '../access/access-scope.ts';
+import type { AccessScope } from '../decide/command.ts';
+import { INCIDENT_TASKS_MAX } from '../limits.ts';
+import { NOTIFICATION_TAG } from '../notifications/notification.ts';
+import type { Task } from '../task.ts';
+import { type HealthCause, type HealthProblem, originOf, type TaskHealth } from './health.ts';
+import { CAUSE_KINDS, HEALTH_STATES, type HealthState } from './health-states.ts';
+
+/** Counts tasks by health state, and groups their problems by cause. */
+
+export interface AssessedTask {
+  readonly task: Task;
+  readonly health: TaskHealth;
+}
+
+export interface Incident {
+  readonly cause: HealthCause;
+  /** The worst state that the cause has led to. */
+  readonly state: HealthProblem['state'];
+  readonly sinceMs: number;
+  readonly taskCount: number;
+  readonly queued: number;
+  /** The tasks that were affected first. */
+  readonly tasks: readonly Task[];
+}
+
+/** The number of tasks in a scope, without notification tasks. */
+export interface TaskTotals {
+  readonly total: number;
+  /** The tasks whose lifecycle state is `paused`, whatever their health. */
+  readonly paused: number;
+}
+
+export type HealthCounts = Readonly<Record<HealthState, number>>;
+
+export interface HealthSummary {
+  readonly counts: HealthCounts;
+  /** Worst first. */
+  readonly incidents: readonly Incident[];
+}
+
+const isNotification = ({ definition }: Task): boolean => definition.tags.includes(NOTIFICATION_TAG);
+
+/** `unhealthy` are the overdue, failing and blocked tasks of all scopes. */
+export function summarizeHealth(
+  unhealthy: readonly AssessedTask[],
+  scope: AccessScope,
+  { total, paused }: TaskTotals,
+): HealthSummary {
+  const visible = unhealthy.filter(({ task }) => isInScope(task, scope));
+  const counted = visible.filter(({ task }) => !isNotification(task));
+  const count = (state: HealthState): number => counted.filter(({ health }) => health.state === state).length;
+  // The totals may have been read at another moment than the tasks.
+  const onlyPaused = Math.max(0, paused - counted.filter(({ task }) => task.state === 'paused').length);
+  const counts = {
+    overdue: count('overdue'),
+    failing: count('failing'),
+    blocked: count('blocked'),
+    paused: onlyPaused,
+    healthy: Math.max(0, total - counted.length - onlyPaused),
+  };
+  return { counts, incidents: groupIncidents(visible) };
+}
+
+interface TaskProblem extends HealthProblem {
+  readonly task: Task;
+  readonly queued: number;
+}
+
+function listProblems({ task, health: { problems, queued } }: AssessedTask): readonly TaskProblem[] {
+  if (!isNotification(task)) return problems.map((problem) => ({ ...problem, task, queued }));
+  // A notification that only waits for a slot has not failed. Its path may be a secret, so only its origin is shown.
+  return problems
+    .filter(({ state, downSinceMs }) => state === 'failing' || downSinceMs !== undefined)
+    .map(({ sinceMs, cause }) => ({
+      state: 'failing',
+      sinceMs,
+      cause: { ...cause, kind: 'notification_failed', target: originOf(task) },
+      task,
+      queued,
+    }));
+}
+
+const rankOf = ({ state }: Pick<HealthProblem, 'state'>): number => HEALTH_STATES.indexOf(state);
+
+function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
+  const problems = tasks.flatMap(listProblems).sort((a, b) => a.sinceMs - b.sinceMs);
+  const groups = Map.groupBy(problems, ({ cause }) =>
+    JSON.stringify([cause.kind, cause.target, cause.limit, cause.detail]),
+  );
+  const incidents = [...groups.values()].map((group): Incident => {
+    const { cause, state } = group.reduce((worst, one) => (rankOf(one) < rankOf(worst) ? one : worst));
+    return {
+      cause,
+      state,
+      sinceMs: group.reduce((first, one) => Math.min(first, one.downSinceMs ?? one.sinceMs), Infinity),
+      taskCount: group.length,
+      queued: group.reduce((sum, { queued }) => sum + queued, 0),
+      tasks: group.slice(0, INCIDENT_TASKS_MAX).map(({ task }) => task),
+    };
+  });
+  return incidents.sort(
+    (a, b) =>
+      rankOf(a) - rankOf(b) ||
+      b.taskCount - a.taskCount ||
+      CAUSE_KINDS.indexOf(a.cause.kind) - CAUSE_KINDS.indexOf(b.cause.kind) ||
+      a.sinceMs - b.sinceMs,
+  );
+}

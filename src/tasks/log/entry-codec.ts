@@ -1,0 +1,329 @@
+import { ok, type Result, refused } from '../../base/result.ts';
+import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated, TaskEvent } from '../evolve/event.ts';
+import { createTask } from '../evolve/new-task.ts';
+import { formatScheduledExecutionId } from '../execution.ts';
+import { copyStoredFields } from '../fields/stored-fields.ts';
+import { getNamespacedKey } from '../namespaced-key.ts';
+import type { StoredWait } from '../runs/waits.ts';
+import type { Callback, RetryPolicy, Task, TaskDefinition } from '../task.ts';
+import type { EntryContent, LogDecision } from './entry.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
+
+/**
+ * Log entry codec. An entry is JSON, and each decision is encoded when it is made. Most of a log consists of simple
+ * task creations and successful runs, so these have a compact encoding that speeds up the log, replication and decoding
+ * (decision 0020).
+ */
+type CompactDecision = CompactCreation | CompactClaim | CompactSuccess;
+
+export function encodeDecision(decision: LogDecision, version: number): string {
+  const readable =
+    version < FEATURE_LEVELS.occurrences
+      ? { ...decision, events: decision.events.map(omitOccurrenceFields) }
+      : decision;
+  return JSON.stringify(toCompact(readable, version) ?? readable);
+}
+
+/** Event fields of entry version 10. The leader always computes them, and applying an older entry ignores them. */
+const OCCURRENCE_FIELDS = ['plan', 'unsent', 'shiftMs', 'occurrences', 'dropped', 'keepsDueThroughMs', 'waits'];
+
+function omitOccurrenceFields(event: TaskEvent): TaskEvent {
+  const older = Object.fromEntries(Object.entries(event).filter(([field]) => !OCCURRENCE_FIELDS.includes(field)));
+  if (event.type === 'AttemptWithheld') delete older.cause;
+  if (event.type === 'SuccessExpected' && event.watch !== null)
+    older.watch = { sinceMs: event.watch.sinceMs, checkAtMs: event.watch.checkAtMs };
+  return older as unknown as TaskEvent;
+}
+
+/** Returns the compact form of a decision, or null if it has none. */
+function toCompact(decision: LogDecision, version: number): CompactDecision | null {
+  switch (decision.events[0]?.type) {
+    case 'TaskCreated':
+      return compactCreation(decision, version);
+    case 'ExecutionClaimed':
+      return compactClaim(decision);
+    case 'ExecutionSucceeded':
+      return compactSuccess(decision, version);
+    default:
+      return null;
+  }
+}
+
+export const joinEncodedDecisions = (v: number, atMs: number, encoded: readonly string[]): string =>
+  `{"v":${v},"atMs":${atMs},"pairs":[${encoded.join(',')}]}`;
+
+export const encodeEntry = ({ v, atMs, pairs }: EntryContent): string =>
+  joinEncodedDecisions(
+    v,
+    atMs,
+    pairs.map((decision) => encodeDecision(decision, v)),
+  );
+
+type EncodedEntry = Omit<EntryContent, 'pairs'> & { readonly pairs: (LogDecision | CompactDecision)[] };
+
+export function decodeEntry(text: string): Result<EntryContent, string> {
+  const parsed = JSON.parse(text) as EncodedEntry;
+  if (typeof parsed.v !== 'number' || parsed.v > ENTRY_VERSION) {
+    return refused(`an entry of version ${String(parsed.v)}, and this xcron only reads up to version ${ENTRY_VERSION}`);
+  }
+  return ok(expandEntry(parsed));
+}
+
+/** Decodes an entry that was applied earlier, so its version is known to be supported. */
+const readEntry = (text: string): EntryContent => expandEntry(JSON.parse(text) as EncodedEntry);
+
+/** Expands the entry in place, because it may hold a thousand decisions and nothing else references it yet. */
+function expandEntry(parsed: EncodedEntry): EntryContent {
+  const { pairs } = parsed;
+  for (const [at, decision] of pairs.entries()) pairs[at] = expandDecision(decision, parsed.v);
+  return parsed as EntryContent;
+}
+
+/** Checks the fields defensively, because a trace file may contain anything. */
+function expandDecision(decision: LogDecision | CompactDecision | null, version: number): LogDecision {
+  const { created, claimed, succeeded } = (decision ?? {}) as Partial<CompactCreation & CompactClaim & CompactSuccess>;
+  if (created?.definition?.callback !== undefined) return expandCreation(decision as CompactCreation, version);
+  if (claimed?.taskId !== undefined) return expandClaim(claimed);
+  return succeeded?.taskId === undefined ? (decision as LogDecision) : expandSuccess(succeeded);
+}
+
+/**
+ * The compact form of a simple task creation. It holds only the non-default fields, and its only preconditions are
+ * that the id is new and, since entry version 10, that its key is unused (decision 0020).
+ */
+interface CompactCreation {
+  readonly created: {
+    readonly taskId: TaskCreated['taskId'];
+    readonly nextAtMs: number;
+    readonly definition: NonDefaultFields;
+  };
+  readonly by: string;
+}
+type NonDefaultFields = Pick<TaskDefinition, 'schedule'> & {
+  readonly callback: Pick<Callback, 'url' | 'body'> & Partial<Callback>;
+} & Partial<Omit<TaskDefinition, 'schedule' | 'callback'>>;
+
+/**
+ * These defaults must never change. Old entries without these fields rely on them, even if new tasks get other
+ * defaults.
+ */
+const FIRST_IMPLICIT_RETRY: RetryPolicy = { attempts: 5, backoffMs: 1_000, backoffMaxMs: 300_000 };
+const IMPLICIT_RETRY: RetryPolicy = { attempts: 16, backoffMs: 1_000, backoffMaxMs: 1_200_000 };
+const implicitRetryFor = (version: number): RetryPolicy =>
+  version < FEATURE_LEVELS.runs ? FIRST_IMPLICIT_RETRY : IMPLICIT_RETRY;
+const NO_TAGS: readonly string[] = [];
+const NO_HEADERS: Callback['headers'] = {};
+
+function compactCreation(decision: LogDecision, version: number): CompactCreation | null {
+  const created = simpleCreationOf(decision, version);
+  if (created === null) return null;
+  const { taskId, nextAtMs, definition } = created;
+  return {
+    created: { taskId, nextAtMs, definition: omitDefaults(definition, implicitRetryFor(version)) },
+    by: decision.by,
+  };
+}
+
+function simpleCreationOf({ requires, events }: LogDecision, version: number): TaskCreated | null {
+  const [event] = events;
+  const [isNew, isFree] = requires;
+  if (event?.type !== 'TaskCreated' || events.length > 1 || requires.length > 2) return null;
+  if ((event.idempotency ?? event.trace ?? event.scheduledRuns) !== undefined) return null;
+  if (isNew?.type !== 'task-is-new' || isNew.taskId !== event.taskId) return null;
+  if (isFree === undefined) return event.definition.key === undefined ? event : null;
+  const isNewKey =
+    isFree.type === 'task-key-is-free' && isFree.former === null && isFree.key === getNamespacedKey(event.definition);
+  return isNewKey && version >= FEATURE_LEVELS.compactRows ? event : null;
+}
+
+/** Returns undefined for a default value, so that JSON.stringify omits the property. */
+const omitIf = <T>(isDefault: boolean, value: T): T => (isDefault ? (undefined as T) : value);
+
+function omitDefaults(definition: TaskDefinition, defaultRetry: RetryPolicy): NonDefaultFields {
+  const { namespace, key, name, tags, schedule, callback, retry, misfire, overlap, delivery } = definition;
+  const { url, method, headers, body, isText } = callback;
+  return copyStoredFields(definition, {
+    namespace: namespace as string,
+    key: key as string,
+    name: omitIf(name === null, name),
+    tags: omitIf(tags.length === 0, tags),
+    schedule,
+    callback: {
+      url,
+      method: omitIf(method === 'POST', method),
+      headers: omitIf(isEmpty(headers), headers),
+      body,
+      isText: isText as true,
+    },
+    retry: omitIf(isSameRetry(retry, defaultRetry), retry),
+    misfire: omitIf(misfire === 'latest', misfire),
+    overlap: omitIf(overlap === 'allow', overlap),
+    delivery: omitIf(delivery === 'at_least_once', delivery),
+  });
+}
+
+function isEmpty(record: object): boolean {
+  for (const _ in record) return false;
+  return true;
+}
+
+const isSameRetry = (one: RetryPolicy, other: RetryPolicy): boolean =>
+  one.attempts === other.attempts && one.backoffMs === other.backoffMs && one.backoffMaxMs === other.backoffMaxMs;
+
+function expandCreation({ created, by }: CompactCreation, version: number): LogDecision {
+  const { taskId, nextAtMs, definition } = created;
+  const { name = null, tags = NO_TAGS, schedule, retry = implicitRetryFor(version) } = definition;
+  const { misfire = 'latest', overlap = 'allow', delivery = 'at_least_once' } = definition;
+  const { url, method = 'POST', headers = NO_HEADERS, body, isText } = definition.callback;
+  const callback = isText === undefined ? { url, method, headers, body } : { url, method, headers, body, isText };
+  const fields = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
+  const { namespace, key } = definition;
+  const keyed = key === undefined ? fields : { key, ...fields };
+  const isNew = { type: 'task-is-new', taskId } as const;
+  const newKey = getNamespacedKey(definition);
+  return {
+    requires: newKey === null ? [isNew] : [isNew, { type: 'task-key-is-free', key: newKey, former: null }],
+    events: [
+      {
+        type: 'TaskCreated',
+        taskId,
+        definition: copyStoredFields(definition, namespace === undefined ? keyed : { namespace, ...keyed }),
+        nextAtMs,
+      },
+    ],
+    by,
+  };
+}
+
+/**
+ * A successful fire consists of two decisions, and most of their fields can be derived (0020). The compact forms hold
+ * the rest. The types enforce this: if an event gets a new field, this file does not compile until the field is encoded
+ * too. Otherwise a reader of the log would apply a different event than the writer (I4).
+ */
+
+/** The compact form of the scheduler's claim of the first attempt at a due time. */
+interface CompactClaim {
+  readonly claimed: Omit<ExecutionClaimed, 'type' | 'executionId' | 'scheduledAtMs' | 'attempt' | 'shiftMs'> & {
+    /** The version of the task that the decision was based on. */
+    readonly version: number;
+    readonly dueAtMs: number;
+    /** `shiftMs` in seconds. It is part of every claim of a task with jitter. */
+    readonly shift?: number;
+  };
+}
+
+/** The compact form of a 2xx response to an open attempt. */
+interface CompactSuccess {
+  readonly succeeded: Omit<ExecutionSucceeded, 'type' | 'error' | 'excerpt'> & { readonly excerpt?: string };
+}
+
+function compactClaim({ requires, events, by }: LogDecision): CompactClaim | null {
+  const [claim] = events;
+  const [due, next, known] = requires;
+  if (claim?.type !== 'ExecutionClaimed' || events.length > 1 || by !== 'schedule' || requires.length !== 3)
+    return null;
+  if (due?.type !== 'task-due' || next?.type !== 'run-is-next' || known?.type !== 'task-version') return null;
+  const {
+    taskId,
+    run,
+    executionId,
+    scheduledAtMs,
+    nextAtMs,
+    attempt,
+    nodeId,
+    incarnation,
+    instance,
+    shiftMs,
+    isPolled,
+    poll,
+    waits,
+  } = claim;
+  const isOfTask = due.taskId === taskId && next.taskId === taskId && known.taskId === taskId;
+  if (!isOfTask || next.run !== run || due.dueAtMs !== scheduledAtMs || attempt !== 1) return null;
+  if (executionId !== formatScheduledExecutionId(taskId, scheduledAtMs)) return null;
+  const claimed: Required<CompactClaim['claimed']> = {
+    taskId,
+    run,
+    version: known.version,
+    dueAtMs: scheduledAtMs,
+    nextAtMs,
+    nodeId,
+    incarnation,
+    // JSON.stringify omits undefined properties.
+    instance: instance as string,
+    isPolled: isPolled as true,
+    poll: poll as readonly string[],
+    waits: waits as readonly StoredWait[],
+    shift: (shiftMs && shiftMs / 1_000) as number,
+  };
+  return { claimed };
+}
+
+function expandClaim({ version, dueAtMs, shift, ...claimed }: CompactClaim['claimed']): LogDecision {
+  const { taskId, run, nextAtMs, ...sender } = claimed;
+  return {
+    requires: [
+      { type: 'task-due', taskId, dueAtMs },
+      { type: 'run-is-next', taskId, run },
+      { type: 'task-version', taskId, version },
+    ],
+    events: [
+      {
+        type: 'ExecutionClaimed',
+        taskId,
+        run,
+        executionId: formatScheduledExecutionId(taskId, dueAtMs),
+        scheduledAtMs: dueAtMs,
+        nextAtMs,
+        attempt: 1,
+        ...sender,
+        ...(shift === undefined ? {} : { shiftMs: Math.round(shift * 1_000) }),
+      },
+    ],
+    by: 'schedule',
+  };
+}
+
+function compactSuccess({ requires, events, by }: LogDecision, version: number): CompactSuccess | null {
+  const [end] = events;
+  const [open] = requires;
+  if (end?.type !== 'ExecutionSucceeded' || events.length > 1 || by !== 'dispatch') return null;
+  if (requires.length !== 1 || open?.type !== 'attempt-open') return null;
+  const { taskId, run, attempt, startedAtMs, endedAtMs, status, error, excerpt, output, waits } = end;
+  if (open.taskId !== taskId || open.run !== run || open.attempt !== attempt) return null;
+  // Members with entry version 7 only read an excerpt from the full form.
+  if (error !== null || (excerpt !== null && version < FEATURE_LEVELS.compactExcerpts)) return null;
+  const succeeded: Required<CompactSuccess['succeeded']> = {
+    taskId,
+    run,
+    attempt,
+    startedAtMs,
+    endedAtMs,
+    status,
+    // Most targets respond with an empty body, and JSON.stringify omits undefined properties.
+    excerpt: (excerpt ?? undefined) as string,
+    output: output as string,
+    waits: waits as readonly StoredWait[],
+  };
+  return { succeeded };
+}
+
+function expandSuccess(succeeded: CompactSuccess['succeeded']): LogDecision {
+  const { taskId, run, attempt, excerpt = null } = succeeded;
+  return {
+    requires: [{ type: 'attempt-open', taskId, run, attempt }],
+    events: [{ type: 'ExecutionSucceeded', ...succeeded, error: null, excerpt }],
+    by: 'dispatch',
+  };
+}
+
+/**
+ * Yields all tasks that an entry creates. The entry was applied earlier, and this function does not check whether its
+ * decisions were accepted.
+ */
+export function* decodeCreatedTasks(entryText: string): Generator<Task> {
+  const { atMs, pairs } = readEntry(entryText);
+  for (const { events, by } of pairs) {
+    for (const event of events) if (event.type === 'TaskCreated') yield createTask(event, by, atMs);
+  }
+}

@@ -1,0 +1,280 @@
+import type { AccessScope } from '../decide/command.ts';
+import type {
+  ExecutionDoubted,
+  ExecutionFailed,
+  ExecutionSucceeded,
+  SuccessMissed,
+  TaskCreated,
+  TaskEvent,
+} from '../evolve/event.ts';
+import type { NotificationFormat } from '../fields/choices.ts';
+import type { NotificationConfig } from '../fields/notification-field.ts';
+import { TASK_FIELDS } from '../fields/task-fields.ts';
+import { DEFAULT_RETRY_POLICY } from '../limits.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
+import type { EndedRun } from '../runs/unsent-runs.ts';
+import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
+import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
+
+/**
+ * Notifications about executions that have ended. A notification is an ordinary task that is due immediately, and is
+ * created in the same decision as the event that it reports (a transactional outbox). It is therefore as durable as
+ * that event, is retried on failure, and is created exactly once.
+ */
+interface NotificationContext {
+  readonly nowMs: number;
+  /** The default notification for tasks without an `on_failure`. */
+  readonly common: NotificationConfig;
+  /** Whether tasks without a namespace can use this secret. By default, all secrets are shared. */
+  readonly isSharedSecret?: (name: string) => boolean;
+  readonly nextTaskId: () => TaskId;
+}
+
+type RunEndEvent = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed;
+
+/** The tag that every notification task has, so that notifications can be listed. */
+export const NOTIFICATION_TAG = 'xcron:notice';
+/**
+ * Whether a tag filter matches a task. A notification inherits its task's tags, so that any caller who can see the task
+ * can see the notification. However, a filter by such a tag means the tasks themselves, for example to pause or cancel
+ * them, so it does not match notifications.
+ */
+export const matchesTagFilter = (tag: string, tags: readonly string[]): boolean =>
+  tags.includes(tag) && (tag === NOTIFICATION_TAG || !tags.includes(NOTIFICATION_TAG));
+/** Extends a list filter by tags or namespace so that it excludes notification tasks. */
+export const excludeNotifications = <F extends AccessScope & { readonly tag?: string }>(filter: F) =>
+  (filter.tag ?? filter.within ?? filter.namespace) === undefined || filter.tag === NOTIFICATION_TAG
+    ? filter
+    : { ...filter, without: NOTIFICATION_TAG };
+const STATE_BY_EVENT = {
+  ExecutionSucceeded: 'succeeded',
+  ExecutionFailed: 'failed',
+  ExecutionDoubted: 'unknown',
+  SuccessMissed: 'failed',
+} as const;
+
+export function addNotifications(
+  decision: LogDecision,
+  task: Task,
+  execution: EndedRun,
+  context: NotificationContext,
+): LogDecision {
+  const end = decision.events.find(isRunEndEvent);
+  if (end === undefined) return decision;
+  const isFailure = end.type !== 'ExecutionSucceeded';
+  const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
+  if (calls.length + requires.length === 0) return decision;
+  const notifications = calls.map((call): TaskCreated => {
+    const definition = buildRunNotification(task, execution, end, call, context);
+    return { type: 'TaskCreated', taskId: context.nextTaskId(), definition, nextAtMs: context.nowMs };
+  });
+  return {
+    ...decision,
+    requires: [
+      ...decision.requires,
+      ...notifications.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId })),
+      ...requires,
+    ],
+    events: [
+      ...decision.events.map((event): TaskEvent => (event === end && isFailure ? { ...end, isTold: true } : event)),
+      ...notifications,
+    ],
+  };
+}
+
+const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in STATE_BY_EVENT;
+
+interface NotificationRequest extends NotificationRecipient {
+  readonly isRecovery?: true;
+  /** The notification goes to the node's default URL. */
+  readonly isDefault?: boolean;
+}
+
+interface NotificationPlan {
+  readonly calls: readonly NotificationRequest[];
+  readonly requires: readonly Precondition[];
+}
+
+const NO_NOTIFICATIONS: NotificationPlan = { calls: [], requires: [] };
+
+/** Only the first of consecutive failures creates a notification. */
+function planFailureNotification(
+  { taskId, definition, failureTold }: Task,
+  { common }: NotificationContext,
+): NotificationPlan {
+  const { url, ...options } = definition.onFailure ?? common;
+  if (url === null || failureTold === true) return NO_NOTIFICATIONS;
+  return {
+    calls: [{ ...options, url, isDefault: definition.onFailure === undefined }],
+    requires: [{ type: 'failure-untold', taskId }],
+  };
+}
+
+function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwed }: Task): NotificationPlan {
+  const { onSuccess, onFailure } = definition;
+  const calls: readonly NotificationRequest[] = onSuccess === undefined ? [] : [onSuccess];
+  if (onFailure?.recovered !== true || onFailure.url === null)
+    return calls.length === 0 ? NO_NOTIFICATIONS : { calls, requires: [] };
+  // Another run may end concurrently. The precondition then fails, and the leader re-evaluates the result.
+  if ((failureTold ?? recoveryOwed) !== true) return { calls, requires: [{ type: 'failure-untold', taskId }] };
+  const recovery: NotificationRequest = { ...onFailure, url: onFailure.url, isRecovery: true };
+  return { calls: [...calls, recovery], requires: [{ type: 'failure-told', taskId }] };
+}
+
+const toRecipient = (call: NotificationRecipient, { signature }: TaskDefinition): NotificationRecipient =>
+  signature === undefined ? call : { ...call, signature };
+
+/** The recipient to notify when a task's runs have waited a long time for their target. */
+export interface BacklogAlert {
+  readonly receiver: NotificationRecipient;
+  readonly labels: NotificationLabels;
+}
+
+/**
+ * Returns null for a task whose due times are skipped during an outage: one of its runs fails after an hour, so no
+ * separate alert is needed.
+ */
+export function getBacklogAlert(definition: TaskDefinition, hasStarted: boolean): BacklogAlert | null {
+  const { onFailure, schedule, misfire } = definition;
+  if (
+    onFailure?.waiting !== true ||
+    onFailure.url === null ||
+    (!hasStarted && schedule.kind !== 'once' && misfire !== 'all')
+  )
+    return null;
+  return { receiver: toRecipient({ ...onFailure, url: onFailure.url }, definition), labels: labelsOf(definition) };
+}
+
+function buildRunNotification(
+  task: Task,
+  execution: EndedRun,
+  end: RunEndEvent,
+  call: NotificationRequest,
+  { nowMs: atMs, isSharedSecret = () => true }: NotificationContext,
+): TaskDefinition {
+  const { definition } = task;
+  const { recipient, labels } =
+    call.isDefault === true
+      ? addressToOperator(call, definition, isSharedSecret)
+      : { recipient: toRecipient(call, definition), labels: labelsOf(definition) };
+  const what = call.isRecovery === true ? 'recovery' : end.type === 'ExecutionSucceeded' ? 'success' : 'failure';
+  return buildNotificationTask(recipient, {
+    name: `${what} of ${nameOf(task)}`,
+    ...labels,
+    body: bodyOf(task, execution, end, call),
+    text: textOf(task, end, call),
+    atMs,
+  });
+}
+
+/**
+ * The node's default URL can be a credential. Its notification inherits neither the namespace nor the tags, so no scoped
+ * token can read, change or rerun it. Outside the namespace, only a shared secret can sign it.
+ */
+function addressToOperator(
+  call: NotificationRecipient,
+  definition: TaskDefinition,
+  isSharedSecret: (name: string) => boolean,
+): { readonly recipient: NotificationRecipient; readonly labels: NotificationLabels } {
+  const { namespace, signature } = definition;
+  const canSign = namespace === undefined || signature === undefined || isSharedSecret(signature);
+  return { recipient: canSign ? toRecipient(call, definition) : call, labels: { tags: [] } };
+}
+
+/** Limits the task name inside a notification's name, which has a length limit too. */
+const TASK_NAME_CHARS_MAX = 180;
+const nameOf = ({ taskId, definition: { name, key } }: Task): string =>
+  (name ?? key ?? `task ${taskId}`).slice(0, TASK_NAME_CHARS_MAX).toWellFormed();
+
+/** Where and how a notification is sent. */
+export interface NotificationRecipient {
+  readonly url: string;
+  readonly headers?: Callback['headers'];
+  readonly format?: NotificationFormat;
+  /** The name of the secret that signs the notification. */
+  readonly signature?: string;
+}
+
+/**
+ * A notification to a task's own URL inherits the task's namespace and tags, so that any caller who can see the task can
+ * see the notification.
+ */
+export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
+
+const labelsOf = ({ namespace, tags }: TaskDefinition): NotificationLabels =>
+  namespace === undefined ? { tags } : { namespace, tags };
+
+interface NotificationContent extends NotificationLabels {
+  readonly name: string;
+  readonly body: object;
+  /** A human-readable version of the body. */
+  readonly text: string;
+  readonly atMs: number;
+}
+
+/** The leader stores the body in the notification's task, so applying the log does not depend on these formats. */
+export function serializeNotificationBody(format: NotificationFormat | undefined, body: object, text: string): string {
+  if (format === 'chat') return JSON.stringify(buildSlackMessage(text));
+  return JSON.stringify(format === 'discord' ? buildDiscordMessage(text) : body);
+}
+
+export function buildNotificationTask(
+  receiver: NotificationRecipient,
+  { namespace, name, tags, body, text, atMs }: NotificationContent,
+): TaskDefinition {
+  const { url, headers = {}, format, signature } = receiver;
+  return {
+    ...(namespace === undefined ? {} : { namespace }),
+    name,
+    tags: [NOTIFICATION_TAG, ...tags],
+    schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
+    callback: { url, method: 'POST', headers, body: serializeNotificationBody(format, body, text) },
+    retry: DEFAULT_RETRY_POLICY,
+    misfire: 'latest',
+    overlap: 'allow',
+    delivery: 'at_least_once',
+    ...(signature === undefined ? {} : { signature }),
+    // A failed notification creates no further notification, which could loop forever.
+    onFailure: { url: null },
+  };
+}
+
+function bodyOf(
+  { taskId, definition }: Task,
+  execution: EndedRun,
+  end: RunEndEvent,
+  { isRecovery }: NotificationRequest,
+): object {
+  const state = STATE_BY_EVENT[end.type];
+  const { namespace, key = null, name, tags } = definition;
+  const { executionId, run, scheduledAtMs } = execution;
+  const scheduled = new Date(scheduledAtMs).toISOString();
+  return {
+    type: `execution.${isRecovery === true ? 'recovered' : state}`,
+    task: { id: taskId, namespace, key, name, tags },
+    execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: end.attempt },
+    reason: reasonOf(end),
+    response: !('status' in end) || end.status === null ? null : { status: end.status, excerpt: end.excerpt },
+  };
+}
+
+function textOf({ taskId, definition, state }: Task, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
+  const task = `Task ${definition.name ?? definition.key ?? taskId}`;
+  if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
+  if (end.type === 'SuccessMissed')
+    return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
+  const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
+  return `${task} ${ended}${end.attempt > 1 ? ` after ${end.attempt} attempts` : ''}: ${reasonOf(end)}`;
+}
+
+function formatSuccessDeadline(expected: TaskDefinition['expect']): string {
+  const { succeeded_by: by, within } = TASK_FIELDS.expect.show(expected) ?? {};
+  return by === undefined ? `within ${within} of its due time` : `by ${by}`;
+}
+
+function reasonOf(end: RunEndEvent): string | null {
+  if (end.type === 'ExecutionSucceeded') return null;
+  if (end.type === 'SuccessMissed') return 'not_in_time';
+  if (end.type === 'ExecutionDoubted') return `it is unknown whether the target received the request: ${end.error}`;
+  return end.status === null ? `${end.error}: ${end.excerpt}` : `the target responded with ${end.status}`;
+}

@@ -1,0 +1,106 @@
+import { serializeDuration } from '../../text/duration.ts';
+import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
+import type { TaskDefinition } from '../task.ts';
+import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification.ts';
+
+/** The maximum number of targets of each kind in a notification's lists, and in its text. */
+const TARGETS_LISTED_MAX = 100;
+const TARGETS_IN_TEXT_MAX = 5;
+
+/** Builds one notification for all targets that have gone down or recovered. */
+export function buildOutageNotification(
+  { down, back }: TargetChanges,
+  { nowMs, ...recipient }: NotificationRecipient & { readonly nowMs: number },
+): TaskDefinition {
+  const text = [...formatDownTargets(down, nowMs), ...formatRecoveredTargets(back)].join('\n');
+  const body = {
+    type: 'targets.changed',
+    text,
+    down: down.slice(0, TARGETS_LISTED_MAX).map(toOutageJson),
+    back: back.slice(0, TARGETS_LISTED_MAX).map((one) => ({
+      ...toOutageJson(one),
+      back_at: toIsoString(one.backAtMs),
+      delivered: one.delivered,
+      took: serializeDuration(one.tookMs),
+      waiting: one.waiting,
+    })),
+  };
+  const name = 'targets that are down or back';
+  return buildNotificationTask(recipient, { name, tags: [], body, text, atMs: nowMs });
+}
+
+/**
+ * Builds one notification for all runs that are waiting for a target. `oldestDueAtMs` is the due time of the run that
+ * has waited longest.
+ */
+export function buildBacklogNotification(
+  { target, waiting, oldestDueAtMs }: WaitingRuns,
+  receiver: NotificationRecipient,
+  labels: NotificationLabels,
+  nowMs: number,
+): TaskDefinition {
+  const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
+  const runs = waiting === 1 ? `1 run has waited ${longest}` : `${waiting} runs have waited up to ${longest}`;
+  const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
+  const oldest = toIsoString(oldestDueAtMs);
+  const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
+  return buildNotificationTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
+}
+
+interface WaitingRuns {
+  readonly target: Outage;
+  readonly waiting: number;
+  readonly oldestDueAtMs: number;
+}
+
+const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
+const nameOf = ({ target }: Outage): string => target.replace(/^https?:\/\//, '');
+const toOutageJson = ({ target, sinceMs, reason }: Outage) => ({ target, since: toIsoString(sinceMs), reason });
+
+/** Returns one line for each of the first few targets, and one line that counts the rest. */
+export const formatDownTargets = (down: readonly Outage[], nowMs: number): readonly string[] =>
+  formatLines(down, 'down', (one) => `${nameOf(one)} ${formatDownSince(one, nowMs)}`);
+export const formatRecoveredTargets = (back: readonly TargetRecovery[]): readonly string[] =>
+  formatLines(back, 'recovered', formatRecovery);
+
+function formatLines<T>(targets: readonly T[], summary: string, formatLine: (one: T) => string): readonly string[] {
+  const lines = targets.slice(0, TARGETS_IN_TEXT_MAX).map(formatLine);
+  const others = targets.length - lines.length;
+  return others === 0 ? lines : [...lines, `${others} more ${summary}`];
+}
+
+function formatDownSince({ sinceMs, reason }: Outage, nowMs: number): string {
+  const [day = '', time = ''] = toIsoString(sinceMs).split('T');
+  const isToday = toIsoString(nowMs).startsWith(day);
+  return `has been down since ${isToday ? '' : `${day} `}${time.slice(0, 5)} UTC (${reason})`;
+}
+
+function formatRecovery(one: TargetRecovery): string {
+  const { sinceMs, backAtMs, delivered, tookMs, waiting } = one;
+  const runs = [
+    ...(delivered === 0
+      ? []
+      : [`${delivered} ${delivered === 1 ? 'run' : 'runs'} delivered in ${formatRoundedDuration(tookMs)}`]),
+    ...(waiting === 0 ? [] : [`${waiting} still waiting`]),
+  ];
+  const back = `${nameOf(one)} recovered after ${formatRoundedDuration(backAtMs - sinceMs)}`;
+  return runs.length === 0 ? back : `${back}; ${runs.join(', ')}`;
+}
+
+/**
+ * Formats a duration in its two largest units, such as `7 min 42 s`. It is rounded to whole seconds, and at least one.
+ */
+function formatRoundedDuration(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1_000));
+  const parts: readonly (readonly [count: number, unit: string])[] = [
+    [Math.floor(seconds / 86_400), 'd'],
+    [Math.floor(seconds / 3_600) % 24, 'h'],
+    [Math.floor(seconds / 60) % 60, 'min'],
+    [seconds % 60, 's'],
+  ];
+  const first = parts.findIndex(([count]) => count > 0);
+  return parts
+    .slice(first, first + 2)
+    .flatMap(([count, unit]) => (count === 0 ? [] : [`${count} ${unit}`]))
+    .join(' ');
+}

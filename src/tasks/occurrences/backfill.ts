@@ -1,0 +1,235 @@
+import { type BackfillPlan, type Execution, nominalMsOf } from '../execution.ts';
+import { createSentCheck, type OccurrenceHistory } from '../ledger/ledger-history.ts';
+import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX } from '../limits.ts';
+import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
+import type { DueSpan, Task } from '../task.ts';
+import type { SchedulePlanner } from './due-times.ts';
+
+/**
+ * Backfill: runs for past due times, requested by a client. A backfill of a thousand due times is not stored as a
+ * thousand open runs. Only the first run waits in the state, together with the remaining ranges, and starting it
+ * creates the next one. A backfill therefore survives a failover, and cancelling its task stays cheap.
+ */
+
+interface NextBackfillRun {
+  readonly scheduledAtMs: number;
+  readonly left: readonly DueSpan[];
+}
+
+/**
+ * Returns the first due time in the ranges and the ranges that remain after it, or null if the ranges contain no due
+ * time.
+ */
+export function nextBackfillRun(
+  spans: readonly DueSpan[],
+  task: Task,
+  planner: SchedulePlanner,
+): NextBackfillRun | null {
+  for (const [at, { fromMs, throughMs }] of spans.entries()) {
+    // The schedule may have changed since the ranges were computed. The remaining runs follow the current schedule.
+    const scheduledAtMs = planner.nextFireMs(task.definition.schedule, fromMs - 1);
+    if (scheduledAtMs === null || scheduledAtMs > throughMs) continue;
+    const rest = scheduledAtMs < throughMs ? [{ fromMs: scheduledAtMs + 1, throughMs }] : [];
+    return { scheduledAtMs, left: [...rest, ...spans.slice(at + 1)] };
+  }
+  return null;
+}
+
+/**
+ * The numbers of the open runs that have started. Runs that are still queued in a backfill are excluded, because they
+ * block no other run.
+ */
+export const listStartedOpenRuns = ({ openRuns, backfills }: Task): readonly number[] =>
+  backfills === undefined ? openRuns : openRuns.filter((open) => !backfills.some(({ run }) => run === open));
+
+/**
+ * Whether a backfill run has to wait. The earliest due time goes first. If the task forbids overlap, a backfill run
+ * waits for all other runs, and scheduled runs have priority.
+ */
+export function mustBackfillRunWait(task: Task, { run }: Execution, nowMs: number): boolean {
+  const { backfills = [], definition, nextAtMs } = task;
+  if (backfills[0]?.run !== run) return true;
+  const started = listStartedOpenRuns(task).length;
+  if (definition.overlap === 'allow') return started >= BACKFILL_CONCURRENCY;
+  return started > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
+}
+
+/** Adds a backfill to the task when a run is requested for a past due time. */
+export function addBackfill(task: Task, run: number, scheduledAtMs: number, { left }: BackfillPlan): Task {
+  const added = { run, fromMs: scheduledAtMs, throughMs: left.at(-1)?.throughMs ?? scheduledAtMs };
+  const backfills = [...(task.backfills ?? []), added];
+  return { ...task, backfills: backfills.sort((one, other) => one.fromMs - other.fromMs || one.run - other.run) };
+}
+
+/** Removes a backfill from the task when its run starts, or is cancelled before it starts. */
+export function removeBackfill(task: Task, run: number): Task {
+  if (task.backfills === undefined) return task;
+  const { backfills, ...rest } = task;
+  const others = backfills.filter((one) => one.run !== run);
+  return others.length === 0 ? rest : { ...rest, backfills: others };
+}
+
+/** Records a span that a backfill has covered, for the times that neither retained runs nor the ledger show. */
+export function recordBackfilledSpan(task: Task, span: DueSpan): Task {
+  const merged: DueSpan[] = [];
+  for (const next of [...(task.backfilled ?? []), span].sort((one, other) => one.fromMs - other.fromMs)) {
+    const last = merged.at(-1);
+    if (last === undefined || next.fromMs > last.throughMs + 1) merged.push(next);
+    else merged[merged.length - 1] = { ...last, throughMs: Math.max(last.throughMs, next.throughMs) };
+  }
+  return { ...task, backfilled: merged };
+}
+
+/**
+ * Returns when the task's next due time was last recomputed by xcron itself (`TaskReplanned`), or null if it never was.
+ * After a clock steps back, due times that were scanned for a backfill come up again, and the schedule may have sent
+ * them since.
+ */
+export const findLastReplanMs = ({ records }: Task): number | null =>
+  records.findLast(({ type }) => type === 'TaskReplanned')?.atMs ?? null;
+
+export interface BackfillRequest {
+  readonly fromMs: number;
+  /** The exclusive end of the range. */
+  readonly toMs: number;
+  readonly again: boolean;
+}
+
+export interface BackfillScan {
+  /** The due times to run. Each span starts and ends on a due time. */
+  readonly spans: readonly DueSpan[];
+  readonly count: number;
+  /** The number of due times that were skipped because they have already run or will run anyway. */
+  readonly ranAlready: number;
+  /** Where the next scan continues. Null if the scan is complete. */
+  readonly nextFromMs: number | null;
+  /** The last due time scanned, or null if that due time was skipped. */
+  readonly lastMs: number | null;
+  /** Set if the scan found due times from before this change of the expression. They may have run at other times. */
+  readonly crossesChangeAtMs?: number;
+}
+
+interface ScanContext {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+  readonly limit: number;
+  readonly history?: OccurrenceHistory;
+}
+
+export const EMPTY_BACKFILL_SCAN: BackfillScan = { spans: [], count: 0, ranAlready: 0, nextFromMs: null, lastMs: null };
+
+/**
+ * Scans a range for due times that have not run, continuing from `before` and stopping after `limit` due times.
+ * `newest` holds the latest executions, newest first. Due times that neither they nor the ledger cover count as run
+ * unless the task's history shows otherwise, so that no run is sent twice by accident.
+ */
+export function scanBackfillDueTimes(
+  task: Task,
+  newest: readonly Execution[],
+  request: BackfillRequest,
+  context: ScanContext,
+  before: BackfillScan = EMPTY_BACKFILL_SCAN,
+): BackfillScan {
+  const scan = scanRange(task, newest, request, context, before);
+  const { changedAtMs } = task.ledger ?? {};
+  if (request.again || changedAtMs === undefined) return scan;
+  const crosses = scan.spans.some(({ fromMs }) => fromMs <= changedAtMs);
+  return crosses ? { ...scan, crossesChangeAtMs: changedAtMs } : scan;
+}
+
+function scanRange(
+  task: Task,
+  newest: readonly Execution[],
+  { fromMs, toMs, again }: BackfillRequest,
+  context: ScanContext,
+  before: BackfillScan,
+): BackfillScan {
+  const { nowMs, planner, limit } = context;
+  // Due times that are still pending are sent by the schedule, not by the backfill.
+  const endMs = Math.min(toMs, nowMs + 1, task.state === 'scheduled' ? (task.nextAtMs ?? toMs) : toMs);
+  // A change can move an occurrence into a range that was backfilled without it, so the ledger takes precedence.
+  const taken = [...(task.backfills ?? []), ...(again || task.ledger !== undefined ? [] : (task.backfilled ?? []))];
+  const hasRun = again ? () => false : createHasRunCheck(task, newest, context);
+  const spans = [...before.spans];
+  let { count, ranAlready, lastMs } = before;
+  let atMs = planner.nextFireMs(task.definition.schedule, (before.nextFromMs ?? fromMs) - 1);
+  for (; atMs !== null && atMs < endMs; atMs = planner.nextFireMs(task.definition.schedule, atMs)) {
+    const dueAtMs = atMs;
+    if (count + ranAlready >= limit) return { spans, count, ranAlready, nextFromMs: dueAtMs, lastMs };
+    if (taken.some(overlaps(dueAtMs)) || hasRun(dueAtMs)) {
+      ranAlready += 1;
+      lastMs = null;
+      continue;
+    }
+    const last = spans.at(-1);
+    const extendsLastSpan = last !== undefined && last.throughMs === lastMs && !taken.some(overlaps(lastMs, dueAtMs));
+    if (extendsLastSpan) spans[spans.length - 1] = { fromMs: last.fromMs, throughMs: dueAtMs };
+    else if (spans.length === BACKFILL_SPANS_MAX) return { spans, count, ranAlready, nextFromMs: dueAtMs, lastMs };
+    else spans.push({ fromMs: dueAtMs, throughMs: dueAtMs });
+    count += 1;
+    lastMs = dueAtMs;
+  }
+  return { spans, count, ranAlready, nextFromMs: null, lastMs };
+}
+
+/** Returns a test for spans that share a time with this range. */
+export const overlaps =
+  (fromMs: number, throughMs = fromMs) =>
+  (span: DueSpan): boolean =>
+    span.fromMs <= throughMs && fromMs <= span.throughMs;
+
+function createHasRunCheck(
+  task: Task,
+  newest: readonly Execution[],
+  { planner, history }: ScanContext,
+): (dueAtMs: number) => boolean {
+  const contiguous = takeContiguousRuns(newest);
+  const claimed = contiguous.filter(({ trigger, attempts }) => trigger !== 'manual' && attempts.length > 0);
+  // A run that was replaced by another had already started, so its target may have done the work.
+  const started = claimed.filter((execution) => !wasWithdrawnUnsent(execution) && !endedUndelivered(execution));
+  // A run's id contains its due time, so a due time cannot be used twice either.
+  const usedDueMs = new Set(started.map(({ scheduledAtMs }) => scheduledAtMs));
+  const ran = new Set(started.map(nominalMsOf));
+  // While the first run is retained, the executions are a complete record.
+  const isHistoryComplete = task.runCount === 0 || contiguous.at(-1)?.run === 1;
+  const oldest = contiguous.findLast(({ trigger }) => trigger === 'schedule');
+  const knownSinceMs = isHistoryComplete ? -Infinity : (oldest?.scheduledAtMs ?? Infinity);
+  const idle = findIdleSpans(task);
+  const wasSent = history === undefined ? () => null : createSentCheck(history);
+  // The schedule still sends these, possibly after the time that the current definition gives them.
+  const pending = new Set(task.carried?.map(({ nominalMs }) => nominalMs));
+  return (dueAtMs) => {
+    const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
+    if (usedDueMs.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
+    const wasBackfilled = task.backfilled?.some(overlaps(dueAtMs)) === true;
+    return wasSent(nominalMs) ?? (wasBackfilled || (dueAtMs < knownSinceMs && !idle.some(overlaps(dueAtMs))));
+  };
+}
+
+/** Whether the run ended undelivered, because its target was down until the next run was due or it expired. */
+const endedUndelivered = ({ state, attempts }: Execution): boolean =>
+  state === 'skipped' || (state === 'failed' && attempts.every(({ startedAtMs }) => startedAtMs === null));
+
+/**
+ * Returns the newest executions up to the first gap in the run numbers. Gaps occur because failed runs are retained
+ * longer than other runs.
+ */
+function takeContiguousRuns(newest: readonly Execution[]): readonly Execution[] {
+  const gapAt = newest.findIndex(({ run }, at) => at > 0 && run !== (newest[at - 1]?.run ?? 0) - 1);
+  return gapAt === -1 ? newest : newest.slice(0, gapAt);
+}
+
+/**
+ * Returns the periods in which the task did not run according to its history: before its creation, during pauses, and
+ * skipped due times.
+ */
+function findIdleSpans({ createdAtMs, records }: Task): readonly DueSpan[] {
+  const idle: DueSpan[] = [{ fromMs: Number.NEGATIVE_INFINITY, throughMs: createdAtMs }];
+  let pausedAtMs: number | null = null;
+  for (const { type, atMs, fromMs, throughMs } of records) {
+    if (type === 'TaskPaused' || type === 'TaskPausedAsGone') pausedAtMs = atMs;
+    if (type === 'TaskResumed' && pausedAtMs !== null) idle.push({ fromMs: pausedAtMs + 1, throughMs: atMs });
+    if (fromMs !== undefined && throughMs !== undefined) idle.push({ fromMs, throughMs });
+  }
+  return idle;
+}

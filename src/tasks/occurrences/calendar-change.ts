@@ -1,0 +1,61 @@
+import type { StateMeta } from '../entities.ts';
+import { applyOccurrencePlan } from '../evolve/evolve-occurrences.ts';
+import type { LogDecision } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { expectAfterChange } from '../notifications/success-deadline.ts';
+import type { Task } from '../task.ts';
+import type { SchedulePlanner } from './due-times.ts';
+import { hasReachedMaxRuns } from './due-times.ts';
+import { createReplanDecision } from './replan.ts';
+import { type ChangeContext, dropMovedBeforeCarried, listRestored, planScheduleChange } from './schedule-change.ts';
+
+/**
+ * Recomputes the next due time after a calendar change, by the rules in schedule-change.ts. A completed task is
+ * reopened if it has due times again. Returns null if nothing has to change.
+ */
+export function replanAfterCalendarChange(task: Task, nowMs: number, planner: SchedulePlanner): LogDecision | null {
+  const { taskId, nextAtMs: firstDueMs, putOff } = task;
+  const { schedule, expect } = task.definition;
+  if (schedule.kind === 'once' || task.state === 'cancelled' || hasReachedMaxRuns(task)) return null;
+  // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
+  const isOverdue = firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner);
+  const passed = dropMovedBeforeCarried(task, { nowMs, planner });
+  const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
+  const { consumed = { throughMs: 0 }, carried = [] } = task;
+  const restored = listRestored(task, consumed, change);
+  if (isOverdue && passed.length + restored.length === 0) return putOff ? createReplanDecision(task, firstDueMs) : null;
+  const overdue = { nextAtMs: firstDueMs, plan: { consumed, carried, restored }, skipped: [] };
+  const planned = isOverdue ? overdue : planScheduleChange(task, change);
+  const { nextAtMs, plan } = planned;
+  const skipped = [...planned.skipped, ...passed];
+  const isSameCarried = JSON.stringify(plan.carried) === JSON.stringify(task.carried);
+  if (nextAtMs === firstDueMs && isSameCarried && skipped.length === 0 && plan.restored === undefined) return null;
+  const finishedAtMs = nextAtMs === null ? task.finishedAtMs : null;
+  const replanned = { ...applyOccurrencePlan(task, plan), nextAtMs, finishedAtMs };
+  return {
+    ...createReplanDecision(task, nextAtMs),
+    events: [
+      { type: 'TaskReplanned', taskId, nextAtMs, plan },
+      ...skipped.map((event) => ({ ...event, reason: 'calendar_changed' as const })),
+      ...(expect === undefined ? [] : [expectAfterChange(replanned, skipped, nowMs, planner, task)]),
+    ],
+  };
+}
+
+/** Whether the task's next due time was computed with other days off. */
+function isStale({ definition, nextAtMs, carried }: Task, planner: SchedulePlanner): boolean {
+  if (nextAtMs === null || carried?.[0]?.dueAtMs === nextAtMs) return false;
+  return planner.nextFireMs(definition.schedule, nextAtMs - 1) !== nextAtMs;
+}
+
+/** Replans a due task that the replanner has not reached since its calendar changed, for example after a failover. */
+export function replanStaleDueTime(
+  task: Task,
+  { calendarsChanged }: StateMeta,
+  { nowMs, planner, level = 0 }: ChangeContext & { readonly level?: number },
+): LogDecision | null {
+  const { schedule } = task.definition;
+  if (calendarsChanged === undefined || level < FEATURE_LEVELS.occurrences || schedule.kind === 'once') return null;
+  const hasCalendars = schedule.within?.except?.calendars !== undefined;
+  return hasCalendars && isStale(task, planner) ? replanAfterCalendarChange(task, nowMs, planner) : null;
+}

@@ -1,0 +1,236 @@
+import type { DueTimesSkipped } from '../evolve/event.ts';
+import { describeSkippedRun } from '../evolve/evolve-occurrences.ts';
+import type { Execution } from '../execution.ts';
+import { MISFIRE_AFTER_MS, OUTAGE_FAILS_RUN_AFTER_MS, OUTAGE_WAIT_MAX_MS } from '../limits.ts';
+import {
+  describeSkipped,
+  hasReachedMaxRuns,
+  nextDueExpiresAtMs,
+  nextDueMs,
+  runExpiresAtMs,
+  type SchedulePlanner,
+} from '../occurrences/due-times.ts';
+import type { ClaimContext } from '../runs/claim.ts';
+import { decideExpiry } from '../runs/expiry.ts';
+import { failUnsentRun, type RunEndDecision } from '../runs/unsent-runs.ts';
+import type { Task } from '../task.ts';
+import { classifyTargetFailure } from './outage.ts';
+import { findOutageSkipRecord } from './recorded-outages.ts';
+import {
+  hasDefaultAttempts,
+  isAwaitingRetry,
+  isRetryPaced,
+  outageWaitDeadlineMs,
+  runStartedAtMs,
+} from './retry-policy.ts';
+
+/**
+ * Backlog policy: decides how long runs wait behind an open circuit breaker, and when the waiting run of a recurring
+ * task is superseded by the next one. A waiting due time is not claimed, so it costs nothing.
+ */
+export interface BacklogContext extends ClaimContext {
+  readonly awaySinceMs: number;
+  /** No worker is connected for the receiver. Its runs wait for a day, regardless of their retry policy. */
+  readonly hasNoWorker?: boolean;
+}
+
+type BacklogVerdict =
+  /** The run keeps waiting. The leader must re-evaluate it at `untilMs`. */
+  | { readonly kind: 'waits'; readonly untilMs: number }
+  /** The circuit breaker does not hold the run. */
+  | { readonly kind: 'passes' }
+  /** The run has waited too long, and is skipped or failed. */
+  | ({ readonly kind: 'ends' } & RunEndDecision);
+
+const PASSES: BacklogVerdict = { kind: 'passes' };
+
+/** Decides whether a run keeps waiting for its target. Without an execution, decides for the task's next due time. */
+export function decideBacklogWait(
+  task: Task,
+  execution: Execution | undefined,
+  context: BacklogContext,
+): BacklogVerdict {
+  const expired = decideExpiry(task, execution, context);
+  if (expired !== null) return { kind: 'ends', ...expired };
+  const verdict = decideRun(task, execution, context);
+  if (verdict.kind !== 'waits') return verdict;
+  const atMs = execution === undefined ? nextDueExpiresAtMs(task, context) : runExpiresAtMs(task, execution);
+  return { ...verdict, untilMs: Math.min(verdict.untilMs, atMs) };
+}
+
+function decideRun(task: Task, execution: Execution | undefined, context: BacklogContext): BacklogVerdict {
+  if (execution === undefined) return task.nextAtMs === null ? PASSES : decideDueTime(task, task.nextAtMs, context);
+  if (execution.state !== 'waiting') return PASSES;
+  const staleMs = supersededAtMs(task, execution, context.planner);
+  if (context.nowMs >= staleMs) return endSupersededRun(task, execution, context);
+  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, runStartedAtMs(execution), context);
+  if (context.nowMs < untilMs) return { kind: 'waits', untilMs: Math.min(untilMs, staleMs) };
+  return failsAtDeadline ? failWaitingRun(task, execution, context) : PASSES;
+}
+
+/**
+ * Ends a retry if the task's next run is due and the target keeps failing, which means that the run's retries are paced
+ * or its route is down. A run that must not overlap is only superseded when its retries are paced, because that cannot
+ * change between this decision and the next one.
+ */
+export function decideSupersededRetry(
+  task: Task,
+  execution: Execution,
+  context: ClaimContext,
+  isRouteDown: boolean,
+): RunEndDecision | null {
+  const last = execution.attempts.at(-1);
+  if (last === undefined || !isAwaitingRetry(execution) || classifyTargetFailure(last) === null) return null;
+  const keepsFailing = isRetryPaced(execution) || (isRouteDown && task.definition.overlap === 'allow');
+  if (!keepsFailing || context.nowMs < supersededAtMs(task, execution, context.planner)) return null;
+  const verdict = endSupersededRun(task, execution, {
+    ...context,
+    awaySinceMs: context.awaySinceMs ?? execution.scheduledAtMs,
+  });
+  return verdict.kind === 'ends' ? verdict : null;
+}
+
+/**
+ * Returns how long a run waits for its target, and whether it then fails. If it does not fail, it continues with its
+ * own attempts.
+ */
+function waitDeadlineOf(
+  { definition: { retry } }: Task,
+  sinceMs: number,
+  { awaySinceMs, hasNoWorker = false }: BacklogContext,
+): { readonly untilMs: number; readonly failsAtDeadline: boolean } {
+  if (hasNoWorker) return { untilMs: sinceMs + OUTAGE_WAIT_MAX_MS, failsAtDeadline: true };
+  return { untilMs: outageWaitDeadlineMs(retry, sinceMs, awaySinceMs), failsAtDeadline: hasDefaultAttempts(retry) };
+}
+
+/**
+ * Returns when the run is superseded because the next one is due. Manual runs, backfill runs and the runs of a task
+ * with `misfire: all` are never superseded.
+ */
+export function supersededAtMs(
+  task: Task,
+  { trigger, scheduledAtMs, revivedAtMs }: Execution,
+  planner: SchedulePlanner,
+): number {
+  const { misfire, overlap } = task.definition;
+  // If the task forbids overlap, only one run may wait, because all waiting runs are sent together.
+  const forbidsOverlap = overlap !== 'allow';
+  const wantsAllRuns = misfire === 'all' && !forbidsOverlap;
+  if (trigger !== 'schedule' || revivedAtMs !== undefined || wantsAllRuns) return Number.POSITIVE_INFINITY;
+  const nextMs = nextDueMs(uncountOneRun(task), scheduledAtMs, planner);
+  if (nextMs === null) return Number.POSITIVE_INFINITY;
+  return forbidsOverlap ? nextMs : Math.max(nextMs, scheduledAtMs + MISFIRE_AFTER_MS + 1);
+}
+
+/**
+ * Returns when the task began to miss runs because its target was down, if no run has succeeded since. That may predate
+ * the current outage.
+ */
+function missingRunsSinceMs({ records, lastSuccessMs = 0 }: Task): number {
+  const { reason, fromMs = 0 } = records.at(-1) ?? {};
+  return reason === 'target_down' && fromMs > lastSuccessMs ? fromMs : Number.POSITIVE_INFINITY;
+}
+
+/** A skipped run does not count towards `max_runs`, so the task can have one more. */
+const uncountOneRun = (task: Task): Task =>
+  task.scheduledRuns === undefined ? task : { ...task, scheduledRuns: task.scheduledRuns - 1 };
+
+/**
+ * Decides for an unclaimed due time. Later due times of the task wait behind it. When the target recovers, the misfire
+ * policy applies to all of them.
+ */
+function decideDueTime(task: Task, dueAtMs: number, context: BacklogContext): BacklogVerdict {
+  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, Math.max(dueAtMs, context.awaySinceMs), context);
+  const failsAtMs = failsAtDeadline && task.definition.misfire !== 'all' ? nextFailureMs(task, dueAtMs, context) : null;
+  if (context.nowMs < (failsAtMs ?? untilMs)) return { kind: 'waits', untilMs: failsAtMs ?? untilMs };
+  if (!failsAtDeadline) return PASSES;
+  const ended = failUnsentRun(task, undefined, context, targetDownCauseOf(context));
+  if (ended === null) return PASSES;
+  if (failsAtMs === null) return { kind: 'ends', ...ended };
+  const others = ended.pair.events.filter(({ type }) => type !== 'DueTimesSkipped');
+  const { scheduledAtMs } = ended.run;
+  // The failed run records its own outcome.
+  const earlier = describeSkipped(task, dueAtMs, scheduledAtMs - 1, context.planner);
+  const missed = { ...createSkipEvent(task, dueAtMs, scheduledAtMs, context), ...earlier };
+  return { kind: 'ends', ...ended, pair: { ...ended.pair, events: [missed, ...others] } };
+}
+
+/**
+ * If a task has had no run for an hour, one of its missed runs fails, so that the failure notification comes as early
+ * as it would with retries. After that, one more run fails every hour.
+ */
+function nextFailureMs(task: Task, dueAtMs: number, { planner, awaySinceMs }: BacklogContext): number | null {
+  const firstMs = firstMissedMs(task, dueAtMs, awaySinceMs);
+  return nextDueMs(task, firstMs + (hoursSince(firstMs, dueAtMs) + 1) * OUTAGE_FAILS_RUN_AFTER_MS - 1, planner);
+}
+
+/**
+ * Returns the first due time that the task missed during the outage. Due times missed before the outage do not count.
+ */
+const firstMissedMs = (task: Task, dueAtMs: number, awaySinceMs: number): number =>
+  Math.max(awaySinceMs, Math.min(findOutageSkipRecord(awaySinceMs, task)?.fromMs ?? dueAtMs, dueAtMs));
+
+const hoursSince = (sinceMs: number, atMs: number): number =>
+  Math.floor(Math.max(0, atMs - sinceMs) / OUTAGE_FAILS_RUN_AFTER_MS);
+
+/** Ends a run because the task's next run is due. The run is skipped, or fails on behalf of all missed runs. */
+function endSupersededRun(task: Task, execution: Execution, given: BacklogContext): BacklogVerdict {
+  const context = { ...given, awaySinceMs: Math.min(given.awaySinceMs, missingRunsSinceMs(task)) };
+  const { taskId, run, scheduledAtMs, attempts } = execution;
+  const firstMs = firstMissedMs(task, scheduledAtMs, context.awaySinceMs);
+  const nextMs = context.planner.nextFireMs(task.definition.schedule, scheduledAtMs) ?? scheduledAtMs;
+  const missed = createSkipEvent(task, scheduledAtMs, scheduledAtMs, context);
+  if (hoursSince(firstMs, nextMs) > hoursSince(firstMs, scheduledAtMs))
+    return failWaitingRun(task, execution, context, [missed]);
+  const afterMs = task.lastScheduledAtMs ?? scheduledAtMs;
+  const extraDueMs = hasReachedMaxRuns(task) ? nextDueMs(uncountOneRun(task), afterMs, context.planner) : null;
+  return {
+    kind: 'ends',
+    run: execution,
+    pair: {
+      requires: [
+        { type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 },
+        // A claim in flight may use up the last allowed run, which skipping this run would have to restore.
+        ...(task.definition.maxRuns === undefined
+          ? []
+          : [{ type: 'run-is-next', taskId, run: task.runCount + 1 } as const]),
+      ],
+      events: [
+        { ...missed, ...describeSkippedRun(task, execution), ...(extraDueMs === null ? {} : { nextAtMs: extraDueMs }) },
+        { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null, isSkipped: true },
+      ],
+      by: 'schedule',
+    },
+  };
+}
+
+function failWaitingRun(
+  task: Task,
+  execution: Execution,
+  context: BacklogContext,
+  before: readonly DueTimesSkipped[] = [],
+): BacklogVerdict {
+  const ended = failUnsentRun(task, execution, context, targetDownCauseOf(context));
+  if (ended === null) return PASSES;
+  return { kind: 'ends', ...ended, pair: { ...ended.pair, events: [...before, ...ended.pair.events] } };
+}
+
+const createSkipEvent = (
+  { taskId }: Task,
+  fromMs: number,
+  throughMs: number,
+  { awaySinceMs }: BacklogContext,
+): DueTimesSkipped => ({
+  type: 'DueTimesSkipped',
+  taskId,
+  fromMs: Math.min(fromMs, throughMs),
+  throughMs,
+  reason: 'target_down',
+  awaySinceMs,
+});
+
+const targetDownCauseOf = ({ awaySinceMs }: BacklogContext) =>
+  ({
+    error: 'target_down',
+    detail: `the run waited for its target, which has been down since ${new Date(awaySinceMs).toISOString()}`,
+  }) as const;

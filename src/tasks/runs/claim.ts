@@ -1,0 +1,381 @@
+import { ok, type Result, refused } from '../../base/result.ts';
+import { createBackfillRunEvent } from '../decide/manual-runs.ts';
+import type { StateMeta } from '../entities.ts';
+import type { ClaimHolder, ExecutionClaimed, TaskEvent } from '../evolve/event.ts';
+import { consumeOccurrences, describeSkippedRun, toSingleSpan } from '../evolve/evolve-occurrences.ts';
+import { type Attempt, type Execution, formatScheduledExecutionId } from '../execution.ts';
+import { MISFIRE_AFTER_MS, MISFIRE_RUNS_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MISFIRE_AFTER_MS } from '../limits.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { listStartedOpenRuns, mustBackfillRunWait, nextBackfillRun } from '../occurrences/backfill.ts';
+import {
+  describeSkipped,
+  firstUnexpiredDueMs,
+  latestDueMs,
+  nextDueMs,
+  nextPollAtMs,
+  occurrenceAt,
+  type SchedulePlanner,
+} from '../occurrences/due-times.ts';
+import type { SkipReason, Task } from '../task.ts';
+import { findUnsentReason, mayBePreclaimed } from './preclaim.ts';
+
+/**
+ * Input to the leader's claim decision, which determines the node that sends the callback and the task's next due time.
+ */
+
+export interface ClaimContext {
+  readonly nowMs: number;
+  /** The look-ahead: how long before its due time an eligible task may be claimed. */
+  readonly aheadMs: number;
+  readonly planner: SchedulePlanner;
+  /** The node, with its incarnation, that will send the callback. */
+  readonly sender: ClaimHolder;
+  /** Set if the task was queued for a slot at its target: the time since which the cluster has had a leader. */
+  readonly waitedSinceMs?: number;
+  /** Set if the previous due time was claimed in the same turn, so that no further due times are skipped. */
+  readonly isContinuation?: true;
+  /** Set if the run is waiting for its target to recover rather than for the time of its next attempt. */
+  readonly isWaitingForTarget?: true;
+  /**
+   * When the target's outage began. Due times that were missed since then are recorded with the reason `target_down`.
+   */
+  readonly awaySinceMs?: number;
+  /**
+   * Since when a leader has been scheduling without interruption (see `MisfireContext`). Absent if the time is unknown.
+   */
+  readonly schedulingSinceMs?: number;
+  /** The feature level: the newest entry version that every member can read. */
+  readonly level?: number;
+}
+
+/** Why a claim was not made. `busy` means that the task has to wait until one of its open executions ends. */
+type ClaimRejection = 'not-due' | 'busy';
+
+interface DueClaim {
+  readonly pair: LogDecision;
+  readonly claimed: ExecutionClaimed;
+}
+
+export interface MisfireContext extends Pick<ClaimContext, 'nowMs' | 'planner' | 'awaySinceMs' | 'level'> {
+  /** Since when a leader has been scheduling without interruption. Only due times before this can have been missed. */
+  readonly schedulingSinceMs: number;
+}
+
+/**
+ * Skips the due times that the task's misfire or overlap policy excludes, and computes the next due time. Returns null
+ * if the current due time must be claimed or has to wait.
+ */
+export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDecision | null {
+  const { nowMs, planner } = context;
+  const { taskId, version, nextAtMs: dueAtMs } = task;
+  if (task.state !== 'scheduled' || dueAtMs === null || dueAtMs > nowMs) return null;
+  const { awaySinceMs } = context;
+  const isBusy = task.definition.overlap === 'skip' && listStartedOpenRuns(task).length > 0;
+  const throughMs = isBusy ? nowMs : misfireSkipThroughMs(task, dueAtMs, context);
+  if (throughMs === null) return null;
+  const cause = buildSkipCause(isBusy ? 'overlap' : awaySinceMs === undefined ? 'no_sender' : 'target_down', context);
+  const skipped = describeSkipped(task, dueAtMs, throughMs, planner);
+  return {
+    requires: [
+      { type: 'task-due', taskId, dueAtMs },
+      { type: 'task-version', taskId, version },
+    ],
+    events: [
+      {
+        type: 'DueTimesSkipped',
+        taskId,
+        fromMs: dueAtMs,
+        throughMs,
+        nextAtMs: nextDueMs(consumeOccurrences(task, skipped.occurrences ?? [], nowMs), throughMs, planner),
+        ...cause,
+        ...skipped,
+      },
+    ],
+    by: 'schedule',
+  };
+}
+
+/**
+ * Builds the reason fields of a `DueTimesSkipped` event. Older members support neither skip reasons nor target outages.
+ */
+function buildSkipCause(reason: SkipReason, { awaySinceMs, level = 0 }: Pick<ClaimContext, 'awaySinceMs' | 'level'>) {
+  if (awaySinceMs !== undefined && reason === 'target_down') return { reason, awaySinceMs };
+  return level < FEATURE_LEVELS.preclaimState ? {} : { reason };
+}
+
+/** Returns why earlier due times are skipped when a later one supersedes them. */
+function skipReasonOf(task: Task, dueAtMs: number, context: ClaimContext): SkipReason {
+  const { nowMs, awaySinceMs, schedulingSinceMs = nowMs } = context;
+  if (awaySinceMs !== undefined) return 'target_down';
+  if (dueAtMs < schedulingSinceMs - MISFIRE_AFTER_MS) return 'no_sender';
+  return task.definition.overlap === 'allow' ? 'no_room' : 'overlap';
+}
+
+/** Whether the due time is a misfire: no node was running at that time, or all scheduling was paused. */
+const wasMissed = (dueAtMs: number, { nowMs, schedulingSinceMs, awaySinceMs }: MisfireContext): boolean =>
+  awaySinceMs === undefined && dueAtMs < Math.min(nowMs, schedulingSinceMs) - MISFIRE_AFTER_MS;
+
+/**
+ * Whether a missed run could only be sent after its schedule has ended. A missed run is never sent on an excluded day,
+ * so it may have to wait past the end.
+ */
+function isPastScheduleEnd({ definition: { schedule } }: Task, dueAtMs: number, context: MisfireContext): boolean {
+  const endsAtMs = schedule.kind === 'once' ? undefined : schedule.within?.endsAtMs;
+  if (endsAtMs === undefined || !wasMissed(dueAtMs, context)) return false;
+  return endsAtMs < (context.planner.offUntilMs(schedule, context.nowMs) ?? context.nowMs);
+}
+
+/**
+ * Returns the end of the excluded days that a missed run has to wait for, or null if it need not wait. Excluded days
+ * also delay runs that were missed before them. A run that has started, or that is waiting for its target, belongs to
+ * its original day and is not postponed. Without an execution, the function checks the task's next due time.
+ */
+export function postponedUntilMs(task: Task, execution: Execution | undefined, context: MisfireContext): number | null {
+  const hasStarted =
+    execution !== undefined && (findUnsentReason(execution) === null || execution.revivedAtMs !== undefined);
+  const dueAtMs = execution === undefined ? task.nextAtMs : execution.scheduledAtMs;
+  if (task.state !== 'scheduled' || hasStarted || dueAtMs === null || !wasMissed(dueAtMs, context)) return null;
+  return context.planner.offUntilMs(task.definition.schedule, context.nowMs);
+}
+
+export function decidePostpone(task: Task, execution: Execution | undefined, untilMs: number): LogDecision {
+  const { taskId, version, nextAtMs } = task;
+  if (execution === undefined)
+    return {
+      requires: [
+        { type: 'task-due', taskId, dueAtMs: nextAtMs ?? 0 },
+        { type: 'task-version', taskId, version },
+      ],
+      events: [{ type: 'RunPutOff', taskId, untilMs }],
+      by: 'schedule',
+    };
+  const { run, attempts } = execution;
+  return {
+    requires: [{ type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 }],
+    events: [{ type: 'RunPutOff', taskId, run, untilMs }],
+    by: 'schedule',
+  };
+}
+
+/** Returns the end of the missed range that the task's policy skips, or null if this due time has to be sent. */
+function misfireSkipThroughMs(task: Task, dueAtMs: number, context: MisfireContext): number | null {
+  const { nowMs, schedulingSinceMs, awaySinceMs, planner } = context;
+  const { misfire, schedule } = task.definition;
+  const shouldSkip = misfire === 'skip' || isPastScheduleEnd(task, dueAtMs, context);
+  // A one-time task that the client scheduled for an instant in the recent past is never skipped.
+  if (!shouldSkip || (schedule.kind === 'once' && dueAtMs <= task.updatedAtMs)) return null;
+  // A due time that waits for a slot at its target, or for an earlier run, is never a misfire, however long it waits. A
+  // due time that waits for a target that is down becomes a misfire when the next one is due, with or without a leader.
+  const oldestSendableMs =
+    awaySinceMs === undefined
+      ? Math.min(nowMs, schedulingSinceMs) - MISFIRE_AFTER_MS
+      : Math.min(nowMs - MISFIRE_AFTER_MS, latestDueMs(task, dueAtMs, nowMs, planner));
+  return dueAtMs < oldestSendableMs ? oldestSendableMs - 1 : null;
+}
+
+/**
+ * Marks a preclaimed run as due. Returns null unless the run became due just now: if that was long ago, its node may
+ * have been suspended.
+ */
+export function decidePreclaimDue({ taskId, run, state, scheduledAtMs }: Execution, nowMs: number): LogDecision | null {
+  if (state !== 'held' || nowMs < scheduledAtMs || nowMs - scheduledAtMs > MISFIRE_AFTER_MS) return null;
+  return {
+    requires: [
+      { type: 'task-scheduled', taskId },
+      { type: 'attempt-open', taskId, run, attempt: 1 },
+    ],
+    events: [{ type: 'ExecutionFellDue', taskId, run }],
+    by: 'schedule',
+  };
+}
+
+/**
+ * Whether a missed preclaimed run is superseded: enough later due times were also missed to fill the quota of the
+ * misfire policy (one for `latest`, `misfireMax` for `all`). A run that became due at its node was not missed, but
+ * older entry versions do not record that.
+ */
+function isSupersededByLaterMisfires(
+  task: Task,
+  { scheduledAtMs: dueAtMs, attempts }: Execution,
+  context: MisfireContext,
+): boolean {
+  if ((context.level ?? 0) < FEATURE_LEVELS.preclaimState || !wasMissed(dueAtMs, context)) return false;
+  if (attempts.some(({ claimedAtMs }) => claimedAtMs >= dueAtMs)) return false;
+  const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT } = task.definition;
+  let laterMs: number | null = dueAtMs;
+  for (let wanted = misfire === 'all' ? misfireMax : 1; wanted > 0; wanted -= 1) {
+    laterMs = nextDueMs(task, laterMs, context.planner);
+    if (laterMs === null || !wasMissed(laterMs, context)) return false;
+  }
+  return true;
+}
+
+/**
+ * Skips a missed run if the task's misfire policy excludes it. Returns null if the run has to be sent. If a node had
+ * preclaimed the run and was lost with the rest of the cluster, it is unknown whether the run was sent.
+ */
+export function decideSkipMissedRun(task: Task, execution: Execution, context: MisfireContext): LogDecision | null {
+  const { taskId, run, scheduledAtMs, attempts } = execution;
+  const why = findUnsentReason(execution);
+  // The run already counts towards `maxRuns`, so skipping it would end the task with too few runs.
+  if (task.definition.maxRuns !== undefined && !isPastScheduleEnd(task, scheduledAtMs, context)) return null;
+  // A run that was retried manually in the meantime is never skipped.
+  if (task.state !== 'scheduled' || why === null || execution.revivedAtMs !== undefined) return null;
+  if (
+    misfireSkipThroughMs(task, scheduledAtMs, context) === null &&
+    !isSupersededByLaterMisfires(task, execution, context)
+  )
+    return null;
+  const supportsSkipReasons = (context.level ?? 0) >= FEATURE_LEVELS.preclaimState;
+  const skipped = {
+    type: 'DueTimesSkipped',
+    taskId,
+    fromMs: scheduledAtMs,
+    throughMs: scheduledAtMs,
+    ...describeSkippedRun(task, execution),
+  } as const;
+  const withdrawn = { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } as const;
+  return {
+    requires: [{ type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 }],
+    events: [
+      supportsSkipReasons ? { ...skipped, reason: why === 'node_lost' ? why : 'no_sender' } : skipped,
+      supportsSkipReasons ? { ...withdrawn, isSkipped: true } : withdrawn,
+    ],
+    by: 'schedule',
+  };
+}
+
+export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim, ClaimRejection> {
+  const { nowMs, aheadMs, planner, sender } = context;
+  const { taskId, definition, openRuns, nextAtMs: dueAtMs } = task;
+  // A run that is postponed until the excluded days end must not be preclaimed, because the node would send it
+  // immediately.
+  const dueByMs = nowMs + (mayBePreclaimed(definition) && task.putOff === undefined ? aheadMs : 0);
+  if (task.state !== 'scheduled' || dueAtMs === null || (nextPollAtMs(task) ?? dueAtMs) > dueByMs)
+    return refused('not-due');
+  const { overlap, maxRuns } = definition;
+  const started = listStartedOpenRuns(task);
+  const mustWait = (overlap === 'skip' || overlap === 'queue') && started.length > 0;
+  if (mustWait || openRuns.length >= OPEN_RUNS_MAX) return refused('busy');
+  const scheduledAtMs = context.isContinuation === true ? dueAtMs : firstDueTimeToSend(task, dueAtMs, context);
+  const run = task.runCount + 1;
+  const isLast = maxRuns !== undefined && (task.scheduledRuns ?? 0) + 1 >= maxRuns;
+  const { nominalMs } = occurrenceAt(task, scheduledAtMs, planner);
+  const consumed = consumeOccurrences(task, [toSingleSpan(nominalMs)], nowMs);
+  const after = consumed === task ? task : { ...consumed, lastScheduledAtMs: scheduledAtMs };
+  const claimed: ExecutionClaimed = {
+    type: 'ExecutionClaimed',
+    taskId,
+    run,
+    executionId: formatScheduledExecutionId(taskId, scheduledAtMs),
+    scheduledAtMs,
+    nextAtMs: isLast ? null : nextDueMs(after, scheduledAtMs, planner),
+    attempt: 1,
+    ...sender,
+    ...(nominalMs === scheduledAtMs ? {} : { shiftMs: scheduledAtMs - nominalMs }),
+  };
+  const requires: Precondition[] = [
+    { type: 'task-due', taskId, dueAtMs },
+    { type: 'run-is-next', taskId, run },
+    // The schedule may have been replaced in the meantime. The new schedule may have the same next due time but a
+    // different one after that.
+    { type: 'task-version', taskId, version: task.version },
+  ];
+  const events: TaskEvent[] = [claimed];
+  if (scheduledAtMs > dueAtMs)
+    events.unshift({
+      type: 'DueTimesSkipped',
+      taskId,
+      fromMs: dueAtMs,
+      throughMs: scheduledAtMs - 1,
+      ...buildSkipCause(skipReasonOf(task, dueAtMs, context), context),
+      ...describeSkipped(task, dueAtMs, scheduledAtMs - 1, planner),
+    });
+  if (overlap === 'replace' && started.length > 0) {
+    requires.push({ type: 'executions-open', taskId, runs: started });
+    events.unshift({ type: 'ExecutionsWithdrawn', taskId, runs: started, takenThroughMs: null });
+  }
+  return ok({ pair: { requires, events, by: 'schedule' }, claimed });
+}
+
+/** Returns the due time to send next. All earlier due times are skipped. */
+function firstDueTimeToSend(
+  task: Task,
+  knownMs: number,
+  { nowMs, planner, waitedSinceMs = nowMs }: ClaimContext,
+): number {
+  const dueAtMs = firstUnexpiredDueMs(task, knownMs, nowMs, planner);
+  const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT, overlap, limit } = task.definition;
+  // Due times that waited for an earlier run are coalesced into the latest one.
+  if (overlap === 'queue') return latestDueMs(task, dueAtMs, nowMs, planner);
+  // A due time that is at most MISFIRE_AFTER_MS late is not a misfire, so all of those are sent in order. The same
+  // holds for a due time that only waited for a slot, up to SLOT_WAIT_MISFIRE_AFTER_MS. Tasks with a limit are exempt from that,
+  // because they wait all the time and should not run that late.
+  const missedBeforeMs = overlap === 'allow' && limit === undefined ? Math.min(waitedSinceMs, nowMs) : nowMs;
+  const oldestSendableMs = Math.max(missedBeforeMs - MISFIRE_AFTER_MS, nowMs - SLOT_WAIT_MISFIRE_AFTER_MS);
+  if (dueAtMs >= oldestSendableMs) return dueAtMs;
+  const latestMs = latestDueMs(task, dueAtMs, oldestSendableMs - 1, planner);
+  return misfire === 'all' ? nthNewestDueMs(task, dueAtMs, latestMs, misfireMax, planner) : latestMs;
+}
+
+/** The first of the last `count` due times between `dueAtMs` and `latestMs`. Both of these are due times themselves. */
+function nthNewestDueMs(
+  task: Task,
+  dueAtMs: number,
+  latestMs: number,
+  count: number,
+  planner: SchedulePlanner,
+): number {
+  // Most downtimes miss only a few due times, so a short forward scan shows that all of them can be sent.
+  let next: number | null = dueAtMs;
+  for (let seen = 1; seen < count && next !== null && next < latestMs; seen += 1) next = nextDueMs(task, next, planner);
+  if (next === null || next >= latestMs) return dueAtMs;
+  // Stepping backwards would cost one search per due time. Instead, list all due times in a window, and double the
+  // window until it holds enough.
+  for (let spanMs = MISFIRE_AFTER_MS; ; spanMs *= 2) {
+    const times = listDueTimes(task, Math.max(dueAtMs, latestMs - spanMs), latestMs, planner);
+    if (times.length >= count) return times.at(-count) ?? latestMs;
+  }
+}
+
+function listDueTimes(task: Task, fromMs: number, throughMs: number, planner: SchedulePlanner): readonly number[] {
+  const times: number[] = [];
+  for (let at = nextDueMs(task, fromMs - 1, planner); at !== null && at <= throughMs; at = nextDueMs(task, at, planner))
+    times.push(at);
+  return times;
+}
+
+export function decideAttempt(
+  task: Task,
+  execution: Execution,
+  context: ClaimContext,
+): Result<LogDecision, ClaimRejection> {
+  if (task.state !== 'scheduled' || execution.state !== 'waiting') return refused('not-due');
+  const { nextAttemptAtMs } = execution;
+  const isDue = context.isWaitingForTarget === true || (nextAttemptAtMs !== null && nextAttemptAtMs <= context.nowMs);
+  if (!isDue) return refused('not-due');
+  const { taskId, run } = execution;
+  const attempt = (execution.attempts.at(-1)?.number ?? 0) + 1;
+  const requires: Precondition[] = [{ type: 'attempt-due', taskId, run, attempt }];
+  const events: TaskEvent[] = [{ type: 'AttemptClaimed', taskId, run, attempt, ...context.sender }];
+  const { backfill } = execution;
+  if (backfill === undefined) return ok({ requires, events, by: 'schedule' });
+  if (mustBackfillRunWait(task, execution, context.nowMs)) return refused('busy');
+  // Starting this backfill run creates the next one.
+  const next = nextBackfillRun(backfill.left, task, context.planner);
+  if (next !== null) {
+    const plan = { ...backfill, ...next, sinceMs: execution.scheduledAtMs + 1 };
+    requires.push({ type: 'run-is-next', taskId, run: task.runCount + 1 });
+    events.push(createBackfillRunEvent(task, task.runCount + 1, plan, context.planner));
+  }
+  return ok({ requires, events, by: 'schedule' });
+}
+
+/**
+ * Whether a claim belongs to an earlier incarnation of its node. Claims written by old versions do not name the
+ * instance. If such a claim predates the node's current start, its instance is gone, even if the node id and
+ * incarnation number match.
+ */
+export const isFromEarlierIncarnation = ({ nodeId, instance, claimedAtMs }: Attempt, { nodes }: StateMeta): boolean =>
+  instance === undefined && claimedAtMs < (nodes[nodeId]?.startedAtMs ?? 0);

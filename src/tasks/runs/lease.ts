@@ -1,0 +1,90 @@
+import { type Attempt, type Execution, hasOpenAttempt } from '../execution.ts';
+import type { LogDecision } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import type { OutcomeContext } from '../retries/retry-policy.ts';
+import type { Task } from '../task.ts';
+import { attemptDeadlineAtMs, createJobAwaited, getLeaseMs, requireOpenJob } from './job.ts';
+import { decideOutcome } from './outcome.ts';
+
+/**
+ * Leases of workers that poll. The leader times the first lease of an attempt in memory, so a short job costs no more
+ * events than a callback. The first renewal makes the run `running`, and from then on it depends on no node.
+ */
+export type LeaseReport =
+  /** `startedAtMs` is when the job was handed out, if the leader knows that. */
+  | { readonly kind: 'heartbeat'; readonly startedAtMs?: number }
+  | ({ readonly kind: 'result' } & WorkerResult)
+  /** The worker will not start the job, or has lost the poll that the claim names. */
+  | { readonly kind: 'released' };
+
+export const isLeaseReport = (outcome: { readonly kind: string }): outcome is LeaseReport =>
+  outcome.kind === 'heartbeat' || outcome.kind === 'result' || outcome.kind === 'released';
+
+export interface WorkerResult {
+  /** It means what the status of an HTTP response means. */
+  readonly status: number;
+  readonly retryAfterMs: number | null;
+  readonly excerpt: string | null;
+  readonly tookMs: number;
+  /** JSON text that is stored with a succeeded run. */
+  readonly output?: string;
+}
+
+/** A lease is renewed in the log once this share of it is used. Workers send heartbeats after a third. */
+const RENEW_AFTER_SHARE = 1 / 4;
+
+/** Returns the attempt if a worker still holds its lease. With `completion: report`, the lease ends with the result. */
+export function findLeasedAttempt(execution: Execution | undefined, number: number): Attempt | undefined {
+  const attempt = execution?.attempts.at(-1);
+  const isOpen = hasOpenAttempt(execution) || execution?.state === 'running';
+  return isOpen && attempt?.number === number && attempt.status === null ? attempt : undefined;
+}
+
+/** `handedOutAtMs` is known during the first lease. The deadline runs from then, not from the claim. */
+export function classifyLease(
+  task: Task | undefined,
+  execution: Execution | undefined,
+  number: number,
+  nowMs: number,
+  handedOutAtMs: number | null,
+): 'valid' | 'renew' | 'ended' {
+  const attempt = findLeasedAttempt(execution, number);
+  if (task === undefined || attempt === undefined) return 'ended';
+  // After a failover, the first heartbeat shows that the job has reached a worker.
+  if (attempt.startedAtMs === null && handedOutAtMs === null) return 'renew';
+  const deadlineAtMs = attemptDeadlineAtMs(task, attempt, handedOutAtMs ?? nowMs);
+  if (nowMs >= deadlineAtMs) return 'ended';
+  const leaseMs = getLeaseMs(attempt);
+  const expiresAtMs = execution?.nextAttemptAtMs ?? attempt.claimedAtMs + leaseMs;
+  return expiresAtMs < deadlineAtMs && expiresAtMs - nowMs < (1 - RENEW_AFTER_SHARE) * leaseMs ? 'renew' : 'valid';
+}
+
+export function decideLeaseReport(
+  task: Task,
+  execution: Execution,
+  report: LeaseReport,
+  context: OutcomeContext,
+): readonly LogDecision[] {
+  const { nowMs, level = 0 } = context;
+  const requires = [requireOpenJob(execution)];
+  const attempt = execution.attempts.at(-1) as Attempt;
+  if (report.kind === 'heartbeat') {
+    const startedAtMs = attempt.startedAtMs ?? report.startedAtMs ?? nowMs;
+    const deadlineAtMs = attemptDeadlineAtMs(task, attempt, startedAtMs);
+    const silentAtMs = Math.min(nowMs + getLeaseMs(attempt), deadlineAtMs);
+    const event = { ...createJobAwaited(task, execution, nowMs, {}), silentAtMs, leasedAtMs: startedAtMs };
+    return [{ requires, events: [event], by: 'job' }];
+  }
+  if (report.kind === 'released') {
+    if (attempt.startedAtMs !== null || (execution.state === 'running' && level < FEATURE_LEVELS.boundClaims))
+      return [];
+    const withheld = { kind: 'withheld', changed: true, cause: 'worker_declined' } as const;
+    return decideOutcome(task, execution, withheld, context).map((decision) => ({ ...decision, requires }));
+  }
+  const { tookMs, ...result } = report;
+  const isAccepted = task.definition.completion === 'report' && result.status < 300;
+  const startedAtMs = Math.min(attempt.startedAtMs ?? nowMs, Math.max(attempt.claimedAtMs, nowMs - tookMs));
+  const outcome = { ...result, kind: 'response', startedAtMs, endedAtMs: nowMs } as const;
+  const decisions = decideOutcome(task, execution, isAccepted ? { ...outcome, isAccepted } : outcome, context);
+  return decisions.map((decision, at) => (at === 0 ? { ...decision, requires } : decision));
+}

@@ -1,0 +1,171 @@
+import { unreachable } from '../../base/invariant.ts';
+import { isReceiverUrl } from '../callbacks/receiver.ts';
+import type { AttemptMeasurement, TaskEvent } from '../evolve/event.ts';
+import type { Execution } from '../execution.ts';
+import { NO_FREE_SLOT_RETRY_MS, RETRY_AFTER_MAX_MS } from '../limits.ts';
+import type { LogDecision } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { isTargetFailure } from '../retries/outage.ts';
+import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
+import type { Task } from '../task.ts';
+import { createJobAwaited } from './job.ts';
+import { decideLostAttempt } from './lost-attempts.ts';
+import { isPreclaimed } from './preclaim.ts';
+import { withdrawIfReplaced } from './replaced-runs.ts';
+import { RESULT_INVALID_ERROR, validateResult } from './run-result.ts';
+import { capWaits, type StoredWait, type WithheldCause } from './waits.ts';
+
+/** The result of an attempt, as observed by its sender. */
+export type AttemptOutcome = RequestOutcome & {
+  /** What the attempt waited for on its node. Absent if it did not wait. */
+  readonly waits?: readonly StoredWait[];
+};
+
+type RequestOutcome =
+  | {
+      readonly kind: 'response';
+      readonly status: number;
+      readonly retryAfterMs: number | null;
+      readonly excerpt: string | null;
+      readonly startedAtMs: number;
+      readonly endedAtMs: number;
+      /** The target has only accepted the run, and will report the result later (job.ts). */
+      readonly isAccepted?: true;
+      /** The run's result, as JSON text that has not been validated. Secrets are already redacted. */
+      readonly output?: string;
+    }
+  | {
+      readonly kind: 'error';
+      readonly error: string;
+      readonly detail: string;
+      /** Whether the target may have received the request. */
+      readonly sent: boolean;
+      readonly startedAtMs: number;
+      readonly endedAtMs: number;
+    }
+  /**
+   * No request was sent. `changed` means that the task had changed or the node was shutting down. Otherwise the sender
+   * had no free slot.
+   */
+  | { readonly kind: 'withheld'; readonly changed: boolean; readonly cause?: WithheldCause }
+  /** The node that held the claim was lost. */
+  | { readonly kind: 'lost' };
+
+/** Statuses below 500 that are retried. All other 3xx and 4xx statuses fail the run immediately. */
+const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 425, 429]);
+const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
+const GONE = 410;
+
+export function decideOutcome(
+  task: Task,
+  execution: Execution,
+  outcome: AttemptOutcome,
+  context: OutcomeContext,
+): readonly LogDecision[] {
+  const claimed = execution.attempts.at(-1);
+  const attempt = claimed?.number ?? 0;
+  const { taskId, run } = execution;
+  const event = toOutcomeEvent(task, execution, { taskId, run, attempt }, outcome, context);
+  const waits = senderWaitsOf(execution, outcome, context);
+  const result: LogDecision = {
+    requires: [{ type: 'attempt-open', taskId, run, attempt }],
+    events: withdrawIfReplaced(execution, waits === null ? event : { ...event, ...waits }),
+    by: 'dispatch',
+  };
+  if (outcome.kind !== 'response' || outcome.status !== GONE) return [result];
+  // A 410 means that the target is permanently gone, so the task is paused instead of calling it forever. This is a
+  // separate decision, because by the time it is applied the task may have ended, been paused or been given another
+  // target.
+  const paused: LogDecision = {
+    requires: [
+      { type: 'task-scheduled', taskId },
+      { type: 'task-version', taskId, version: claimed?.version ?? 0 },
+    ],
+    events: [{ type: 'TaskPaused', taskId, reason: 'gone' }],
+    by: 'dispatch',
+  };
+  return [result, paused];
+}
+
+/** Limits the sender's waits to the time between the claim and the request, because the two clocks may differ. */
+function senderWaitsOf(execution: Execution, outcome: AttemptOutcome, { nowMs, level = 0 }: OutcomeContext) {
+  if (outcome.waits === undefined || outcome.kind === 'lost' || level < FEATURE_LEVELS.waits) return null;
+  const claimedAtMs = execution.attempts.at(-1)?.claimedAtMs ?? nowMs;
+  const fromMs = isPreclaimed(execution) ? execution.scheduledAtMs : claimedAtMs;
+  const waits = capWaits(outcome.waits, ('startedAtMs' in outcome ? outcome.startedAtMs : nowMs) - fromMs);
+  return waits.length === 0 ? null : { waits };
+}
+
+type AttemptRef = { readonly taskId: Task['taskId']; readonly run: number; readonly attempt: number };
+
+function toOutcomeEvent(
+  task: Task,
+  execution: Execution,
+  attemptRef: AttemptRef,
+  outcome: AttemptOutcome,
+  context: OutcomeContext,
+): TaskEvent {
+  const { nowMs } = context;
+  const { delivery, callback } = task.definition;
+  const notBeforeMs = isPreclaimed(execution) ? execution.scheduledAtMs : 0;
+  // Members with entry version 8 do not support this flag.
+  const targetFailure = context.target !== undefined && isTargetFailure(outcome) ? ({ isAway: true } as const) : {};
+  switch (outcome.kind) {
+    case 'withheld':
+      return {
+        type: 'AttemptWithheld',
+        ...attemptRef,
+        nextAttemptAtMs: Math.max(nowMs + (outcome.changed ? 0 : NO_FREE_SLOT_RETRY_MS), notBeforeMs),
+        ...(outcome.cause === undefined || (context.level ?? 0) < FEATURE_LEVELS.waits ? {} : { cause: outcome.cause }),
+      };
+    case 'lost':
+      // The target may have accepted the run and may work on it for hours, so the run must not be resent immediately.
+      // A worker that polls continues as well, and renews its lease with the next leader.
+      if (task.definition.completion === 'report' || execution.attempts.at(-1)?.isPolled === true)
+        return createJobAwaited(task, execution, nowMs, {});
+      if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...attemptRef, error: 'node_lost' };
+      // A preclaimed run keeps its due time, so that it is sent before later runs that were missed with it.
+      if (isPreclaimed(execution)) return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: notBeforeMs };
+      if (context.isEmbedded || isReceiverUrl(callback.url)) return decideLostAttempt(task, execution, context);
+      return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: nowMs };
+    case 'response': {
+      const { status, excerpt, startedAtMs, endedAtMs, retryAfterMs } = outcome;
+      if (outcome.isAccepted === true)
+        return createJobAwaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
+      const measured = { ...attemptRef, startedAtMs, endedAtMs, status, error: null, excerpt };
+      if (status >= 200 && status < 300) return toSuccessEvent(measured, outcome.output, context);
+      if (delivery === 'at_most_once' || !isRetryable(status))
+        return { type: 'ExecutionFailed', ...measured, ...targetFailure };
+      const waitMinMs = Math.min(retryAfterMs ?? 0, RETRY_AFTER_MAX_MS);
+      return decideRetry(task, execution, { ...measured, ...targetFailure }, context, waitMinMs);
+    }
+    case 'error': {
+      const { error, detail, sent, startedAtMs, endedAtMs } = outcome;
+      if (delivery === 'at_most_once' && sent)
+        return { type: 'ExecutionDoubted', ...attemptRef, error, ...targetFailure };
+      return decideRetry(
+        task,
+        execution,
+        { ...attemptRef, startedAtMs, endedAtMs, status: null, error, excerpt: detail, ...targetFailure },
+        context,
+      );
+    }
+    default:
+      return unreachable(outcome);
+  }
+}
+
+/** An invalid result fails the run without a retry, because the target has already done its work. */
+function toSuccessEvent(
+  measured: AttemptMeasurement,
+  output: string | undefined,
+  { level = 0 }: OutcomeContext,
+): TaskEvent {
+  if (output === undefined) return { type: 'ExecutionSucceeded', ...measured };
+  if (level < FEATURE_LEVELS.results)
+    return { type: 'ExecutionSucceeded', ...measured, excerpt: 'the result was not stored: finish the upgrade first' };
+  const problem = validateResult(output);
+  return problem === null
+    ? { type: 'ExecutionSucceeded', ...measured, output }
+    : { type: 'ExecutionFailed', ...measured, status: null, error: RESULT_INVALID_ERROR, excerpt: problem };
+}

@@ -1,0 +1,56 @@
+import type { ExecutionFailed } from '../evolve/event.ts';
+import type { Execution } from '../execution.ts';
+import type { LogDecision } from '../log/entry.ts';
+import type { Task } from '../task.ts';
+import { type ClaimContext, decideAttempt, decideClaim } from './claim.ts';
+
+/** Fails expired runs without sending them. */
+
+/** Identifies a run that has ended. The run may never have started. */
+export type EndedRun = Pick<Execution, 'executionId' | 'run' | 'scheduledAtMs'>;
+
+export interface RunEndDecision {
+  readonly pair: LogDecision;
+  readonly run: EndedRun;
+}
+
+interface ExpiryCause {
+  readonly error: 'target_down' | 'given_up';
+  readonly detail: string;
+}
+
+/**
+ * Fails a run without sending it. Without an execution, claims the task's next due time and fails that run. Returns
+ * null if the run cannot be claimed now.
+ */
+export function failUnsentRun(
+  task: Task,
+  execution: Execution | undefined,
+  context: ClaimContext,
+  cause: ExpiryCause,
+): RunEndDecision | null {
+  if (execution === undefined) {
+    const claim = decideClaim(task, context);
+    return claim.ok ? appendFailure(claim.value.pair, claim.value.claimed, claim.value.claimed, context, cause) : null;
+  }
+  const claim = decideAttempt(task, execution, { ...context, isWaitingForTarget: true });
+  const attempt = (execution.attempts.at(-1)?.number ?? 0) + 1;
+  return claim.ok ? appendFailure(claim.value, execution, { ...execution, attempt }, context, cause) : null;
+}
+
+function appendFailure(
+  pair: LogDecision,
+  run: EndedRun,
+  { taskId, run: number, attempt }: Pick<ExecutionFailed, 'taskId' | 'run' | 'attempt'>,
+  { nowMs }: ClaimContext,
+  { error, detail }: ExpiryCause,
+): RunEndDecision {
+  const measured = { startedAtMs: null, endedAtMs: nowMs, status: null, error, excerpt: detail };
+  return {
+    run,
+    pair: {
+      ...pair,
+      events: [...pair.events, { type: 'ExecutionFailed', taskId, run: number, attempt, ...measured }],
+    },
+  };
+}
