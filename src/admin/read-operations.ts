@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
-import type { ClusterStatus, SchedulerNode } from '../node/api.ts';
+import type { ClusterStatus } from '../cluster/status.ts';
+import type { SchedulerNode } from '../node/api.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
 import { toLimitJson } from '../tasks/cluster/named-limits.ts';
 import type { OperationRecord } from '../tasks/cluster/operation.ts';

@@ -1,6 +1,6 @@
 import { type Static, Type } from 'typebox';
-import type { QueueBacklog, TargetStatus, TargetStatusList, WorkerBacklog } from '../node/api.ts';
-import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../scheduler/queues/queue-kinds.ts';
+import type { QueueBacklog, TargetStatus, TargetStatusList, WorkerBacklog } from '../rpc/target-status.ts';
+import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../tasks/runs/queue-kinds.ts';
 import { type AdminOperation, adminSuccess, adminUnavailable } from './operation.ts';
 
 /** Admin operations that list targets with their backlogs, and retry a target that is down. */

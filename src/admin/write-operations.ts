@@ -1,6 +1,6 @@
 import { type TObject, type TProperties, Type } from 'typebox';
 import { ok, type Result, refused } from '../base/result.ts';
-import type { OperationOutcome } from '../node/api.ts';
+import type { OperationOutcome } from '../rpc/outcomes.ts';
 import { parseRate, TARGET_CONCURRENCY_MAX } from '../tasks/cluster/named-limits.ts';
 import type { ClusterOperation, HealthCheckChange, NamedLimit } from '../tasks/cluster/operation.ts';
 import { LIMIT_NAME_PATTERN } from '../tasks/limits.ts';

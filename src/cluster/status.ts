@@ -1,17 +1,51 @@
 import type { Clock } from '../base/clock.ts';
-import type { ClusterStatus } from '../node/api.ts';
 import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, isJoint } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
-import { roleOf } from '../raft/role.ts';
-import type { Configuration, LogIndex, MemberId } from '../raft/types.ts';
+import { type RaftRole, roleOf } from '../raft/role.ts';
+import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import { type InFlightLimit, type PeerStatus, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
+import type { NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
+import type { Quotas } from '../tasks/cluster/quotas.ts';
 import type { StateMeta } from '../tasks/entities.ts';
+import type { RetentionSettings } from '../tasks/retention/retention-policy.ts';
+
+export interface ClusterStatus {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly role: RaftRole;
+  readonly term: Term;
+  readonly leaderId: string | null;
+  readonly commitIndex: LogIndex;
+  readonly appliedIndex: LogIndex;
+  /** Whether an operator has paused all scheduling. */
+  readonly schedulingPaused: boolean;
+  /** The named limits. Absent if none are defined. */
+  readonly limits?: Readonly<Record<string, NamedLimit>>;
+  /** The settings of targets, by origin. Absent if there are none. */
+  readonly targets?: Readonly<Record<string, TargetSettings>>;
+  /** The retention settings that an operator has set. Absent if there are none. */
+  readonly retention?: RetentionSettings;
+  /** Quotas by namespace. Absent if there are none. */
+  readonly quotas?: Quotas;
+  readonly members: readonly {
+    readonly nodeId: string;
+    readonly instance: string;
+    /** Whether an operator has drained this node. A drained node gets no claims and does not lead. */
+    readonly drained: boolean;
+    readonly kind: 'voter' | 'learner' | 'worker';
+    readonly role: RaftRole | null;
+    readonly httpUrl: string | null;
+    readonly matchIndex: LogIndex | null;
+    readonly lagMs: number | null;
+    readonly alive: boolean;
+  }[];
+}
 
 interface StatusSource {
   readonly core: RaftCore;

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import type { QueueStats } from '../rpc/target-status.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 

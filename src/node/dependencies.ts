@@ -20,9 +20,9 @@ import type { StateRepairer } from '../recovery/repair-workspace.ts';
 import type { BackupStager } from '../recovery/staged-backup.ts';
 import type { LogCompactor } from '../replication/log-compaction.ts';
 import type { LogWriter } from '../replication/write-queue.ts';
+import type { QueueStats } from '../rpc/target-status.ts';
 import type { ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
 import type { QueueLimits } from '../scheduler/limits.ts';
-import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
@@ -33,7 +33,7 @@ import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { TargetChanges } from '../tasks/retries/outage.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { Transport } from '../transport/transport.ts';
-import type { NodeHealth } from './api.ts';
+import type { NodeHealth } from './health.ts';
 
 /** The external dependencies of a node. All I/O is injected, so that the simulator can run the same code. */
 export interface NodeDeps {

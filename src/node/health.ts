@@ -2,7 +2,18 @@ import { extractNodeId, type FailureDetector } from '../cluster/peers.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
-import type { Consistency, NodeHealth, UnavailableReason } from './api.ts';
+import type { UnavailableReason } from '../rpc/outcomes.ts';
+import type { Consistency } from '../service/queries.ts';
+
+export interface NodeHealth {
+  /** A state of machines/node.ts. */
+  readonly state: 'booting' | 'recovering' | 'serving' | 'draining' | 'storageFailed' | 'halted' | 'stopped';
+  readonly ready: boolean;
+  /** Why the node is not ready, or null if it is. */
+  readonly reason: string | null;
+  /** Warnings for the operator that do not stop the node from working. Omitted if there are none. */
+  readonly warnings?: readonly string[];
+}
 
 type LifecycleState = NodeHealth['state'];
 

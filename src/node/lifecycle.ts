@@ -1,11 +1,10 @@
 import type { Actor } from 'xstate';
-import type { MachineHost } from '../../machines/host.ts';
-import { createHostedActor } from '../../machines/host.ts';
+import { createHostedActor, type MachineHost } from '../../machines/host.ts';
 import { nodeMachine } from '../../machines/node.ts';
 import { isBug } from '../base/invariant.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
-import type { NodeHealth } from './api.ts';
 import type { NodeEvents } from './dependencies.ts';
+import type { NodeHealth } from './health.ts';
 
 interface LifecycleOptions {
   readonly machineHost: MachineHost;

@@ -1,29 +1,21 @@
-import { buildClusterStatus } from '../cluster/status.ts';
+import { buildClusterStatus, type ClusterStatus } from '../cluster/status.ts';
 import type { EventFeed } from '../observability/events/event-feed.ts';
-import { collectMetrics } from '../observability/metrics.ts';
-import { selectQueueMetrics } from '../observability/queue-metrics.ts';
+import { collectMetrics, type NodeMetrics } from '../observability/metrics.ts';
+import { type QueueMetrics, selectQueueMetrics } from '../observability/queue-metrics.ts';
 import type { Tracer } from '../observability/tracer.ts';
-import { selectWorkerMetrics, sumWorkerBacklogs } from '../observability/worker-backlog.ts';
+import { selectWorkerMetrics, sumWorkerBacklogs, type WorkerMetrics } from '../observability/worker-backlog.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import type { NodeId } from '../raft/types.ts';
+import type { OverviewService } from '../service/overview.ts';
 import { createResourceStatsService } from '../service/resource-stats.ts';
+import type { TaskHealthService } from '../service/task-health.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
-import type {
-  ClusterStatus,
-  NodeHealth,
-  NodeMetrics,
-  OverviewService,
-  QueueMetrics,
-  SchedulerNode,
-  TaskHealthService,
-  WorkerMetrics,
-} from './api.ts';
+import type { SchedulerNode } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
-import { buildHealth, describeRecoveryWait } from './health.ts';
+import { buildHealth, describeRecoveryWait, type NodeHealth } from './health.ts';
 import { shutDown } from './shutdown.ts';
-import type { Subsystems } from './subsystems.ts';
-import { createSubsystems } from './subsystems.ts';
+import { createSubsystems, type Subsystems } from './subsystems.ts';
 import { IdleWaiter } from './wait-until-idle.ts';
 import { startSubsystems } from './wiring.ts';
 

@@ -12,16 +12,17 @@ import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
 import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../rpc/messages.ts';
+import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { ChangeBarrier } from '../service/change-barrier.ts';
 import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service/command-handler.ts';
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../service/command-router.ts';
-import { assumeSettings, dryRunWrite } from '../service/dry-run.ts';
+import { type AssumedSettings, assumeSettings, type DryRunResult, dryRunWrite } from '../service/dry-run.ts';
 import { JobReportHandler } from '../service/job-reports.ts';
 import { HEALTH_LEADER_WAIT_MS } from '../service/limits.ts';
-import { createOverviewService } from '../service/overview.ts';
-import { QueryService } from '../service/queries.ts';
+import { createOverviewService, type OverviewService } from '../service/overview.ts';
+import { type Consistency, QueryService } from '../service/queries.ts';
 import { QueueQueries } from '../service/queue-queries.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskHealthReader } from '../service/task-health.ts';
@@ -32,15 +33,7 @@ import { planPut } from '../tasks/decide/put.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type {
-  AssumedSettings,
-  Consistency,
-  DryRunResult,
-  OverviewService,
-  ReadOutcome,
-  SchedulerNode,
-  UnavailableReason,
-} from './api.ts';
+import type { SchedulerNode } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
 
 /** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */

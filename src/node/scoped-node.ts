@@ -1,12 +1,15 @@
 import { ok, refused } from '../base/result.ts';
 import { createScopedFeed } from '../observability/events/scoped-feed.ts';
+import type { ReadOutcome, SubmitOutcome } from '../rpc/outcomes.ts';
 import { refusedOutcome, toBulkItemOutcome } from '../service/command-handler.ts';
+import type { Consistency } from '../service/queries.ts';
 import { redactClusterHistory, scopeAuditLog } from '../service/scoped-audit.ts';
+import type { ProjectionPage, TaskFilter } from '../store/state/projection.ts';
 import { createOutOfScopeKeyRefusal, isInScope, pickAccessScope } from '../tasks/access/access-scope.ts';
 import { type AccessScope, type Command, createRefusal, type Refusal } from '../tasks/decide/command.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
-import type { Consistency, ProjectionPage, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from './api.ts';
+import type { SchedulerNode } from './api.ts';
 
 /**
  * Authorization by tag and namespace: wraps a node so that tasks outside the caller's scope appear not to exist. Every

@@ -1,10 +1,16 @@
 import { type Clock, resolveWithin } from '../base/clock.ts';
-import type { CalendarMetrics } from '../node/api.ts';
 import { findLastCalendarDate } from '../schedule/calendar-content.ts';
 import { resolveCalendarName } from '../schedule/calendars.ts';
 import type { Calendars } from '../schedule/types.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+
+export interface CalendarMetrics {
+  /** The name, prefixed with the namespace if the calendar has one. */
+  readonly name: string;
+  /** The start of the calendar's last day, in UTC. */
+  readonly lastDayMs: number;
+}
 
 /** The number of index entries that one scrape reads, for all calendars together. */
 export const CALENDAR_SCAN_TASKS_MAX = 1_000;

@@ -1,17 +1,57 @@
-import { createHistogram } from '../collections/histogram.ts';
+import { createHistogram, type Histogram } from '../collections/histogram.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
+import type { TargetRequestStats } from '../delivery/http/busiest-targets.ts';
 import type { Sender } from '../delivery/http/sender.ts';
-import type { NodeMetrics } from '../node/api.ts';
+import type { LogIndex, Term } from '../raft/types.ts';
 import type { StateRepair } from '../recovery/online-repair.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { LogStore } from '../store/log/log-store.ts';
-import type { Projection } from '../store/state/projection.ts';
+import type { Projection, ProjectionCounts } from '../store/state/projection.ts';
 import { isRunConversionComplete } from '../tasks/retention/run-conversion.ts';
 import type { TransportCounts } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
-import { EMPTY_FEED_COUNTERS, type EventFeed } from './events/event-feed.ts';
+import { EMPTY_FEED_COUNTERS, type EventFeed, type FeedCounters } from './events/event-feed.ts';
+
+export interface NodeMetrics {
+  readonly proposals: number;
+  readonly entries: number;
+  readonly turns: number;
+  readonly fsyncs: number;
+  readonly elections: number;
+  readonly fires: number;
+  readonly attempts: Readonly<Record<'succeeded' | 'failed' | 'error' | 'withheld' | 'lost', number>>;
+  /** This node's request counts for its most recently called targets. */
+  readonly targets: readonly TargetRequestStats[];
+  /** The unresponsive targets and the number of runs queued for each. Only the leader has this data. */
+  readonly targetsDown: readonly { readonly target: string; readonly waiting: number }[];
+  /** The number of permanently failed executions that this node has applied since it started. */
+  readonly deadLetters: number;
+  readonly activeClaims: number;
+  /** The number of this node's claims that are not due yet. */
+  readonly preclaims: number;
+  readonly requestsInFlight: number;
+  readonly parked: number;
+  readonly dueInMemory: number;
+  readonly logBytes: number;
+  readonly term: Term;
+  readonly commitIndex: LogIndex;
+  readonly appliedIndex: LogIndex;
+  readonly durableIndex: LogIndex;
+  readonly isRunConversionPending: boolean;
+  readonly counts: ProjectionCounts;
+  /** The ids and names of tasks that were corrupt in every copy and are missing from the state. */
+  readonly lostTasks: readonly string[];
+  /** The duration of fsyncs, in seconds, with cumulative Prometheus buckets. */
+  readonly fsyncSeconds: Histogram;
+  /** The delay between the due time and the sending of an attempt, in seconds. */
+  readonly latenessSeconds: Histogram;
+  /** Event loop lag, in seconds. */
+  readonly loopLagSeconds: Histogram;
+  readonly transport: Readonly<TransportCounts>;
+  readonly feed: FeedCounters;
+}
 
 /** Collects the current counters and gauges of a node. */
 export function collectMetrics({

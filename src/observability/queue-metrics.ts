@@ -1,5 +1,8 @@
-import type { QueueMetrics } from '../node/api.ts';
-import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import type { QueueStats } from '../rpc/target-status.ts';
+
+export interface QueueMetrics extends QueueStats {
+  readonly oldestAgeMs: number;
+}
 
 /** Each exported queue adds time series, so only this many are selected by depth. */
 export const METRICS_LARGEST_QUEUES_MAX = 50;

@@ -1,7 +1,13 @@
-import type { WorkerBacklog, WorkerMetrics } from '../node/api.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
-import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
+import type { QueueStats, WorkerBacklog } from '../rpc/target-status.ts';
 import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
+
+export interface WorkerMetrics extends WorkerBacklog {
+  readonly name: string;
+  /** Empty if the name is in no namespace. */
+  readonly namespace: string;
+  readonly oldestAgeMs: number;
+}
 
 /** Each exported name adds time series, so only this many are selected by depth, and as many by age. */
 export const METRICS_WORKER_NAMES_MAX = 100;

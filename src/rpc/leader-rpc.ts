@@ -1,5 +1,4 @@
 import type { Clock, Timer } from '../base/clock.ts';
-import type { UnavailableReason } from '../node/api.ts';
 import type { MemberId, Term } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import { NO_LEADER_WAIT_MS } from '../replication/limits.ts';
@@ -20,6 +19,7 @@ import {
   type SizedRpcMessage,
   toSizedRpcMessage,
 } from './messages.ts';
+import type { UnavailableReason } from './outcomes.ts';
 
 /**
  * The result of an RPC to the leader. `LeaderClient` retries an RPC, across leader changes, until it gets a response or

@@ -1,12 +1,4 @@
 import { invariant } from '../base/invariant.ts';
-import type {
-  BulkItemOutcome,
-  OperationOutcome,
-  SubmitOutcome,
-  TargetStatusList,
-  UsageScope,
-  WriteCommand,
-} from '../node/api.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK_BYTES } from '../raft/limits.ts';
 import { isConfiguration } from '../raft/membership.ts';
 import type { Message, SnapshotMetadata } from '../raft/messages.ts';
@@ -25,7 +17,9 @@ import type { TraceQuery } from '../trace/trace-query.ts';
 import { BATCH_BYTES_MAX } from '../transport/limits.ts';
 import type { PeerBatch } from '../transport/transport.ts';
 import { HTTP_URL_CHARS_MAX } from './limits.ts';
+import type { BulkItemOutcome, OperationOutcome, SubmitOutcome, WriteCommand } from './outcomes.ts';
 import { isPollMessage, type PollMessage } from './poll-messages.ts';
+import type { TargetStatusList, UsageScope } from './target-status.ts';
 
 /**
  * An RPC from a node to the leader, separate from Raft. It is retried until there is a response, so it may arrive

@@ -1,8 +1,8 @@
 import type { RaftCore } from '../raft/core.ts';
 import { IDLE_HEARTBEAT_FACTOR } from '../raft/limits.ts';
 import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
+import type { WaitReason } from '../tasks/runs/queue-kinds.ts';
 import { type QueueKey, resolveTaskTarget } from './queues/queue-key.ts';
-import type { WaitReason } from './queues/queue-kinds.ts';
 import type { WaitCause } from './queues/wait-timeline.ts';
 
 /** Converts the blocker of a queue to the cause that its runs record. A target is named by its origin. */

@@ -1,10 +1,10 @@
 import type { Clock } from '../base/clock.ts';
-import type { BulkItemOutcome, RequestContext, SubmitOutcome, UnavailableReason, WriteCommand } from '../node/api.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { recentEntry } from '../raft/raft-log.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient, LeaderForwarder } from '../rpc/leader-rpc.ts';
 import { estimateJsonBytes } from '../rpc/messages.ts';
+import type { BulkItemOutcome, SubmitOutcome, UnavailableReason, WriteCommand } from '../rpc/outcomes.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { type Command, type CommandId, formatCommandResultKey, type PutTask } from '../tasks/decide/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide/decide.ts';
@@ -26,6 +26,16 @@ import {
   RPC_BATCH_BYTES_MAX,
   RPC_BATCH_TASKS_MAX,
 } from './limits.ts';
+
+export interface RequestContext {
+  /**
+   * The caller as recorded in task events: `token`, or `anonymous` if no token is configured. Never the token itself
+   * (I11).
+   */
+  readonly by: string;
+  /** Idempotency key: requests with the same id are executed only once. */
+  readonly requestId?: CommandId | null;
+}
 
 /** Accepts a client's write on any node and routes it to the leader. */
 interface CommandRouterOptions {

@@ -1,8 +1,8 @@
-import { ok, refused } from '../base/result.ts';
-import type { AssumedSettings, DryRunResult } from '../node/api.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import { createKeyTakenRefusal, type KeyOwner } from '../replication/task-by-key.ts';
+import type { PutTaskResult } from '../rpc/outcomes.ts';
 import { createCalendarPlanner, schedulePlanner } from '../scheduler/schedule-planner.ts';
-import type { CreateTask, PutTask } from '../tasks/decide/command.ts';
+import type { CreateTask, PutTask, Refusal } from '../tasks/decide/command.ts';
 import { type DecisionContext, decideCreate, decideUpdate } from '../tasks/decide/decide.ts';
 import { planPut } from '../tasks/decide/put.ts';
 import type { StateMeta } from '../tasks/entities.ts';
@@ -10,6 +10,15 @@ import { applyOccurrencePlan } from '../tasks/evolve/evolve-occurrences.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { previewRuns } from '../tasks/occurrences/preview.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+
+/** Settings that a dry run treats as stored. */
+export interface AssumedSettings {
+  /** Calendars in their stored form, by qualified name. */
+  readonly calendars: Readonly<Record<string, string>>;
+  readonly limits: readonly string[];
+}
+
+export type DryRunResult = Result<PutTaskResult, Refusal>;
 
 const COMPARED_RUNS = 10;
 

@@ -5,16 +5,25 @@ import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts'
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/secrets.ts';
 import { type ReportTokenSubject, verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
-import type { ReportOutcome, UnavailableReason } from '../node/api.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
+import type { UnavailableReason } from '../rpc/outcomes.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { callbackAtLastAttempt } from '../tasks/callbacks/callback-history.ts';
 import type { StateMeta } from '../tasks/entities.ts';
+import type { Execution } from '../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../tasks/runs/job.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
 import type { QueryService } from './queries.ts';
+
+export type ReportOutcome =
+  /** The report was accepted, now or earlier. `execution` may not reflect the report yet. */
+  | { readonly outcome: 'taken'; readonly execution: Execution }
+  | { readonly outcome: 'forged' }
+  | { readonly outcome: 'late'; readonly message: string }
+  | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason; readonly retryAfterMs: number }
+  | { readonly outcome: 'unknown'; readonly taskId: TaskId };
 
 /**
  * Handles job reports from targets, on any node. The leader decides the consequences, as for a callback's response.

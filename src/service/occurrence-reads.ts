@@ -1,13 +1,19 @@
 import type { Clock } from '../base/clock.ts';
-import type { TaskOccurrences } from '../node/api.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { IdempotencyRecord } from '../tasks/entities.ts';
 import { isEnded } from '../tasks/evolve/evolve-execution.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { listLedgerPageKeys } from '../tasks/ledger/ledger.ts';
-import { buildOccurrenceHistory } from '../tasks/ledger/ledger-history.ts';
+import { buildOccurrenceHistory, type OccurrenceHistory } from '../tasks/ledger/ledger-history.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+
+export interface TaskOccurrences {
+  readonly task: Task;
+  readonly history: OccurrenceHistory;
+  /** When the history was read. */
+  readonly nowMs: number;
+}
 
 const PAGE_READ_BATCH_SIZE = 64;
 /** How many runs of a one-time task are read. Only manual runs and moves give it more than one. */

@@ -1,30 +1,97 @@
 import { type Clock, createPeriodicYield } from '../base/clock.ts';
-import type {
-  Consistency,
-  ExecutionWithTask,
-  FailingTaskRow,
-  OverviewService,
-  ReadOutcome,
-  RunForecast,
-} from '../node/api.ts';
+import type { ReadOutcome } from '../rpc/outcomes.ts';
 import { countFiresByMinute } from '../schedule/fires-by-minute.ts';
 import type {
+  DeadLetter,
   DueCountByMinute,
   DuePosition,
   DueScheduleGroup,
+  FailingTask,
   Projection,
   ProjectionPage,
+  RunFailure,
   RunRef,
+  TaskFilter,
 } from '../store/state/projection.ts';
 import { createTaskPredicate } from '../store/state/projection-reads.ts';
-import { findQuota } from '../tasks/cluster/quotas.ts';
+import { findQuota, type Quota } from '../tasks/cluster/quotas.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { excludeNotifications } from '../tasks/notifications/notification.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import { isVisibleToClients } from '../tasks/runs/preclaim.ts';
-import type { TaskId } from '../tasks/task.ts';
+import type { Task, TaskId } from '../tasks/task.ts';
+import type { Consistency, ExecutionWithTask } from './queries.ts';
 import { ResultCache } from './result-cache.ts';
-import { TaskInventoryCache } from './task-inventory.ts';
+import { type InventoryScope, type TaskInventory, TaskInventoryCache } from './task-inventory.ts';
+
+export interface FailingTaskRow extends FailingTask {
+  readonly task: Task;
+}
+
+/** Aggregate queries across all tasks, for operators. Every result is bounded, regardless of the number of tasks. */
+export interface OverviewService {
+  /**
+   * Lists failing tasks, starting with the one that began to fail most recently. This query and `soonest` scan `limit`
+   * tasks and return the ones that match the filter.
+   */
+  failing(
+    filter: TaskFilter,
+    cursor: FailingTask | null,
+    limit: number,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<ProjectionPage<FailingTaskRow, FailingTask>>>;
+  /** Scheduled tasks, in the order of their next due times. */
+  soonest(
+    filter: TaskFilter,
+    after: DuePosition | null,
+    limit: number,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<ProjectionPage<Task, DuePosition>>>;
+  /** Lists the causes of permanently failed runs, newest first. */
+  failures(
+    cursor: DeadLetter | null,
+    limit: number,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<readonly RunFailure[]>>;
+  /** Lists runs with an open attempt, longest-running first. */
+  running(limit: number, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<RunningExecutions>>;
+  forecast(consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<RunForecast>>;
+  /** Counts the unfinished tasks by namespace, target and limit. */
+  inventory(
+    scope: InventoryScope,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<TaskInventory>>;
+  /** Reads the quotas of a namespace. `unfinishedTasks` is null if it has no task quota. */
+  quota(
+    namespace: string,
+    consistency?: Consistency,
+  ): Promise<ReadOutcome<Quota & { readonly unfinishedTasks: number | null }>>;
+  /** Lists the namespaces that have tasks in any state, sorted by name. */
+  namespaces(limit: number, consistency?: Consistency): Promise<ReadOutcome<readonly string[]>>;
+}
+
+/**
+ * The number of runs due in each minute of the next 24 hours. The schedules of the tasks that are due soonest are
+ * expanded over the whole day. If there are too many tasks, the rest count only with their next run, and `isComplete`
+ * is false.
+ */
+export interface RunForecast {
+  readonly fromMs: number;
+  /** The number of runs in each minute from `fromMs` on. */
+  readonly minutes: readonly number[];
+  /** False if only the next run was counted for some tasks. */
+  readonly isComplete: boolean;
+}
+
+export interface RunningExecutions {
+  readonly runs: readonly ExecutionWithTask[];
+  /** True if more runs are in progress than were scanned or returned. */
+  readonly isTruncated: boolean;
+}
 
 /** The maximum number of open attempts scanned to find the longest-running ones. */
 const CLAIM_SCAN_MAX = 2_000;

@@ -1,31 +1,58 @@
 import type { Clock } from '../base/clock.ts';
-import type {
-  Consistency,
-  ExecutionWithTask,
-  MissedTimesWithTask,
-  ProjectionPage,
-  ReadOutcome,
-  TaskOccurrences,
-  TaskView,
-  UnavailableReason,
-} from '../node/api.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import { READ_DEADLINE_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
-import type { DeadLetter, MissedRunsCursor, Projection, TaskFilter } from '../store/state/projection.ts';
-import { type ExecutionPosition, toExecutionPosition } from '../store/state/projection.ts';
+import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
+import {
+  type DeadLetter,
+  type ExecutionPosition,
+  type MissedDueTimes,
+  type MissedRunsCursor,
+  type Projection,
+  type ProjectionPage,
+  type TaskFilter,
+  toExecutionPosition,
+} from '../store/state/projection.ts';
 import type { Execution } from '../tasks/execution.ts';
+import type { TaskHealth } from '../tasks/health/health.ts';
 import type { EntityRef } from '../tasks/log/entry.ts';
 import { toNamespacedKey } from '../tasks/namespaced-key.ts';
 import { excludeNotifications } from '../tasks/notifications/notification.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { ExecutionFilter } from '../tasks/runs/execution-filter.ts';
 import { isVisibleToClients } from '../tasks/runs/preclaim.ts';
+import type { QueuedStatus } from '../tasks/runs/waits.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskName } from '../tasks/task-name.ts';
 import { EXECUTION_SCAN_STEPS_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
-import { readOccurrences } from './occurrence-reads.ts';
+import { readOccurrences, type TaskOccurrences } from './occurrence-reads.ts';
+
+/**
+ * A `linearizable` read reflects every previously acknowledged write and requires a leader. A `stale` read reflects
+ * what this node has applied, even if the node is partitioned and behind.
+ */
+export type Consistency = 'linearizable' | 'stale';
+
+export interface ExecutionWithTask {
+  readonly task: Task;
+  readonly execution: Execution;
+}
+
+export interface MissedTimesWithTask {
+  readonly task: Task;
+  readonly missed: MissedDueTimes;
+}
+
+/** A task as clients see it: runs that were claimed ahead of their due time are hidden until they are due. */
+export interface TaskView {
+  readonly task: Task;
+  /** The retained runs, newest first. */
+  readonly runs: readonly Execution[];
+  readonly health: TaskHealth;
+  /** Why the next occurrence is queued, if it is due. */
+  readonly queued?: QueuedStatus | null;
+}
 
 type StoredTaskView = Pick<TaskView, 'task' | 'runs'>;
 

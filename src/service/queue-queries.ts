@@ -1,5 +1,4 @@
 import type { Clock } from '../base/clock.ts';
-import type { QueueService } from '../node/api.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
@@ -13,6 +12,14 @@ import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
 import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
+
+/** The live status of due runs, from the leader. These reads never fail: without a leader, reasons are not known. */
+export interface QueueService {
+  /** Returns, for each task's next occurrence and for each run, why it is queued. Null if it is not due, or in flight. */
+  statusOf(subjects: readonly (Task | Execution)[]): Promise<readonly (QueuedStatus | null)[]>;
+  /** Counts the due runs in the leader's queues, which have no claim yet. Null if the number is not known. */
+  depth(namespace?: string): Promise<number | null>;
+}
 
 /** The maximum number of runs in one RPC, so that the response fits into one message. */
 const RUNS_PER_QUERY_MAX = 250;

@@ -1,27 +1,17 @@
-import type {
-  ExecutionWithTask,
-  LimitStats,
-  LimitStatsList,
-  OverviewService,
-  ReadOutcome,
-  ResourceBacklog,
-  ResourceStatsService,
-  TargetStats,
-  TargetStatsList,
-  TargetStatus,
-  TargetStatusList,
-  UsageScope,
-} from '../node/api.ts';
 import type { PathLatencyReport, PathSeries } from '../observability/path-latency.ts';
 import { RequestHistogram, type RequestSummary } from '../observability/request-histogram.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS } from '../observability/slow-responses.ts';
 import type { StatisticsWindow } from '../observability/statistics.ts';
+import type { ReadOutcome } from '../rpc/outcomes.ts';
+import type { QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../rpc/target-status.ts';
 import { DEFAULT_TARGET_CONCURRENCY } from '../scheduler/limits.ts';
 import { resolveTaskTarget } from '../scheduler/queues/queue-key.ts';
-import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../tasks/callbacks/target-filter.ts';
+import type { NamedLimit } from '../tasks/cluster/operation.ts';
 import type { StateMeta } from '../tasks/entities.ts';
+import type { OverviewService } from './overview.ts';
+import type { ExecutionWithTask } from './queries.ts';
 import { QUEUES_LISTED_MAX } from './target-queries.ts';
 import type { TaskInventory } from './task-inventory.ts';
 
@@ -29,6 +19,60 @@ import type { TaskInventory } from './task-inventory.ts';
  * Statistics of targets and named limits. They combine the tasks and open runs in this node's state, the latencies
  * from the log, and the leader's queues and circuit breakers.
  */
+
+/** Statistics of targets and named limits. Whatever only the leader knows is null without a leader. */
+export interface ResourceStatsService {
+  targets(scope: UsageScope, window: StatisticsWindow, signal?: AbortSignal): Promise<ReadOutcome<TargetStatsList>>;
+  limits(scope: UsageScope, signal?: AbortSignal): Promise<ReadOutcome<LimitStatsList>>;
+}
+
+export interface ResourceBacklog {
+  readonly queued: number;
+  readonly oldestDueAtMs: number | null;
+  /** The largest queues, largest first. */
+  readonly queues: readonly QueueStats[];
+}
+
+export interface PathStats extends RequestSummary {
+  readonly path: string | null;
+}
+
+export interface TargetStats {
+  readonly target: string;
+  readonly state: TargetStatus['state'] | null;
+  /** The origin itself and those of its paths that are not up. */
+  readonly outages: readonly TargetStatus[];
+  readonly tasks: number;
+  readonly backlog: ResourceBacklog | null;
+  readonly inFlight: number | null;
+  readonly concurrency: number | null;
+  readonly connectedSinceMs: number | null;
+  readonly total: RequestSummary;
+  /** Slowest first. */
+  readonly paths: readonly PathStats[];
+}
+
+export interface TargetStatsList {
+  readonly targets: readonly TargetStats[];
+  readonly slowPaths: readonly (PathStats & { readonly target: string })[];
+  readonly sinceMs: number;
+  readonly isComplete: boolean;
+}
+
+export interface LimitStats {
+  readonly name: string;
+  readonly limit: NamedLimit;
+  readonly tasks: number;
+  /** The open runs of all namespaces, because they share the limit. */
+  readonly inUse: number;
+  readonly backlog: ResourceBacklog | null;
+  readonly holders: readonly ExecutionWithTask[];
+}
+
+export interface LimitStatsList {
+  readonly limits: readonly LimitStats[];
+  readonly isComplete: boolean;
+}
 
 export const TARGET_STATS_MAX = 200;
 export const PATHS_LISTED_MAX = 50;

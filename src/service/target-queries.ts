@@ -1,21 +1,13 @@
 import { ok } from '../base/result.ts';
-import type {
-  QueueBacklog,
-  ReadOutcome,
-  TargetStatus,
-  TargetStatusList,
-  UnavailableReason,
-  UsageScope,
-} from '../node/api.ts';
 import { sumWorkerBacklogs } from '../observability/worker-backlog.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
-import type { ConnectedWorkers } from '../rpc/messages.ts';
-import { estimateJsonBytes } from '../rpc/messages.ts';
+import { type ConnectedWorkers, estimateJsonBytes } from '../rpc/messages.ts';
+import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
+import type { QueueBacklog, QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../rpc/target-status.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
-import type { QueueStats } from '../scheduler/queues/queue-stats.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { formatReceiverUrl } from '../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace } from '../tasks/callbacks/target-filter.ts';

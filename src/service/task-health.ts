@@ -1,12 +1,18 @@
 import { type Clock, resolveWithin } from '../base/clock.ts';
-import type { Consistency, HealthReport, QueueService, ReadOutcome, TaskHealthService, TaskView } from '../node/api.ts';
-import { compareTaskIds, type Projection, type TaskFilter } from '../store/state/projection.ts';
+import type { ReadOutcome } from '../rpc/outcomes.ts';
+import { compareTaskIds, type Projection, type ProjectionPage, type TaskFilter } from '../store/state/projection.ts';
 import { createTaskPredicate, getTaskComparator } from '../store/state/projection-reads.ts';
 import type { AccessScope } from '../tasks/decide/command.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { assessHealth, type HealthFacts, listLateRuns, type TaskHealth } from '../tasks/health/health.ts';
 import type { HealthState } from '../tasks/health/health-states.ts';
-import { type AssessedTask, type HealthCounts, summarizeHealth, type TaskTotals } from '../tasks/health/incidents.ts';
+import {
+  type AssessedTask,
+  type HealthCounts,
+  type HealthSummary,
+  summarizeHealth,
+  type TaskTotals,
+} from '../tasks/health/incidents.ts';
 import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../tasks/limits.ts';
 import type { EntityRef } from '../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
@@ -14,7 +20,32 @@ import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Outage } from '../tasks/retries/outage.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from './limits.ts';
+import type { Consistency, TaskView } from './queries.ts';
+import type { QueueService } from './queue-queries.ts';
 import { ResultCache } from './result-cache.ts';
+
+export interface HealthReport extends HealthSummary {
+  /** True if there are more unhealthy tasks than were read, or more incidents than are listed. */
+  readonly isTruncated: boolean;
+}
+
+export interface TaskHealthService {
+  summarize(scope: AccessScope, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<HealthReport>>;
+  /** Returns cached counts of all tasks for the metrics, or null if they cannot be read promptly. */
+  count(): Promise<HealthCounts | null>;
+  /**
+   * Lists the tasks in a health state, in id order. It omits notifications, unless the filter has their tag. A page may
+   * be shorter than `limit` although it is not the last.
+   */
+  list(
+    state: HealthState,
+    filter: TaskFilter,
+    after: TaskId | null,
+    limit: number,
+    consistency?: Consistency,
+    signal?: AbortSignal,
+  ): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>>;
+}
 
 interface TaskHealthOptions {
   readonly projection: Projection;

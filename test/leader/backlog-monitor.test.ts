@@ -7,7 +7,7 @@ import {
   BACKLOG_WARNING_INTERVAL_MS,
   BacklogMonitor,
 } from '../../src/leader/backlog-monitor.ts';
-import type { QueueStats } from '../../src/scheduler/queues/queue-stats.ts';
+import type { QueueStats } from '../../src/rpc/target-status.ts';
 import { driveService } from '../support/leader-services.ts';
 import { createQueueStats } from '../support/queue-stats-fixture.ts';
 

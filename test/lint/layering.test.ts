@@ -59,17 +59,17 @@ describe('the layering checker', () => {
     ['src/raft/a.ts', "const fs = await import('node:fs');", /no I\/O/],
     ['src/raft/a.ts', 'const fs = await import(name);', /may import xstate/],
     ['src/raft/a.ts', "import '../node/loop.ts';", /raft may not know node/],
-    ['src/raft/a.ts', "import { systemClock } from '../clock.ts';", /see no clock/],
+    ['src/raft/a.ts', "import { systemClock } from '../base/clock.ts';", /see no clock/],
     ['machines/a.ts', "import type { Term } from '../src/raft/types.ts';", /machines may not know raft/],
     ['src/store/a.ts', "import { fold } from '../tasks/evolve.ts';", /types of tasks only/],
     ['src/store/a.ts', "new Worker(new URL('../node/worker.ts', import.meta.url))", /store may not know node/],
     ['src/node/a.ts', "import { listen } from '../http/server.ts';", /node may not know http/],
-    ['src/http/a.ts', "import { Log } from '../store/log.ts';", /http may not know store/],
+    ['src/http/a.ts', "import { Log } from '../store/log.ts';", /http may import types of store only/],
     ['src/node/a.ts', "import { run } from '../sim/run.ts';", /node may not know sim/],
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],
     ['src/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know leader/],
     ['src/scheduler/a.ts', "import { a } from '../node/api.ts';", /scheduler may not know node/],
-    ['src/base/brand.ts', "import type { Term } from './raft/types.ts';", /shared files stand on nothing/],
+    ['src/base/brand.ts', "import type { Term } from '../raft/types.ts';", /base may not know raft/],
   ];
   for (const [path, source, expectedMessage] of forbidden) {
     test(`the layering checker rejects ${JSON.stringify(source)} in ${path}`, () => {
@@ -82,7 +82,7 @@ describe('the layering checker', () => {
   const allowed: readonly (readonly [path: string, source: string])[] = [
     ['src/raft/a.ts', "import type { Schedule } from '../schedule/types.ts';"],
     ['src/raft/a.ts', "import { createMachine } from 'xstate';\nimport { roles } from '../../machines/raft-role.ts';"],
-    ['src/raft/a.ts', "import type { Clock } from '../clock.ts';\nimport { ok } from '../result.ts';"],
+    ['src/raft/a.ts', "import type { Clock } from '../base/clock.ts';\nimport { ok } from '../base/result.ts';"],
     ['src/raft/a.ts', "// import fs from 'node:fs';\n/* import 'node:fs'; */"],
     ['src/raft/a.ts', 'const example = "import fs from \'node:fs\';";'],
     ['src/store/a.ts', "import Database from 'better-sqlite3';\nimport type { Entry } from '../raft/types.ts';"],

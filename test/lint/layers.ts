@@ -57,7 +57,7 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
     ]),
   ),
   admin: { values: [...PURE, ...SUBSYSTEMS], types: [], packages: 'any' },
-  http: { values: [...PURE, ...SUBSYSTEMS, 'admin'], types: [], packages: 'any' },
+  http: { values: [...PURE, ...SUBSYSTEMS, 'admin'], types: ['store'], packages: 'any' },
   // Reads the original xcron's data files, once. Only the CLI imports this layer.
   legacy: { values: ['tasks', 'store'], types: ['node'], packages: 'any' },
   // Composes the node and the servers that accept clients.

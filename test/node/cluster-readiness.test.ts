@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { SubmitOutcome } from '../../src/node/api.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
 import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
+import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
 import { by, followerOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
 import type { ClusterNode } from '../support/memory-cluster.ts';
 import { startSteppedCluster } from '../support/stepped-cluster.ts';

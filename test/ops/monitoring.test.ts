@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parse } from 'yaml';
-import { QUEUE_KINDS, WAIT_REASONS } from '../../src/scheduler/queues/queue-kinds.ts';
+import { QUEUE_KINDS, WAIT_REASONS } from '../../src/tasks/runs/queue-kinds.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { readProjectFile } from '../lint/project-files.ts';
 import { createQueueStats } from '../support/queue-stats-fixture.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskView } from '../../src/node/api.ts';
 import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
 import { LOOK_AHEAD_MAX_MS } from '../../src/scheduler/limits.ts';
+import type { TaskView } from '../../src/service/queries.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import {

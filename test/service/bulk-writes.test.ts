@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
-import type { BulkItemOutcome, WriteCommand } from '../../src/node/api.ts';
+import type { BulkItemOutcome, WriteCommand } from '../../src/rpc/outcomes.ts';
 import { RPC_BATCH_TASKS_MAX } from '../../src/service/limits.ts';
 import type { CreateTask } from '../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import type { PolledJob, PollOutcome } from '../../src/node/api.ts';
 import type { WorkerPoll } from '../../src/rpc/poll-messages.ts';
+import type { PolledJob, PollOutcome } from '../../src/service/poll-relay.ts';
 import type { ClusterNode } from '../support/memory-cluster.ts';
 import { serveCluster } from '../support/served-cluster.ts';
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { ReadOutcome, SchedulerNode } from '../../src/node/api.ts';
+import type { SchedulerNode } from '../../src/node/api.ts';
+import type { ReadOutcome } from '../../src/rpc/outcomes.ts';
 import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { EMPTY_META } from '../../src/tasks/entities.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
-import type { SubmitOutcome } from '../../src/node/api.ts';
+import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
 import type { PutTask, TaskDraft } from '../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { DeadLetter, SchedulerNode, TaskFilter } from '../../src/node/api.ts';
+import type { SchedulerNode } from '../../src/node/api.ts';
 import { createScopedNode } from '../../src/node/scoped-node.ts';
 import type { TokenCheckResult } from '../../src/service/token-authenticator.ts';
+import type { DeadLetter, TaskFilter } from '../../src/store/state/projection.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
 import { until } from '../e2e/node-process.ts';

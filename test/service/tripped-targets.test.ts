@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { SchedulerNode, TargetStatusList } from '../../src/node/api.ts';
+import type { SchedulerNode } from '../../src/node/api.ts';
+import type { TargetStatusList } from '../../src/rpc/target-status.ts';
 import { until } from '../e2e/node-process.ts';
 import { by, followerOf, leaderOf, withCluster } from '../support/cluster-actions.ts';
 import { draft } from '../tasks/scenario.ts';

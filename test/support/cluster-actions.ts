@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { systemClock } from '../../src/base/clock.ts';
-import type { SubmitOutcome } from '../../src/node/api.ts';
+import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { until } from '../e2e/node-process.ts';
 import { draft } from '../tasks/scenario.ts';

@@ -1,4 +1,4 @@
-import type { NodeMetrics } from '../../src/node/api.ts';
+import type { NodeMetrics } from '../../src/observability/metrics.ts';
 import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';

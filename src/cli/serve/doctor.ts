@@ -20,7 +20,7 @@ import {
   SECRET_NAME_REGEX,
 } from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
-import type { NodeHealth } from '../../node/api.ts';
+import type { NodeHealth } from '../../node/health.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';

@@ -1,15 +1,10 @@
-import type {
-  LocalOperationOutcome,
-  LocalOperationResult,
-  OperationOutcome,
-  UnavailableReason,
-} from '../../node/api.ts';
 import type { NodeEvents } from '../../node/dependencies.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
 import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
 import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
+import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import { hasWorkdaysOrEvents, stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
 import {
@@ -40,6 +35,18 @@ import {
   type OperationResultRecorderOptions,
 } from './executor.ts';
 import { chooseSuccessor, type OperationValidationContext, validateOperation } from './validate.ts';
+
+/** The result of a node-local admin operation, and the outcome to record in the audit log. */
+export interface LocalOperationResult<T> {
+  readonly result: T;
+  readonly end: AdminOperationOutcome;
+}
+
+export interface LocalOperationOutcome<T> {
+  /** Whether the operation was recorded in the audit log. */
+  readonly audited: boolean;
+  readonly result: T;
+}
 
 /**
  * The service for admin operations, available on any node. The leader validates an operation, records it in the audit

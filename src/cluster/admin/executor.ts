@@ -1,12 +1,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { unreachable } from '../../base/invariant.ts';
-import type { OperationOutcome, UnavailableReason } from '../../node/api.ts';
 import type { MembershipChange, TransferOutcome } from '../../raft/ports.ts';
 import { type InstanceId, type LogIndex, type MemberId, memberId, type NodeId } from '../../raft/types.ts';
 import { proposeAsync } from '../../replication/proposal-queue.ts';
 import type { Replica } from '../../replication/replica.ts';
 import type { LeaderForwarder } from '../../rpc/leader-rpc.ts';
 import type { RpcRequest } from '../../rpc/messages.ts';
+import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,

@@ -1,6 +1,6 @@
 import { unreachable } from '../../base/invariant.ts';
-import type { OperationRefusalCode } from '../../node/api.ts';
 import type { LogIndex, Member } from '../../raft/types.ts';
+import type { OperationRefusalCode } from '../../rpc/outcomes.ts';
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { isExpired } from '../../tasks/access/grant.ts';
 import { findStoredToken, TOKENS_MAX } from '../../tasks/access/tokens.ts';

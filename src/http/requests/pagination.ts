@@ -1,6 +1,12 @@
 import { type TSchema, Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { DeadLetter, DuePosition, ExecutionPosition, FailingTask, MissedRunsCursor } from '../../node/api.ts';
+import type {
+  DeadLetter,
+  DuePosition,
+  ExecutionPosition,
+  FailingTask,
+  MissedRunsCursor,
+} from '../../store/state/projection.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import {
   CURSOR_CHARS_MAX,

@@ -1,4 +1,5 @@
-import type { Consistency, SchedulerNode } from '../../node/api.ts';
+import type { SchedulerNode } from '../../node/api.ts';
+import type { Consistency } from '../../service/queries.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName, parseTaskName, type TaskName } from '../../tasks/task-name.ts';
 import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';

@@ -1,4 +1,4 @@
-import type { OperationOutcome, SubmitOutcome, UnavailableReason } from '../../node/api.ts';
+import type { OperationOutcome, SubmitOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import type { Refusal } from '../../tasks/decide/command.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { BACKPRESSURE_RETRY_AFTER_MS } from '../limits.ts';

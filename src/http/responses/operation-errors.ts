@@ -1,5 +1,5 @@
 import type { AdminErrorCode } from '../../admin/operation.ts';
-import type { UnavailableReason } from '../../node/api.ts';
+import type { UnavailableReason } from '../../rpc/outcomes.ts';
 import type { RefusalCode } from '../../tasks/decide/command.ts';
 
 export interface ErrorCatalogueEntry {

@@ -1,8 +1,8 @@
 import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { AssumedSettings } from '../../node/api.ts';
 import { encodeCalendar } from '../../schedule/calendar-content.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
+import type { AssumedSettings } from '../../service/dry-run.ts';
 import { CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../tasks/cluster/named-limits.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';

@@ -1,5 +1,7 @@
 import { type Static, Type } from 'typebox';
-import type { ProjectionPage, ReadOutcome, SchedulerNode, SubmitOutcome, TaskFilter } from '../../node/api.ts';
+import type { SchedulerNode } from '../../node/api.ts';
+import type { ReadOutcome, SubmitOutcome } from '../../rpc/outcomes.ts';
+import type { ProjectionPage, TaskFilter } from '../../store/state/projection.ts';
 import type { CancelTask, PauseTask, ResumeTask, RetryWaitingRuns, RunTask } from '../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../tasks/health/health-states.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';

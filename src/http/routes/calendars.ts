@@ -1,7 +1,8 @@
 import { Type } from 'typebox';
 import type { Clock } from '../../base/clock.ts';
-import type { ReadOutcome, SchedulerNode } from '../../node/api.ts';
+import type { SchedulerNode } from '../../node/api.ts';
 import { createMissingNamespaceRefusal } from '../../node/scoped-node.ts';
+import type { ReadOutcome } from '../../rpc/outcomes.ts';
 import {
   type CalendarContent,
   decodeCalendar,

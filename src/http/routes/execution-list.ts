@@ -1,9 +1,10 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { ExecutionFilter, ExecutionWithTask } from '../../node/api.ts';
+import type { ExecutionWithTask } from '../../service/queries.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import { originOf } from '../../tasks/health/health.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
+import type { ExecutionFilter } from '../../tasks/runs/execution-filter.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import { parseTaskId } from '../../tasks/task.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';

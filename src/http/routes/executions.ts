@@ -1,4 +1,4 @@
-import type { Consistency } from '../../node/api.ts';
+import type { Consistency } from '../../service/queries.ts';
 import { buildTaskHistory } from '../../tasks/evolve/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';

@@ -1,8 +1,9 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { SchedulerNode, TaskOccurrences } from '../../node/api.ts';
+import type { SchedulerNode } from '../../node/api.ts';
 import { findZone, UTC_ZONE } from '../../schedule/time-zone.ts';
+import type { TaskOccurrences } from '../../service/occurrence-reads.ts';
 import { checkConditions } from '../../tasks/decide/conditions.ts';
 import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import type { Execution } from '../../tasks/execution.ts';

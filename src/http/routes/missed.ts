@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { MissedTimesWithTask } from '../../node/api.ts';
+import type { MissedTimesWithTask } from '../../service/queries.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
 import type { TaskRecord } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';

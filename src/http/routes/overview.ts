@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { ExecutionWithTask } from '../../node/api.ts';
+import type { ExecutionWithTask } from '../../service/queries.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';

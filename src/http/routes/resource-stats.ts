@@ -1,24 +1,22 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type {
-  ExecutionWithTask,
-  LimitStats,
-  PathStats,
-  ResourceBacklog,
-  TargetStats,
-  UsageScope,
-} from '../../node/api.ts';
 import { PATHS_PER_TARGET_MAX } from '../../observability/path-latency.ts';
 import type { RequestSummary } from '../../observability/request-histogram.ts';
-import { WAIT_REASONS } from '../../scheduler/queues/queue-kinds.ts';
+import type { UsageScope } from '../../rpc/target-status.ts';
+import type { ExecutionWithTask } from '../../service/queries.ts';
 import {
   DETAILS_IN_LIST_MAX,
   HOLDERS_LISTED_MAX,
+  type LimitStats,
   PATHS_LISTED_MAX,
+  type PathStats,
+  type ResourceBacklog,
   SLOW_PATHS_MAX,
   TARGET_STATS_MAX,
+  type TargetStats,
 } from '../../service/resource-stats.ts';
 import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
+import { WAIT_REASONS } from '../../tasks/runs/queue-kinds.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import { enumSchema } from '../requests/task-schema.ts';

@@ -1,16 +1,10 @@
 import { Type } from 'typebox';
 import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
-import type {
-  Consistency,
-  DuePosition,
-  FailingTask,
-  ProjectionPage,
-  ReadOutcome,
-  SchedulerNode,
-  TaskFilter,
-  TaskView,
-} from '../../node/api.ts';
+import type { SchedulerNode } from '../../node/api.ts';
+import type { ReadOutcome } from '../../rpc/outcomes.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
+import type { Consistency, TaskView } from '../../service/queries.ts';
+import type { DuePosition, FailingTask, ProjectionPage, TaskFilter } from '../../store/state/projection.ts';
 import type { CancelTask, PauseTask, ResumeTask } from '../../tasks/decide/command.ts';
 import { checkConditions } from '../../tasks/decide/conditions.ts';
 import type { Execution } from '../../tasks/execution.ts';

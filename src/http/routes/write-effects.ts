@@ -1,5 +1,5 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import type { ReadOutcome } from '../../node/api.ts';
+import type { ReadOutcome } from '../../rpc/outcomes.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { TaskDraft } from '../../tasks/decide/command.ts';
 import { buildDefinition, parseDraftSchedule } from '../../tasks/decide/decide.ts';

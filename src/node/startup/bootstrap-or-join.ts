@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { discoverCluster, PendingNode } from '../../cluster/discovery.ts';
+import { discoverCluster } from '../../cluster/discovery.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
 import { StatisticsCollector } from '../../observability/statistics.ts';
@@ -14,6 +14,7 @@ import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import type { NodeEvents } from '../dependencies.ts';
 import { appendInitialConfiguration, type OpenedStores } from './open-stores.ts';
+import { PendingNode } from './pending-node.ts';
 
 const CLUSTER_ID_CHARS = 24;
 

@@ -1,7 +1,5 @@
 import { rmSync } from 'node:fs';
-import type { Clock } from '../../base/clock.ts';
-import { toActorClock } from '../../base/clock.ts';
-import { PendingNode } from '../../cluster/discovery.ts';
+import { type Clock, toActorClock } from '../../base/clock.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
 import { StatisticsCollector } from '../../observability/statistics.ts';
@@ -23,6 +21,7 @@ import { groupPaths } from '../../store/store-layout.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import type { NodeEvents } from '../dependencies.ts';
+import { PendingNode } from './pending-node.ts';
 
 /**
  * Starts a member that cannot open its state and has no intact copy of it. The member fetches a peer's state first. It

@@ -1,22 +1,8 @@
+import type { QueueStats } from '../../rpc/target-status.ts';
+import type { WaitReason } from '../../tasks/runs/queue-kinds.ts';
 import type { QueueKey } from './queue-key.ts';
-import type { QueueKind, WaitReason } from './queue-kinds.ts';
 
 /** The statistics of one queue, for the API, the metrics and the log. */
-
-export interface QueueStats {
-  readonly namespace: string | null;
-  /** An origin or `xcron://NAME`. Null for an overflow queue, which many targets share. */
-  readonly target: string | null;
-  readonly limit: string | null;
-  readonly kind: QueueKind;
-  /** The queue holds runs for paths whose last request was slow. */
-  readonly isSlowPath: boolean;
-  /** The number of runs that are due. Never 0. */
-  readonly depth: number;
-  readonly oldestDueAtMs: number;
-  /** Why the queue is blocked. Null if it is only waiting to be served. */
-  readonly blockedBy: WaitReason | null;
-}
 
 export type RunLocation =
   | { readonly state: 'not_due'; readonly queue: QueueKey }
