@@ -58,11 +58,10 @@ export interface ApiRoute {
   readonly alternateStatus?: { readonly status: number; readonly description: string };
   /** Error codes specific to this route, in addition to the common ones. */
   readonly errors: readonly ErrorCode[];
-  handle(
-    request: ApiRequest,
-    context: ApiContext,
-  ): ApiResponse | StreamingResponse | ApiError | Promise<ApiResponse | StreamingResponse | ApiError>;
+  handle(request: ApiRequest, context: ApiContext): HandlerResult | Promise<HandlerResult>;
 }
+
+export type HandlerResult = ApiResponse | PageResponse | StreamingResponse | ApiError;
 
 export interface HeaderParameter {
   readonly name: string;
@@ -112,6 +111,13 @@ export interface ApiResponse {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
+/** One page of a list or of a bulk action. The cursor is separate, because it is encrypted for some callers. */
+export interface PageResponse {
+  /** The members of the body other than `next_cursor`. They may contain `RawJson`. */
+  readonly page: object;
+  readonly nextCursor: string | null;
+}
+
 /** A streaming response. `stream` is called once, after the headers have been sent. */
 export interface StreamingResponse {
   readonly status: number;
@@ -143,5 +149,4 @@ export const isStreamingResponse = (response: ApiResponse | StreamingResponse): 
 /** The default content type of responses. */
 export const JSON_CONTENT_TYPE = 'application/json; charset=utf-8';
 
-export const isApiError = (response: ApiResponse | StreamingResponse | ApiError): response is ApiError =>
-  'failed' in response;
+export const isApiError = (response: HandlerResult): response is ApiError => 'failed' in response;

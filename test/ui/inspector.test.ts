@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
-import { serializeExecution } from '../../src/http/responses/task-json.ts';
+import { serializeJson } from '../../src/http/responses/raw-json.ts';
+import { toExecutionJson } from '../../src/http/responses/task-json.ts';
 import type { Execution, Target, TargetList, Task, TaskRecord } from '../../src/ui/api/responses.ts';
 import { formatActorLink, MACHINES_BY_KIND, parseActorLink } from '../../src/ui/inspector/actor-link.ts';
 import { type ActorView, formatStatus, toPath } from '../../src/ui/inspector/actor-view.ts';
@@ -30,7 +31,7 @@ function createRun(status: number | null): Execution {
   const given = new Scenario().create().after(60_000);
   given.claim();
   if (status !== null) given.outcome(1, responseOutcome(status));
-  return JSON.parse(serializeExecution(given.run(1)));
+  return JSON.parse(serializeJson(toExecutionJson(given.run(1))));
 }
 
 test('every machine has an actor source in the inspector that highlights one of its states', () => {

@@ -4,7 +4,8 @@ import { type AnyStateMachine, transition } from 'xstate';
 import { attemptMachine } from '../../machines/attempt.ts';
 import { executionMachine } from '../../machines/execution.ts';
 import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
-import { serializeExecution } from '../../src/http/responses/task-json.ts';
+import { serializeJson } from '../../src/http/responses/raw-json.ts';
+import { toExecutionJson } from '../../src/http/responses/task-json.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { RETAINED_ATTEMPTS_MAX } from '../../src/tasks/limits.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
@@ -29,7 +30,7 @@ function replay(machine: AnyStateMachine, initial: string, path: readonly Transi
 }
 
 function derive(given: Scenario) {
-  return deriveRunPath(JSON.parse(serializeExecution(given.run(1))), given.task.definition.completion);
+  return deriveRunPath(JSON.parse(serializeJson(toExecutionJson(given.run(1)))), given.task.definition.completion);
 }
 
 function assertEvents(given: Scenario, expected: string): void {

@@ -67,7 +67,7 @@ export function createMalformedRequestHandler(): MalformedRequestHandler {
 
 export function closeWithError(socket: Duplex, error: ApiError): void {
   const { status } = ERROR_CATALOGUE[error.code];
-  const body = toProblemJson(error);
+  const body = JSON.stringify(toProblemJson(error));
   const head = [
     `HTTP/1.1 ${status} ${getStatusText(status)}`,
     'content-type: application/problem+json; charset=utf-8',

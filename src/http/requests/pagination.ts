@@ -16,8 +16,7 @@ import {
   PAGE_ITEMS_MAX,
 } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
-import { serializePage } from '../responses/task-json.ts';
-import type { ApiResponse } from '../route.ts';
+import type { PageResponse } from '../route.ts';
 import { CONSISTENCY_PARAMETER } from './shared-parameters.ts';
 
 /** Cursor-based pagination: `limit` sets the page size, and `cursor` the start of the page. */
@@ -90,14 +89,14 @@ export function parsePageQuery<Position>(
 export function buildPageResponse<Item>(
   items: readonly Item[],
   limit: number,
-  json: (item: Item) => string,
+  json: (item: Item) => object,
   cursorOf: (item: Item) => string,
   resumeCursor: string | null = null,
-): ApiResponse {
+): PageResponse {
   const page = items.slice(0, limit);
   const last = page.at(-1);
   const next = items.length > limit && last !== undefined ? cursorOf(last) : resumeCursor;
-  return { status: 200, body: serializePage(page.map(json), next) };
+  return { page: { items: page.map(json) }, nextCursor: next };
 }
 
 /**

@@ -71,10 +71,10 @@ export function submitOutcomeToApiError(outcome: Exclude<SubmitOutcome, { readon
 
 const PROBLEM_TYPE_PREFIX = 'urn:xcron:error:';
 
-/** Serializes the error as problem+json (RFC 9457). */
-export function toProblemJson(error: ApiError): string {
+/** Converts the error to problem+json (RFC 9457). */
+export function toProblemJson(error: ApiError): object {
   const { status, title } = ERROR_CATALOGUE[error.code];
-  return JSON.stringify({
+  return {
     type: `${PROBLEM_TYPE_PREFIX}${error.code}`,
     title,
     status,
@@ -82,5 +82,5 @@ export function toProblemJson(error: ApiError): string {
     detail: error.detail,
     errors: error.errors,
     ...(error.taskId === null ? {} : { task_id: error.taskId }),
-  });
+  };
 }

@@ -1,5 +1,5 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
-import type { ApiRequest, ApiResponse } from '../route.ts';
+import type { ApiRequest } from '../route.ts';
 
 /**
  * Encryption of pagination cursors. The cursor of a page that ended early can point to another tenant's task, so tokens
@@ -10,14 +10,6 @@ const IV_BYTES = 12;
 const TAG_BYTES = 16;
 
 export const generateCursorKey = (): string => randomBytes(16).toString('hex');
-
-/** Every list response ends with its cursor. */
-const TRAILING_CURSOR = /"next_cursor":"([\w-]+)"\}$/;
-
-export const encryptResponseCursor = (response: ApiResponse, key: string): ApiResponse => ({
-  ...response,
-  body: response.body.replace(TRAILING_CURSOR, (_, cursor: string) => `"next_cursor":"${encrypt(cursor, key)}"}`),
-});
 
 /**
  * Decrypts the request's cursor. A cursor that was not issued for this token becomes an empty string, which every list
@@ -35,7 +27,7 @@ export function decryptRequestCursor({ query, json, ...rest }: ApiRequest, key: 
   };
 }
 
-function encrypt(cursor: string, key: string): string {
+export function encryptCursor(cursor: string, key: string): string {
   const iv = randomBytes(IV_BYTES);
   const cipher = createCipheriv(CIPHER, Buffer.from(key, 'hex'), iv);
   return Buffer.concat([iv, cipher.update(cursor), cipher.final(), cipher.getAuthTag()]).toString('base64url');

@@ -5,14 +5,16 @@ import {
   type ApiRequest,
   type ApiResponse,
   type ApiRoute,
+  type HandlerResult,
   isApiError,
-  isStreamingResponse,
+  type PageResponse,
   type StreamingResponse,
 } from '../route.ts';
 import { ORIGINAL_API_PREFIX, toErrorEnvelope, toOriginalApiErrorCode } from '../routes/original-api.ts';
 import { type ApiError, apiError, toProblemJson } from './api-error.ts';
-import { decryptRequestCursor, encryptResponseCursor } from './encrypted-cursors.ts';
+import { decryptRequestCursor, encryptCursor } from './encrypted-cursors.ts';
 import { ERROR_CATALOGUE } from './error-catalogue.ts';
+import { serializeJson } from './raw-json.ts';
 
 /**
  * The dependencies for running a route handler and turning its result or error into a response. Fastify and the fast
@@ -48,12 +50,9 @@ function runHandler(
   onResponse: (response: ApiResponse | StreamingResponse) => void,
 ): void {
   const { cursorKey } = context.caller;
-  const finish = (outcome: ApiResponse | StreamingResponse | ApiError): void => {
+  const finish = (outcome: HandlerResult): void => {
     if (isApiError(outcome)) onResponse(toErrorResponse(outcome, selectErrorFormat(route)));
-    else
-      onResponse(
-        cursorKey === null || isStreamingResponse(outcome) ? outcome : encryptResponseCursor(outcome, cursorKey),
-      );
+    else onResponse('page' in outcome ? serializePage(outcome, cursorKey) : outcome);
   };
   const fail = (error: unknown): void => {
     // The connection of an aborted read is closed, so there is nothing to send or to report.
@@ -69,6 +68,11 @@ function runHandler(
   }
   if (outcome instanceof Promise) outcome.then(finish, fail);
   else finish(outcome);
+}
+
+function serializePage({ page, nextCursor }: PageResponse, cursorKey: string | null): ApiResponse {
+  const cursor = nextCursor === null || cursorKey === null ? nextCursor : encryptCursor(nextCursor, cursorKey);
+  return { status: 200, body: serializeJson({ ...page, next_cursor: cursor }) };
 }
 
 /**
@@ -96,7 +100,12 @@ export function toErrorResponse(error: ApiError, format: ErrorFormat): ApiRespon
   const { headers } = error;
   if (format === 'problem') {
     const { status } = ERROR_CATALOGUE[error.code];
-    return { status, body: toProblemJson(error), contentType: 'application/problem+json; charset=utf-8', headers };
+    return {
+      status,
+      body: JSON.stringify(toProblemJson(error)),
+      contentType: 'application/problem+json; charset=utf-8',
+      headers,
+    };
   }
   const { status, wholeServer } = ERROR_CATALOGUE[toOriginalApiErrorCode(error)];
   return { status: wholeServer === true ? status : 200, body: toErrorEnvelope(error), headers };

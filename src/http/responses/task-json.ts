@@ -6,22 +6,20 @@ import { type Attempt, type Execution, type JobProgress, nominalMsOf } from '../
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import type { TaskHealth } from '../../tasks/health/health.ts';
+import { HEALTHY, type TaskHealth } from '../../tasks/health/health.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
 import { serializeDuration } from '../../text/duration.ts';
-import { serializeHealthFields } from './health-json.ts';
+import { optionalRawJson, serializeJson, serializeMembers } from './raw-json.ts';
 
-/**
- * Serializes tasks for the /v1 API. The JSON is built by string concatenation, because a callback body must be returned
- * byte for byte.
- */
+export const toTimestamp = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
 
 const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
 const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
 
+/** Serializes a task for the /v1 API. Every write returns one, so it uses a template with precomputed defaults. */
 export function serializeTask(
   task: Task,
   newestRun: Execution | undefined,
@@ -32,11 +30,13 @@ export function serializeTask(
   const { definition } = task;
   const { schedule, retry } = definition;
   const liveFields =
-    health === null ? '' : `${serializeHealthFields(health)},"queued":${JSON.stringify(toQueuedJson(queued))}`;
+    health === null
+      ? ''
+      : `,${health === HEALTHY ? HEALTHY_MEMBERS : serializeHealth(health)},"queued":${JSON.stringify(toQueuedJson(queued))}`;
   return (
     `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
     `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(getScheduleTimeZone(schedule))}` +
-    `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${callbackJson(definition.callback)}` +
+    `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${serializeJson(toCallbackJson(definition.callback))}` +
     `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
     `${tableFieldsJson(definition)}` +
     `,"state":"${task.state}"${liveFields},"version":${task.version}` +
@@ -47,6 +47,13 @@ export function serializeTask(
     `,"finished_at":${instantOrNull(task.finishedAtMs)}${task.isOver === true ? ',"over":true' : ''}}`
   );
 }
+
+function serializeHealth({ state, sinceMs, problems: [problem] }: TaskHealth): string {
+  const cause = problem && { kind: problem.cause.kind, name: problem.cause.limit ?? problem.cause.target };
+  return serializeMembers({ health: state, health_since: toTimestamp(sinceMs), health_cause: cause ?? null });
+}
+
+const HEALTHY_MEMBERS = serializeHealth(HEALTHY);
 
 const FIELD_SERIALIZERS = TASK_FIELD_ENTRIES.map(([name, { member, show }]) => {
   const serialize = (stored: unknown): string => `,"${name}":${JSON.stringify(show(stored))}`;
@@ -74,7 +81,9 @@ function tableFieldsJson(definition: TaskDefinition): string {
 }
 
 const backfillsJson = ({ backfills = [] }: Task): string =>
-  `[${backfills.map(({ fromMs, throughMs }) => `{"next":${instant(fromMs)},"through":${instant(throughMs)}}`).join()}]`;
+  JSON.stringify(
+    backfills.map(({ fromMs, throughMs }) => ({ next: toTimestamp(fromMs), through: toTimestamp(throughMs) })),
+  );
 
 const lastRunJson = (run: Execution | undefined): string =>
   run === undefined ? 'null' : JSON.stringify(summarizeRun(run));
@@ -106,25 +115,25 @@ export function summarizeRun(run: Execution) {
 /** A paused task keeps its due time but does not fire, so the API shows null. */
 const nextAtMs = (task: Task): number | null => (task.state === 'scheduled' ? nextPollAtMs(task) : null);
 
-function callbackJson({ url, method, headers, body }: Callback): string {
-  // Omit the field if there is no body: `"body":null` would mean the four-byte body `null`.
-  const bodyMember = body === null ? '' : `,"body":${body}`;
-  return `{"url":${JSON.stringify(url)},"method":"${method}","headers":${JSON.stringify(headers)}${bodyMember}}`;
-}
+const toCallbackJson = ({ url, method, headers, body }: Callback): object => ({
+  url,
+  method,
+  headers,
+  body: optionalRawJson(body),
+});
 
-/** Serializes a task for the original API. `requestedId` is the ID by which the client knows the task. */
-export function serializeOriginalApiTask(requestedId: TaskId, task: Task): string {
+/** A task in the original API. `requestedId` is the ID by which the client knows the task. */
+export function toOriginalApiTaskJson(requestedId: TaskId, task: Task): object {
   const { schedule, callback } = task.definition;
-  const body = callback.body === null ? '' : `,"body":${callback.body}`;
-  return (
-    `{"task_id":"${requestedId}","create_time":${Math.floor(task.createdAtMs / 1_000)}` +
-    `,"type":${schedule.kind === 'once' ? 2 : 1},"format":${JSON.stringify(schedule.format)}` +
-    `,"run_count":${task.runCount},"callback":{"url":${JSON.stringify(callback.url)}${body}}}`
-  );
+  return {
+    task_id: requestedId,
+    create_time: Math.floor(task.createdAtMs / 1_000),
+    type: schedule.kind === 'once' ? 2 : 1,
+    format: schedule.format,
+    run_count: task.runCount,
+    callback: { url: callback.url, body: optionalRawJson(callback.body) },
+  };
 }
-
-export const serializePage = (items: readonly string[], nextCursor: string | null): string =>
-  `{"items":[${items.join(',')}],"next_cursor":${JSON.stringify(nextCursor)}}`;
 
 /** The fields that identify the task of a run in a response. */
 export const toTaskReference = ({ taskId, definition, state }: Task) => ({
@@ -142,35 +151,29 @@ const API_FIELD_NAMES: ReadonlyMap<string, string> = new Map(
 
 export const toApiFieldName = (field: string): string => API_FIELD_NAMES.get(field) ?? field;
 
-export const toTimestamp = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
-
-/**
- * Serializes an execution with the callback that was sent and the run's own body, if any. Bodies are returned byte for
- * byte.
- */
+/** Serializes an execution with the callback that was sent and the run's own body, if any. */
 export function serializeExecutionDetail(
   execution: Execution,
   task: Task | undefined,
   queued: QueuedStatus | null,
 ): string {
-  const { own } = execution;
-  const sent = task === undefined || execution.attempts.length === 0 ? '' : `,"sent":${sentJson(execution, task)}`;
-  return `${serializeExecution(execution, queued).slice(0, -1)}${sent}${own === undefined ? '' : `,"body":${own.body}`}}`;
+  const sent = task === undefined || execution.attempts.length === 0 ? undefined : sentJson(execution, task);
+  return serializeJson({ ...toExecutionJson(execution, queued), sent, body: optionalRawJson(execution.own?.body) });
 }
 
-function sentJson(execution: Execution, task: Task): string {
+function sentJson(execution: Execution, task: Task): object | null {
   const sentCallback = callbackAtLastAttempt(task, execution);
-  if (sentCallback === null) return 'null';
+  if (sentCallback === null) return null;
   const version = execution.attempts.at(-1)?.version;
-  return `{"task_version":${version},${callbackJson(overrideCallbackBody(sentCallback, execution.own)).slice(1)}`;
+  return { task_version: version, ...toCallbackJson(overrideCallbackBody(sentCallback, execution.own)) };
 }
 
 const toQueuedJson = (queued: QueuedStatus | null) =>
   queued && { reason: queued.reason, name: queued.name, since: toTimestamp(queued.sinceMs) };
 
 /** `queued` is the live status of the run, from `QueueService`. A run that has ended has none. */
-export function serializeExecution(execution: Execution, queued: QueuedStatus | null = null): string {
-  const json = JSON.stringify({
+export function toExecutionJson(execution: Execution, queued: QueuedStatus | null = null): object {
+  return {
     id: execution.executionId,
     task_id: execution.taskId,
     run: execution.run,
@@ -191,8 +194,8 @@ export function serializeExecution(execution: Execution, queued: QueuedStatus | 
     queued: toQueuedJson(queued),
     waits: sumWaits(execution.attempts.flatMap(({ waits = [] }) => waits)).map(toWait),
     attempts: execution.attempts.map(attemptJson),
-  });
-  return execution.output === undefined ? json : `${json.slice(0, -1)},"result":${execution.output}}`;
+    result: optionalRawJson(execution.output),
+  };
 }
 
 function attemptJson(record: Attempt) {
@@ -217,7 +220,7 @@ function attemptJson(record: Attempt) {
 const reportJson = (report: JobProgress | undefined) =>
   report === undefined ? null : { at: toTimestamp(report.atMs), progress: report.progress, message: report.message };
 
-export const serializeTaskRecord = ({
+export const toTaskRecordJson = ({
   atMs,
   type,
   by,
@@ -226,14 +229,13 @@ export const serializeTaskRecord = ({
   reason,
   changed,
   before,
-}: TaskRecord): string =>
-  JSON.stringify({
-    at: toTimestamp(atMs),
-    type,
-    by,
-    ...(fromMs === undefined ? {} : { from: toTimestamp(fromMs) }),
-    ...(throughMs === undefined ? {} : { through: toTimestamp(throughMs) }),
-    reason,
-    ...(changed === undefined ? {} : { changed: changed.map(toApiFieldName) }),
-    before,
-  });
+}: TaskRecord): object => ({
+  at: toTimestamp(atMs),
+  type,
+  by,
+  ...(fromMs === undefined ? {} : { from: toTimestamp(fromMs) }),
+  ...(throughMs === undefined ? {} : { through: toTimestamp(throughMs) }),
+  reason,
+  ...(changed === undefined ? {} : { changed: changed.map(toApiFieldName) }),
+  before,
+});

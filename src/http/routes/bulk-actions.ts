@@ -218,11 +218,8 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       const isEnd = listed.ok && after === null;
       if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
       const next = isEnd || after === null ? null : encodeTaskCursor(after);
-      const failed = result.failed.map(
-        ({ taskId, error }) => `{"task_id":"${taskId}","error":${toProblemJson(error)}}`,
-      );
-      const counts = `"matched":${matched},"done":${done},"failed":[${failed.join(',')}]`;
-      return { status: 200, body: `{${counts},"next_cursor":${JSON.stringify(next)}}` };
+      const failed = result.failed.map(({ taskId, error }) => ({ task_id: taskId, error: toProblemJson(error) }));
+      return { page: { matched, done, failed }, nextCursor: next };
     }
   },
 });

@@ -1,11 +1,9 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { ExecutionWithTask } from '../../service/queries.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import { originOf } from '../../tasks/health/health.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import type { ExecutionFilter } from '../../tasks/runs/execution-filter.ts';
-import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import { parseTaskId } from '../../tasks/task.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';
 import { NAMESPACE_PATTERN } from '../namespaces.ts';
@@ -21,7 +19,7 @@ import { enumSchema } from '../requests/task-schema.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, toUtcMs } from '../requests/time-bound.ts';
 import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
 import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
-import { serializeExecution, serializePage, toTaskReference } from '../responses/task-json.ts';
+import { toExecutionJson, toTaskReference } from '../responses/task-json.ts';
 import type { ApiRequest, ApiRoute } from '../route.ts';
 
 /** /v1/executions: the runs of all tasks. */
@@ -84,18 +82,14 @@ export const listAllExecutionsRoute: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     const queued = await node.queueStatus.statusOf(rows.map(({ execution }) => execution));
-    const items = rows.map((row, index) => serializeItem(row, queued[index] ?? null));
-    return { status: 200, body: serializePage(items, through && encodeExecutionListCursor(through)) };
+    const items = rows.map(({ task, execution }, index) => ({
+      ...toExecutionJson(execution, queued[index]),
+      task: toTaskReference(task),
+      target: originOf(task) ?? task.definition.callback.url,
+    }));
+    return { page: { items }, nextCursor: through && encodeExecutionListCursor(through) };
   },
 };
-
-function serializeItem({ task, execution }: ExecutionWithTask, queued: QueuedStatus | null): string {
-  const members = JSON.stringify({
-    task: toTaskReference(task),
-    target: originOf(task) ?? task.definition.callback.url,
-  });
-  return `${serializeExecution(execution, queued).slice(0, -1)},${members.slice(1)}`;
-}
 
 function parseFilter(query: ApiRequest['query'], nowMs: number): Result<ExecutionFilter, ApiError> {
   const invalid = (name: string, message: string) => refused(fieldError('validation_failed', `/${name}`, message));

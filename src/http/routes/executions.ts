@@ -16,12 +16,7 @@ import { findTask, findTaskId, requestedTaskNotFoundError } from '../requests/ta
 import { waitQuerySchema, waitUntilFinished } from '../requests/wait-parameter.ts';
 import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../responses/schemas.ts';
-import {
-  serializeExecution,
-  serializeExecutionDetail,
-  serializePage,
-  serializeTaskRecord,
-} from '../responses/task-json.ts';
+import { serializeExecutionDetail, toExecutionJson, toTaskRecordJson } from '../responses/task-json.ts';
 import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
 
 /** Routes for the history of a task: its executions with their attempts, and its own events. */
@@ -48,7 +43,7 @@ const listExecutions: ApiRoute = {
     return buildPageResponse(
       [...read.value.entries()],
       limit,
-      ([index, execution]) => serializeExecution(execution, queued[index]),
+      ([index, execution]) => toExecutionJson(execution, queued[index]),
       ([, { run }]) => encodeExecutionCursor(run),
     );
   },
@@ -154,7 +149,7 @@ const listEvents: ApiRoute = {
   async handle(request, { node }) {
     const task = await findTask(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
-    return { status: 200, body: serializePage(buildTaskHistory(task).map(serializeTaskRecord), null) };
+    return { page: { items: buildTaskHistory(task).map(toTaskRecordJson) }, nextCursor: null };
   },
 };
 

@@ -99,7 +99,7 @@ export const failureCausesRoute: ApiRoute = {
       const { runs, tasks } = retriable[delivery];
       return [delivery, { runs, tasks: tasks.size }];
     });
-    const next_cursor = next.value && encodeDeadLetterCursor(next.value);
-    return { status: 200, body: JSON.stringify({ items, retriable: Object.fromEntries(sums), next_cursor }) };
+    const nextCursor = next.value && encodeDeadLetterCursor(next.value);
+    return { page: { items, retriable: Object.fromEntries(sums) }, nextCursor };
   },
 };

@@ -25,8 +25,8 @@ import {
   unavailableError,
 } from '../responses/api-error.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../responses/schemas.ts';
-import { serializeExecution, serializePage, toTaskReference, toTimestamp } from '../responses/task-json.ts';
-import type { ApiContext, ApiResponse, ApiRoute } from '../route.ts';
+import { toExecutionJson, toTaskReference, toTimestamp } from '../responses/task-json.ts';
+import type { ApiContext, ApiRoute, PageResponse } from '../route.ts';
 import { failureCausesRoute } from './failure-causes.ts';
 import {
   FAILURE_FILTER_PARAMETERS,
@@ -36,7 +36,7 @@ import {
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
-import { serializeRunWithTask } from './overview.ts';
+import { toRunWithTaskJson } from './overview.ts';
 import { buildTaskResponse } from './tasks.ts';
 
 /** Routes for failures across all tasks: dead letters and their retries. */
@@ -61,7 +61,7 @@ const listDeadLetters: ApiRoute = {
     return buildPageResponse(
       rows,
       limit,
-      (run) => serializeRunWithTask(run),
+      (run) => toRunWithTaskJson(run),
       encodeRowCursor,
       through && encodeDeadLetterCursor(through),
     );
@@ -115,22 +115,21 @@ const listFailureGroups: ApiRoute = {
     });
     if (!next.ok) return next.error;
     const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
-    return { status: 200, body: serializePage(items, next.value && encodeDeadLetterCursor(next.value)) };
+    return { page: { items }, nextCursor: next.value && encodeDeadLetterCursor(next.value) };
   },
 };
 
-async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<string> {
+async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<object> {
   const run = await node.readExecution(newest.taskId, newest.run, 'stale');
-  const execution = run.ok && run.value !== undefined ? serializeExecution(run.value) : 'null';
-  const summary = JSON.stringify({
+  return {
     task: toTaskReference(task),
     target: getCallbackOrigin(task),
     reason: formatFailureReason(newest),
     count,
     first_at: toTimestamp(firstAtMs),
     last_at: toTimestamp(newest.endedAtMs),
-  });
-  return `${summary.slice(0, -1)},"newest":${execution}}`;
+    newest: run.ok && run.value !== undefined ? toExecutionJson(run.value) : null,
+  };
 }
 
 /** Retries a permanently failed run. The run keeps its ID, so that the target can distinguish it from a new run. */
@@ -246,10 +245,10 @@ const retryDeadLetters: ApiRoute = {
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed = await context.node.listDeadLetters(below, batchSize, 'linearizable', signal);
-      const respond = (at: DeadLetter | null): ApiResponse => {
-        const next = at === null ? null : encodeDeadLetterCursor(at);
-        return { status: 200, body: JSON.stringify({ matched, done, next_cursor: next }) };
-      };
+      const respond = (at: DeadLetter | null): PageResponse => ({
+        page: { matched, done },
+        nextCursor: at && encodeDeadLetterCursor(at),
+      });
       // If some runs were already retried, report the progress. The next request gets the error if it persists.
       if (!listed.ok)
         return done > 0 && below !== null ? respond(below) : unavailableError(listed.reason, listed.retryAfterMs);

@@ -7,8 +7,9 @@ import { toRetentionJson } from '../../tasks/retention/retention-policy.ts';
 import { parseTaskId, type Task } from '../../tasks/task.ts';
 import { type InitialStateJson, initialStateSchema } from '../requests/initial-state.ts';
 import { fieldError, unavailableError } from '../responses/api-error.ts';
+import { RawJson } from '../responses/raw-json.ts';
 import { taskSchema } from '../responses/schemas.ts';
-import { serializePage, serializeTask } from '../responses/task-json.ts';
+import { serializeTask } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 import { calendarFields, toCalendarJson } from './calendar-json.ts';
 
@@ -106,16 +107,14 @@ const listInstallationTasks: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value
       .filter(({ finishedAtMs, definition }) => finishedAtMs === null && !definition.tags.includes(NOTIFICATION_TAG))
-      .map((task) => {
-        const state = {
-          initial: toInitialStateJson(task),
-          has_next_run: task.nextAtMs !== null,
-          not_exported: listUnexportedState(task, clock.nowMs()),
-        };
-        return `{"task":${serializeTask(task, undefined, null)},${JSON.stringify(state).slice(1)}`;
-      });
+      .map((task) => ({
+        task: new RawJson(serializeTask(task, undefined, null)),
+        initial: toInitialStateJson(task),
+        has_next_run: task.nextAtMs !== null,
+        not_exported: listUnexportedState(task, clock.nowMs()),
+      }));
     const last = read.value.length < TASKS_SCANNED_PER_PAGE ? undefined : read.value.at(-1);
-    return { status: 200, body: serializePage(items, last?.taskId ?? null) };
+    return { page: { items }, nextCursor: last?.taskId ?? null };
   },
 };
 

@@ -30,6 +30,7 @@ import { INVALID_INSTANT_MESSAGE, parseRfc3339, parseRunBodyOverride } from '../
 import { findTask, toClientView } from '../requests/task-lookup.ts';
 import { emptyBodySchema, instantSchema } from '../requests/task-schema.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX } from '../requests/time-bound.ts';
+import { retryOnConflict, toConflictOrError } from '../requests/write-conflicts.ts';
 import {
   type ApiError,
   apiError,
@@ -171,7 +172,8 @@ const skipRun: ApiRoute = {
     if (at !== undefined && atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
     const conditions = parsePreconditions(request.headers);
     if (!conditions.ok) return conditions.error;
-    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+    const contendedMessage = `the next run started before it could be skipped, ${UPDATE_ATTEMPTS_MAX} times in a row`;
+    return retryOnConflict(async (attempt) => {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
       const mismatch = checkConditions(conditions.value, task);
@@ -193,12 +195,8 @@ const skipRun: ApiRoute = {
       // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
       // it.
       const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
-      if (!isNoLongerNext || (atMs !== null && attempt > 0)) return submitOutcomeToApiError(outcome);
-    }
-    return apiError(
-      'update_contended',
-      `the next run started before it could be skipped, ${UPDATE_ATTEMPTS_MAX} times in a row`,
-    );
+      return isNoLongerNext && (atMs === null || attempt === 0) ? 'conflict' : submitOutcomeToApiError(outcome);
+    }, contendedMessage);
   },
 };
 
@@ -315,7 +313,7 @@ const backfillTask: ApiRoute = {
     const conditions = parsePreconditions(request.headers);
     if (!conditions.ok) return conditions.error;
     const nowMs = clock.nowMs();
-    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+    return retryOnConflict(async () => {
       const occurrences = await findOccurrences(request, node);
       if ('failed' in occurrences) return occurrences;
       const { task } = occurrences;
@@ -333,14 +331,9 @@ const backfillTask: ApiRoute = {
       const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task), runCount: task.runCount };
       const outcome = await node.submit({ ...command, ...scanResult, scannedVersion: task.version }, requestContext);
       if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
-      // A concurrent request has changed the task or backfilled part of the range. The next attempt checks both again.
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
-        return submitOutcomeToApiError(outcome);
-    }
-    return apiError(
-      'update_contended',
-      `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
-    );
+      // A concurrent request may have changed the task or backfilled part of the range.
+      return toConflictOrError(outcome);
+    });
   },
 };
 
@@ -395,18 +388,15 @@ async function scanDueTimes(
   return found;
 }
 
-const formatTimestamp = (ms: number | null | undefined): string | null =>
-  ms == null ? null : new Date(ms).toISOString();
-
 const backfillResponse = ({ spans, count, ranAlready, nextFromMs }: BackfillScan, done: number) => ({
   status: 200,
   body: JSON.stringify({
     matched: count,
     done,
     ran_already: ranAlready,
-    first: formatTimestamp(spans[0]?.fromMs),
-    last: formatTimestamp(spans.at(-1)?.throughMs),
-    next_from: formatTimestamp(nextFromMs),
+    first: toTimestamp(spans[0]?.fromMs ?? null),
+    last: toTimestamp(spans.at(-1)?.throughMs ?? null),
+    next_from: toTimestamp(nextFromMs),
   }),
 });
 
@@ -430,7 +420,7 @@ const stopBackfill: ApiRoute = {
   async handle(request, { node, requestContext }) {
     const conditions = parsePreconditions(request.headers);
     if (!conditions.ok) return conditions.error;
-    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+    return retryOnConflict(async () => {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
       const mismatch = checkConditions(conditions.value, task);
@@ -441,13 +431,8 @@ const stopBackfill: ApiRoute = {
         requestContext,
       );
       if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
-        return submitOutcomeToApiError(outcome);
-    }
-    return apiError(
-      'update_contended',
-      `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
-    );
+      return toConflictOrError(outcome);
+    });
   },
 };
 

@@ -71,15 +71,15 @@ export const listMissedRoute: ApiRoute = {
 const findRecord = ({ task, missed }: MissedTimesWithTask): TaskRecord | undefined =>
   task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
 
-function missedJson(row: MissedTimesWithTask): string {
+function missedJson(row: MissedTimesWithTask): object {
   const { task, missed } = row;
   const { reason, nominalMs } = findRecord(row) ?? {};
-  return JSON.stringify({
+  return {
     task: toTaskReference(task),
     at: toTimestamp(missed.atMs),
     from: toTimestamp(missed.fromMs),
     through: toTimestamp(missed.throughMs),
     nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
     reason,
-  });
+  };
 }

@@ -20,8 +20,9 @@ import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '.
 import { parseConsistency } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { backpressureError, fieldError, unavailableError } from '../responses/api-error.ts';
+import { RawJson } from '../responses/raw-json.ts';
 import { pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
-import { serializePage, toTaskReference, toTimestamp } from '../responses/task-json.ts';
+import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 
 /** /v1/report: the outcomes of all occurrences in a period, for each task and day. */
@@ -151,14 +152,15 @@ export const occurrenceReportRoute: ApiRoute = {
     if (onlyId !== undefined) {
       const read = await node.readOccurrences(onlyId, parseConsistency(query), signal);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-      return { status: 200, body: serializePage(read.value === undefined ? [] : [serialize(read.value).text], null) };
+      const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
+      return { page: { items }, nextCursor: null };
     }
     const filter: TaskFilter = {
       ...(query.key === undefined ? {} : { key: { key: query.key } }),
       ...(query.tag === undefined ? {} : { tag: query.tag }),
       ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
     };
-    const items: string[] = [];
+    const items: RawJson[] = [];
     let [chars, spans] = [0, 0];
     let after: TaskId | null = page.value.after?.taskId ?? null;
     try {
@@ -169,20 +171,20 @@ export const occurrenceReportRoute: ApiRoute = {
         if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
         for (const { taskId } of tasks.value) {
           if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
-            return { status: 200, body: serializePage(items, encodeReportCursor({ nowMs, taskId: after })) };
+            return { page: { items }, nextCursor: encodeReportCursor({ nowMs, taskId: after }) };
           // The task was just read on this node, so a stale read of its ledger is current enough.
           const read = await node.readOccurrences(taskId, 'stale', signal);
           if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
           after = taskId;
           if (read.value === undefined) continue;
           const { text, days } = serialize(read.value);
-          items.push(text);
+          items.push(new RawJson(text));
           chars += text.length;
           spans += read.value.history.spans.length + days;
           responseBudget.add(text.length);
           await yieldToEventLoop();
         }
-        if (tasks.value.length < batchSize) return { status: 200, body: serializePage(items, null) };
+        if (tasks.value.length < batchSize) return { page: { items }, nextCursor: null };
         if (responseBudget.isFull) return backpressureError();
       }
     } finally {

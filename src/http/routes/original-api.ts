@@ -9,7 +9,8 @@ import { toClientView } from '../requests/task-lookup.ts';
 import { originalApiCreateBodySchema, originalApiDeleteBodySchema } from '../requests/task-schema.ts';
 import { type ApiError, apiError, submitOutcomeToApiError, unavailableError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from '../responses/error-catalogue.ts';
-import { serializeOriginalApiTask } from '../responses/task-json.ts';
+import { serializeJson } from '../responses/raw-json.ts';
+import { toOriginalApiTaskJson } from '../responses/task-json.ts';
 import type { ApiResponse, ApiRoute } from '../route.ts';
 
 /**
@@ -18,9 +19,9 @@ import type { ApiResponse, ApiRoute } from '../route.ts';
  */
 export const ORIGINAL_API_PREFIX = '/xcron/';
 
-const envelope = (data: string): ApiResponse => ({
+const envelope = (data: object): ApiResponse => ({
   status: 200,
-  body: `{"uuid":"${randomUUID()}","code":0,"data":${data}}`,
+  body: serializeJson({ uuid: randomUUID(), code: 0, data }),
 });
 
 /**
@@ -85,7 +86,7 @@ const createTask: ApiRoute = {
       requestContext,
     );
     if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
-    return envelope(`{"task_id":"${outcome.task.taskId}"}`);
+    return envelope({ task_id: outcome.task.taskId });
   },
 };
 
@@ -122,7 +123,7 @@ const deleteTask: ApiRoute = {
       if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
     }
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
-    return envelope(`{"task_id":"${taskId.value}"}`);
+    return envelope({ task_id: taskId.value });
   },
 };
 
@@ -176,7 +177,7 @@ const queryTask: ApiRoute = {
     if (read.value === undefined || read.value.state === 'cancelled') {
       return apiError('task_not_found', `no task has the id ${taskId}, or it was deleted`);
     }
-    return envelope(serializeOriginalApiTask(taskId, await toClientView(read.value, node)));
+    return envelope(toOriginalApiTaskJson(taskId, await toClientView(read.value, node)));
   },
 };
 

@@ -6,8 +6,9 @@ import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pa
 import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { unavailableError } from '../responses/api-error.ts';
+import { serializeJson } from '../responses/raw-json.ts';
 import { deadLetterSchema } from '../responses/schemas.ts';
-import { serializeExecution, toTaskReference } from '../responses/task-json.ts';
+import { toExecutionJson, toTaskReference } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 
 /** Routes for the overview: running executions, and the forecast for the next 24 hours. */
@@ -73,21 +74,19 @@ const listRunning: ApiRoute = {
       node.queueStatus.depth(namespace),
     ]);
     const running = queued.filter((status) => status === null).length;
-    const items = runs.slice(0, limit).map((run, index) => serializeRunWithTask(run, queued[index]));
-    const summary = JSON.stringify({
+    const items = runs.slice(0, limit).map((run, index) => toRunWithTaskJson(run, queued[index]));
+    const body = serializeJson({
+      items,
       more: read.value.isTruncated || runs.length > limit,
       running_count: running,
       queued_count: depth === null ? null : depth + runs.length - running,
     });
-    return { status: 200, body: `{"items":[${items.join(',')}],${summary.slice(1)}` };
+    return { status: 200, body };
   },
 };
 
-export function serializeRunWithTask(
-  { task, execution }: ExecutionWithTask,
-  queued: QueuedStatus | null = null,
-): string {
-  return `{"task":${JSON.stringify(toTaskReference(task))},"execution":${serializeExecution(execution, queued)}}`;
+export function toRunWithTaskJson({ task, execution }: ExecutionWithTask, queued: QueuedStatus | null = null): object {
+  return { task: toTaskReference(task), execution: toExecutionJson(execution, queued) };
 }
 
 const readForecast: ApiRoute = {

@@ -25,7 +25,6 @@ import {
   TAG_CHARS_MAX,
   TARGET_NAME_CHARS_MAX,
   TASK_NAME_CHARS_MAX,
-  UPDATE_ATTEMPTS_MAX,
 } from '../limits.ts';
 import {
   buildCountParameterSchema,
@@ -58,6 +57,7 @@ import { draftTask, draftTaskChanges } from '../requests/task-draft.ts';
 import { findTask, findTaskByName, findTaskId, parseTaskPathParameter } from '../requests/task-lookup.ts';
 import { emptyBodySchema, enumSchema, taskCreateBodySchema, taskUpdateBodySchema } from '../requests/task-schema.ts';
 import { waitQuerySchema, waitUntilFinished } from '../requests/wait-parameter.ts';
+import { retryOnConflict, toConflictOrError } from '../requests/write-conflicts.ts';
 import {
   type ApiError,
   apiError,
@@ -68,9 +68,10 @@ import {
   unavailableError,
 } from '../responses/api-error.ts';
 import type { ErrorCode } from '../responses/error-catalogue.ts';
+import { appendMembers, RawJson } from '../responses/raw-json.ts';
 import { taskPageSchema, taskSchema } from '../responses/schemas.ts';
-import { serializePage, serializeTask, summarizeRun, toTimestamp } from '../responses/task-json.ts';
-import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../route.ts';
+import { serializeTask, summarizeRun, toTimestamp } from '../responses/task-json.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute, PageResponse } from '../route.ts';
 import { addWriteEffects, readTaskBeforePut } from './write-effects.ts';
 
 /** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
@@ -258,9 +259,8 @@ export const updateTaskRoute: ApiRoute = {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const expected = parsePreconditions(request.headers);
     if (!expected.ok) return expected.error;
-    // Optimistic concurrency: the patch is merged into the version that was read, and merged again if the task changed
-    // in between.
-    for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
+    // Each attempt merges the patch into the version that it has read.
+    return retryOnConflict(async () => {
       const task = await findTask(request, node);
       if ('failed' in task) return task;
       const { taskId, version } = task;
@@ -272,13 +272,8 @@ export const updateTaskRoute: ApiRoute = {
       const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
       if (outcome.outcome === 'committed')
         return addWriteEffects(await buildTaskResponse(node, outcome.task), context, outcome.task, task);
-      if (outcome.outcome !== 'refused' || outcome.refusal.code !== 'version_mismatch')
-        return submitOutcomeToApiError(outcome);
-    }
-    return apiError(
-      'update_contended',
-      `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
-    );
+      return toConflictOrError(outcome);
+    });
   },
 };
 
@@ -438,8 +433,8 @@ async function listPage(
   filter: TaskFilter,
   { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
   { runs, showsHealth, consistency, signal }: Pick<ListOptions, 'runs' | 'showsHealth' | 'consistency' | 'signal'>,
-): Promise<ApiResponse | ApiError> {
-  const items: string[] = [];
+): Promise<PageResponse | ApiError> {
+  const items: RawJson[] = [];
   let chars = 0;
   let after = from;
   try {
@@ -453,15 +448,15 @@ async function listPage(
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const one of views.value) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
-          return { status: 200, body: serializePage(items, after === null ? null : encodeTaskCursor(after)) };
+          return { page: { items }, nextCursor: after === null ? null : encodeTaskCursor(after) };
         }
         const text = listedTaskJson(one, { runs, showsHealth });
         chars += text.length;
         responseBudget.add(text.length);
         after = one.task.taskId;
-        items.push(text);
+        items.push(new RawJson(text));
       }
-      if (read.value.length < batchSize) return { status: 200, body: serializePage(items, null) };
+      if (read.value.length < batchSize) return { page: { items }, nextCursor: null };
       if (responseBudget.isFull) return backpressureError();
     }
   } finally {
@@ -500,7 +495,7 @@ async function listFailing(
   context: ApiContext,
   options: ListOptions,
   after: FailingTask | null,
-): Promise<ApiResponse | ApiError> {
+): Promise<PageResponse | ApiError> {
   const { overview } = context.node;
   const read: BatchReader<FailingTask> = async (below, limit) => {
     const found = await overview.failing(options.filter, below, limit, options.consistency, options.signal);
@@ -512,16 +507,15 @@ async function listFailing(
     }));
     return { ok: true, value: { rows, through: found.value.through } };
   };
-  const [page, totals] = await Promise.all([
+  const [listed, totals] = await Promise.all([
     listInBatches(context, options, after, read, encodeFailingTaskCursor),
     after === null && options.health === undefined
       ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency, options.signal)
       : null,
   ]);
-  if ('failed' in page || totals?.ok !== true) return page;
-  // Prepend the totals, because the cursor must stay last (`encrypted-cursors.ts`).
+  if ('failed' in listed || totals?.ok !== true) return listed;
   const { rows, through } = totals.value;
-  return { ...page, body: `{"total":${rows.length},"more":${through !== null},${page.body.slice(1)}` };
+  return { ...listed, page: { total: rows.length, more: through !== null, ...listed.page } };
 }
 
 function listByHealth(
@@ -559,8 +553,8 @@ async function listInBatches<Position>(
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
-): Promise<ApiResponse | ApiError> {
-  const items: string[] = [];
+): Promise<PageResponse | ApiError> {
+  const items: RawJson[] = [];
   let [chars, scanned] = [0, 0];
   let position = after;
   try {
@@ -578,13 +572,13 @@ async function listInBatches<Position>(
         const text = listedTaskJson(one, { runs, showsHealth }, rows[at]?.failingSinceMs);
         chars += text.length;
         responseBudget.add(text.length);
-        items.push(text);
+        items.push(new RawJson(text));
       }
       position = through;
       scanned += batch.value.isAtScanLimit === true ? LIST_SCAN_MAX : batchSize;
       const isPageDone = items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX;
       if (position === null || isPageDone)
-        return { status: 200, body: serializePage(items, position === null ? null : cursorOf(position)) };
+        return { page: { items }, nextCursor: position === null ? null : cursorOf(position) };
       if (responseBudget.isFull) return backpressureError();
     }
   } finally {
@@ -608,7 +602,7 @@ function listedTaskJson(
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
   const text = serializeTask(task, getLastRun({ task, runs: newest }), showsHealth ? health : null, queued);
-  return Object.keys(more).length === 0 ? text : `${text.slice(0, -1)},${JSON.stringify(more).slice(1)}`;
+  return appendMembers(text, more);
 }
 
 /** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */

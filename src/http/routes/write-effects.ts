@@ -9,6 +9,7 @@ import { isSameSchedule } from '../../tasks/occurrences/same-schedule.ts';
 import { type DroppedRun, listDroppedRuns } from '../../tasks/occurrences/schedule-change.ts';
 import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import { DROPPED_RUNS_LISTED_MAX, DROPPED_RUNS_SCAN_MAX, PAGE_READ_BATCH_SIZE } from '../limits.ts';
+import { appendMembers } from '../responses/raw-json.ts';
 import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiResponse } from '../route.ts';
 
@@ -32,8 +33,7 @@ export interface WriteEffects {
 /** Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed. */
 export function addWriteEffects(response: ApiResponse, context: ApiContext, after: Task, before?: Task): ApiResponse {
   const effects = { ...findWarnings(after.definition, context), ...findRunsDroppedByEdit(before, after, context) };
-  const json = JSON.stringify(effects);
-  return json === '{}' ? response : { ...response, body: `${response.body.slice(0, -1)},${json.slice(1)}` };
+  return { ...response, body: appendMembers(response.body, effects) };
 }
 
 function findWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): WriteEffects {

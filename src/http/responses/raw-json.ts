@@ -1,0 +1,40 @@
+/**
+ * JSON text that `serializeJson` embeds unchanged. Users' bodies and results are returned byte for byte, and
+ * `JSON.rawJSON` accepts no objects or arrays.
+ */
+export class RawJson {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** Without a text, the member is omitted: `"body":null` would mean the four-byte body `null`. */
+export const optionalRawJson = (text: string | null | undefined): RawJson | undefined =>
+  text == null ? undefined : new RawJson(text);
+
+const containsRawJson = (value: unknown): value is object =>
+  typeof value === 'object' &&
+  value !== null &&
+  (value instanceof RawJson || Object.values(value).some(containsRawJson));
+
+/** Like `JSON.stringify`, for plain data that may contain `RawJson`. */
+export function serializeJson(value: unknown): string {
+  if (value instanceof RawJson) return value.text;
+  if (!containsRawJson(value)) return JSON.stringify(value ?? null);
+  return Array.isArray(value) ? `[${value.map(serializeJson).join()}]` : `{${serializeMembers(value)}}`;
+}
+
+/** Serializes the members of an object without the braces. */
+export const serializeMembers = (members: object): string =>
+  Object.entries(members)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${JSON.stringify(name)}:${serializeJson(value)}`)
+    .join();
+
+/** Adds members to a serialized object that has at least one. */
+export function appendMembers(json: string, members: object): string {
+  const added = serializeMembers(members);
+  return added === '' ? json : `${json.slice(0, -1)},${added}}`;
+}
