@@ -40,7 +40,7 @@ export type OutcomeDecider = (
 ) => readonly LogDecision[];
 
 /** Adds a notification about a finished run to a decision, if a notification is configured. */
-export type NotificationAppender = (pair: LogDecision, task: Task, run: EndedRun) => LogDecision;
+export type NotificationAppender = (decision: LogDecision, task: Task, run: EndedRun) => LogDecision;
 
 /**
  * The range of task ids, in milliseconds of their timestamp part, that a new leader skips. It covers more ids than any
@@ -72,12 +72,12 @@ export function createNotificationAppender(
   taskIdAt: (nowMs: number) => TaskId,
 ): NotificationAppender {
   const isSharedSecret = (name: string): boolean => secrets?.read(name).ok === true;
-  return (pair, task, run) => {
+  return (decision, task, run) => {
     // Members on an older version cannot read notification events.
-    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.runs) return pair;
+    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.runs) return decision;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: notificationFormat };
-    return addNotifications(pair, task, run, { nowMs, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs) });
+    return addNotifications(decision, task, run, { nowMs, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs) });
   };
 }
 
@@ -95,12 +95,12 @@ export function createOutcomeDecider(
       level < FEATURE_LEVELS.outages
         ? { nowMs, random: jitter, level, isEmbedded }
         : { nowMs, random: jitter, level, isEmbedded, target: health.viewOf(task.definition) };
-    const pairs =
+    const decisions =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJobOutcome(task, execution, outcome, context)]
         : isLeaseReport(outcome)
           ? decideLeaseReport(task, execution, outcome, context)
           : decideOutcome(task, execution, outcome, context);
-    return pairs.map((pair) => appendNotifications(pair, task, execution));
+    return decisions.map((decision) => appendNotifications(decision, task, execution));
   };
 }

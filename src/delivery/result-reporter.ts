@@ -235,11 +235,11 @@ export class ResultHandler {
     return new Promise((resolve) => {
       const found = this.#findAndRelease(report);
       if (found === null || this.#deferProgress(report, found.task, found.execution)) return resolve(true);
-      const pairs = decideResult(found.task, found.execution, report.outcome);
-      if (pairs.length === 0) return resolve(true);
+      const decisions = decideResult(found.task, found.execution, report.outcome);
+      if (decisions.length === 0) return resolve(true);
       const outcomes: ProposeOutcome[] = [];
       const settle = (outcome: ProposeOutcome): void => {
-        if (outcomes.push(outcome) < pairs.length) return;
+        if (outcomes.push(outcome) < decisions.length) return;
         // Another execution of the task ended concurrently and changed its notification state first. Decide again after
         // the whole entry is applied.
         // A result or a release is also decided again if a renewal of its lease came first.
@@ -249,7 +249,7 @@ export class ResultHandler {
           resolve(Promise.resolve().then(() => this.#decide(report)));
         else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
       };
-      for (const pair of pairs) replica.propose(pair, settle);
+      for (const decision of decisions) replica.propose(decision, settle);
     });
   }
 

@@ -235,8 +235,8 @@ export class OutageNotifier implements LeaderService {
       (definition): TaskCreated => ({ type: 'TaskCreated', taskId: taskIdAt(nowMs), definition, nextAtMs: nowMs }),
     );
     const areNew = created.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId }));
-    const pair = { requires: [...requires, ...areNew], events: [event, ...created], by: `node:${identity.nodeId}` };
-    if ((await proposeAsync(replica, pair)).kind !== 'applied') return;
+    const decision = { requires: [...requires, ...areNew], events: [event, ...created], by: `node:${identity.nodeId}` };
+    if ((await proposeAsync(replica, decision)).kind !== 'applied') return;
     onApplied();
     return OUTAGE_NOTIFICATION_INTERVAL_MS;
   }

@@ -109,8 +109,8 @@ export class SuccessMonitor implements LeaderService {
       if (watch.sinceMs > nowMs)
         return decideSuccessDeadline(task, { missing: null, watch: nextDeadlineWatch(task, nowMs, planner) });
       const verdict = checkSuccessDeadline(task, watch, { nowMs, planner, newest });
-      const pair = decideSuccessDeadline(task, verdict);
-      return verdict.missing === null ? pair : appendNotifications(pair, task, verdict.missing);
+      const decision = decideSuccessDeadline(task, verdict);
+      return verdict.missing === null ? decision : appendNotifications(decision, task, verdict.missing);
     };
     return (await proposeAsync(replica, decide())).kind === 'applied';
   }

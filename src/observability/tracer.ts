@@ -122,8 +122,8 @@ export class Tracer {
 
   /** Collects decisions that had no effect (I5), for the record that reports the entry as applied. */
   recordResults(index: LogIndex, results: readonly ApplyResult[]): void {
-    for (const [pair, result] of results.entries()) {
-      if (!result.applied) this.#refused.push({ index, pair, failed: result.failed });
+    for (const [decisionIndex, result] of results.entries()) {
+      if (!result.applied) this.#refused.push({ index, pair: decisionIndex, failed: result.failed });
     }
   }
 

@@ -37,9 +37,9 @@ export type ProposalCallback = (outcome: ProposeOutcome) => void;
  * too much.
  */
 export const proposeAsync = (
-  replica: { propose(pair: LogDecision, settle: ProposalCallback): void },
-  pair: LogDecision,
-): Promise<ProposeOutcome> => new Promise((settle) => replica.propose(pair, settle));
+  replica: { propose(decision: LogDecision, settle: ProposalCallback): void },
+  decision: LogDecision,
+): Promise<ProposeOutcome> => new Promise((settle) => replica.propose(decision, settle));
 
 /** The author of a decision: the node itself, or a client. */
 export type Proposer = 'node' | 'client';
@@ -50,7 +50,7 @@ export type Proposer = 'node' | 'client';
 export type LeadershipLossPolicy = 'doubt' | 'follow';
 
 interface PendingProposal {
-  readonly pair: LogDecision;
+  readonly decision: LogDecision;
   readonly encoded: string;
   readonly settle: ProposalCallback;
   readonly deposedPolicy: LeadershipLossPolicy;
@@ -89,13 +89,13 @@ export class ProposalQueue {
   }
 
   add(
-    pair: LogDecision,
+    decision: LogDecision,
     settle: ProposalCallback,
     from: Proposer,
     deposedPolicy: LeadershipLossPolicy = 'doubt',
   ): void {
     this.#syncEncodingVersion();
-    const encoded = encodeDecision(pair, this.#version);
+    const encoded = encodeDecision(decision, this.#version);
     if (encoded.length > DECISION_CHARS_MAX) {
       invariant(
         from === 'client',
@@ -106,14 +106,14 @@ export class ProposalQueue {
       return;
     }
     this.#pendingChars += encoded.length;
-    this.#pending.push({ pair, encoded, settle, deposedPolicy });
+    this.#pending.push({ decision, encoded, settle, deposedPolicy });
   }
 
   /**
    * Batches pending decisions into as many entries as one turn may write. This is cheap, because decisions are encoded
    * on arrival.
    */
-  takeBatch(atMs: number): { readonly proposals: readonly Proposal[]; readonly pairs: number } {
+  takeBatch(atMs: number): { readonly proposals: readonly Proposal[]; readonly decisions: number } {
     this.#syncEncodingVersion();
     const proposals: Proposal[] = [];
     let taken = 0;
@@ -132,7 +132,7 @@ export class ProposalQueue {
       proposals.push(this.#createEntry(this.#pending.slice(from, taken), atMs));
     }
     this.#pending = taken === this.#pending.length ? [] : this.#pending.slice(taken);
-    return { proposals, pairs: taken };
+    return { proposals, decisions: taken };
   }
 
   /**
@@ -142,7 +142,7 @@ export class ProposalQueue {
   #syncEncodingVersion(): void {
     const version = this.#getReadableVersion();
     if (version !== this.#version && this.#pending.length > 0) {
-      this.#pending = this.#pending.map((one) => ({ ...one, encoded: encodeDecision(one.pair, version) }));
+      this.#pending = this.#pending.map((one) => ({ ...one, encoded: encodeDecision(one.decision, version) }));
       this.#pendingChars = this.#pending.reduce((sum, { encoded }) => sum + encoded.length, 0);
     }
     this.#version = version;
@@ -155,7 +155,7 @@ export class ProposalQueue {
     const data = joinEncodedDecisions(v, atMs, encoded);
     this.#submitted.set(proposalId, {
       data,
-      content: { v, atMs, pairs: waiters.map(({ pair }) => pair) },
+      content: { v, atMs, pairs: waiters.map(({ decision }) => decision) },
       waiters,
     });
     return { proposalId, kind: 'events', data };

@@ -178,7 +178,7 @@ export class Replica {
    * the queue limit: the node's own are bounded by its claims, and refusing a result would leave its attempt open (I7).
    */
   propose(
-    pair: LogDecision,
+    decision: LogDecision,
     settle: ProposalCallback,
     from: Proposer = 'node',
     deposedPolicy: LeadershipLossPolicy = 'doubt',
@@ -186,7 +186,7 @@ export class Replica {
     if (this.#endReason !== null) settle({ kind: 'refused', why: this.#endReason });
     else if (from === 'client' && this.#proposals.isFull) settle({ kind: 'refused', why: 'overloaded' });
     else {
-      this.#proposals.add(pair, settle, from, deposedPolicy);
+      this.#proposals.add(decision, settle, from, deposedPolicy);
       // A decision made during a turn is usually included in it. Otherwise the end of the turn schedules another.
       if (!this.#inTurn) this.wake();
     }
@@ -318,8 +318,8 @@ export class Replica {
     const inputs: Input[] = [];
     if (!this.#hasCapacity) return inputs;
     if (this.#proposals.waiting > 0) {
-      const { proposals, pairs } = this.#proposals.takeBatch(this.#applier.nextEntryTime(nowMs));
-      this.counters.proposals += pairs;
+      const { proposals, decisions } = this.#proposals.takeBatch(this.#applier.nextEntryTime(nowMs));
+      this.counters.proposals += decisions;
       inputs.push({ type: 'propose', proposals });
     }
     if (this.#reads.waiting > 0) inputs.push({ type: 'read', readIds: this.#reads.takeBatch() });

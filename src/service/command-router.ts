@@ -175,7 +175,7 @@ function findTaskIdInLog(
     if (entry === undefined) return null;
     if (entry.kind !== 'events' || !entry.data.includes(commandId)) continue;
     const decoded = decodeEntry(entry.data);
-    const events = decoded.ok ? decoded.value.pairs.flatMap((pair) => pair.events) : [];
+    const events = decoded.ok ? decoded.value.pairs.flatMap((decision) => decision.events) : [];
     const done = events.find((event) => event.type === 'CommandDone' && event.commandId === commandId);
     if (done?.type === 'CommandDone') return done.taskId satisfies TaskId;
   }

@@ -37,7 +37,9 @@ export class TaskStateReplayer {
     for (; next <= position; next += 1) {
       const entry = committed[next];
       if (entry === undefined) break;
-      const folded = this.#state.fold(entry, (pair) => this.#trace.failedPreconditionOf(entry.index, pair));
+      const folded = this.#state.fold(entry, (decisionIndex) =>
+        this.#trace.failedPreconditionOf(entry.index, decisionIndex),
+      );
       this.#last = { state: this.#state, entry, folded };
       if (next % CHECKPOINT_INTERVAL_ENTRIES === 0)
         this.#checkpoints.set(entry.index, new TraceEntityStore(this.#state));

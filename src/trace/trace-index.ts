@@ -126,7 +126,8 @@ export class TraceIndex {
       written.byNode.set(line.node, { term, kind });
       if (data !== undefined) written.dataByTerm.set(term, data);
     }
-    for (const { index, pair, failed } of line.refused ?? []) this.#refused.set(`${index}/${pair}`, failed);
+    for (const { index, pair: decisionIndex, failed } of line.refused ?? [])
+      this.#refused.set(`${index}/${decisionIndex}`, failed);
     if (line.commit > this.#commit) this.#commitThrough(line.commit, line.node, lineIndex);
   }
 
@@ -191,8 +192,8 @@ export class TraceIndex {
     return findLastAtMost(this.#committed, lineIndex, (entry) => entry.lineIndex);
   }
 
-  failedPreconditionOf(index: number, pair: number): Precondition | null {
-    return this.#refused.get(`${index}/${pair}`) ?? null;
+  failedPreconditionOf(index: number, decisionIndex: number): Precondition | null {
+    return this.#refused.get(`${index}/${decisionIndex}`) ?? null;
   }
 
   /** Returns the index of the last line at or before a time. */

@@ -59,7 +59,7 @@ export class TraceEntityStore implements EntityStore {
     this.#meta = from?.meta() ?? EMPTY_META;
   }
 
-  fold(entry: TracedEntry, refusedOf: (pair: number) => Precondition | null): FoldedEntry {
+  fold(entry: TracedEntry, refusedOf: (decisionIndex: number) => Precondition | null): FoldedEntry {
     if (entry.kind !== 'events') return EMPTY_RESULT;
     if (entry.data === undefined)
       return { ...EMPTY_RESULT, problem: 'the trace does not contain the data of this entry' };

@@ -78,9 +78,9 @@ function failureNotificationBody(): string | null {
   const scenario = new Scenario().create({ retry: { ...DEFAULT_RETRY_POLICY, attempts: 1 }, onFailure: { url } });
   scenario.after(60_000).claim();
   const { task, nowMs } = scenario;
-  const [pair = assert.fail()] = decideOutcome(task, scenario.run(1), responseOutcome(500), { nowMs, random: 0 });
+  const [decision = assert.fail()] = decideOutcome(task, scenario.run(1), responseOutcome(500), { nowMs, random: 0 });
   const context = { nowMs, common: { url: null }, nextTaskId: () => '2' as TaskId };
-  const notification = addNotifications(pair, task, scenario.run(1), context).events.find(
+  const notification = addNotifications(decision, task, scenario.run(1), context).events.find(
     ({ type }) => type === 'TaskCreated',
   );
   return notification?.type === 'TaskCreated' ? notification.definition.callback.body : null;

@@ -146,8 +146,8 @@ test('the largest accepted task fits in a log entry and in an RPC message', () =
   scenario.when(command);
   const [content] = scenario.entries;
   assert.ok(content !== undefined);
-  const pair = JSON.stringify(content.pairs[0]);
-  assert.ok(pair.length + 256 <= DECISION_CHARS_MAX, `${pair.length}`);
+  const decision = JSON.stringify(content.pairs[0]);
+  assert.ok(decision.length + 256 <= DECISION_CHARS_MAX, `${decision.length}`);
   const request: RpcMessage = {
     kind: 'ask',
     askId: 'a'.repeat(128) as CommandId,
@@ -273,7 +273,7 @@ test('the proposal queue re-encodes pending writes when an election lowers the c
   const decided = decideCreate({ type: 'CreateTask', draft: draft(), idempotency: null }, '1' as TaskId, context);
   assert.ok(decided.ok);
   const pairs = Array.from({ length: 1_500 }, () => decided.value);
-  for (const pair of pairs) queue.add(pair, () => {}, 'client');
+  for (const decision of pairs) queue.add(decision, () => {}, 'client');
   level = FIRST_RELEASED_ENTRY_VERSION;
   const { proposals } = queue.takeBatch(0);
   assert.ok(proposals.length > 1 && proposals.every(({ data }) => data.length <= ENTRY_BYTES_MAX + 1_024 + 64));

@@ -134,15 +134,15 @@ test('after a backward clock step, a run claimed in advance that was due by the 
   assert.deepEqual(timesOf(fixture), []);
   const { setBack } = scenario.state.meta();
   assert.ok(setBack !== undefined);
-  const pair = replanAfterBackwardStep(
+  const decision = replanAfterBackwardStep(
     scenario.task,
     [scenario.run(2), scenario.run(1)],
     setBack,
     toMs,
     schedulePlanner,
   );
-  assert.ok(pair !== null);
-  scenario.apply(pair);
+  assert.ok(decision !== null);
+  scenario.apply(decision);
   fixture.applyNewEntries();
   assert.deepEqual(timesOf(fixture), [1_000]);
   assert.equal(sending.preclaimCount, 0);

@@ -51,7 +51,7 @@ test('the leader re-evaluates an attempt’s result if a concurrent run changed 
       projection: { entities: scenario.state, findMissing: () => [] },
       replica: { core: {}, propose: (_: unknown, settle: (outcome: unknown) => void) => settle(outcomes.shift()) },
       clock: systemClock,
-      decideResult: () => ['pair'],
+      decideResult: () => ['decision'],
       onRequestEnded() {},
     } as unknown as ResultHandlerOptions);
     await handler.decide({ taskId: scenario.taskId, run: 1, attempt: 1, outcome: OK_RESPONSE });

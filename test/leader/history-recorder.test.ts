@@ -39,8 +39,8 @@ function createLeader(...names: readonly string[]) {
     isDraining: ({ nodeId }: { readonly nodeId: string }) => stopping.has(nodeId),
     replica: {
       core,
-      propose(pair: LogDecision, settle: (outcome: ProposeOutcome) => void) {
-        scenario.apply(pair);
+      propose(decision: LogDecision, settle: (outcome: ProposeOutcome) => void) {
+        scenario.apply(decision);
         settle({ kind: 'applied', index: 1 });
       },
     },

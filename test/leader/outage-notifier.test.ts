@@ -92,7 +92,7 @@ class NotifierSimulator extends SchedulerSimulator {
       retries: this.leaderNode?.scheduler.retries,
       replica: {
         core,
-        propose: (pair: LogDecision, settle: (outcome: ProposeOutcome) => void) => settle(this.#commit(pair)),
+        propose: (decision: LogDecision, settle: (outcome: ProposeOutcome) => void) => settle(this.#commit(decision)),
       },
       taskIdAt: createTaskIdGenerator({ meta, group: 0 }),
     } as unknown as ConstructorParameters<typeof OutageNotifier>[0]);
@@ -101,11 +101,11 @@ class NotifierSimulator extends SchedulerSimulator {
     return driver;
   }
 
-  #commit(pair: LogDecision): ProposeOutcome {
-    const events = pair.events.filter(({ type }) => type !== 'TaskCreated');
-    const [result] = applyEntry(this.state, { v: ENTRY_VERSION, atMs: this.wallMs, pairs: [{ ...pair, events }] });
+  #commit(decision: LogDecision): ProposeOutcome {
+    const events = decision.events.filter(({ type }) => type !== 'TaskCreated');
+    const [result] = applyEntry(this.state, { v: ENTRY_VERSION, atMs: this.wallMs, pairs: [{ ...decision, events }] });
     assert.ok(result?.applied, JSON.stringify(result));
-    for (const event of pair.events)
+    for (const event of decision.events)
       if (event.type === 'TaskCreated')
         this.notifications.push({ ...JSON.parse(event.definition.callback.body ?? ''), atMs: this.passedMs });
     return { kind: 'applied', index: 1 };

@@ -19,16 +19,16 @@ test('retention frees a task key when it purges the last task with that key, and
   given.after(FINISHED_TASK_RETENTION_MS).apply();
 
   const projection = openMemoryProjection();
-  const propose = async (pair: LogDecision) => {
-    given.apply(pair);
+  const propose = async (decision: LogDecision) => {
+    given.apply(decision);
     await applyToProjection(projection, given.entries.length, given.entries.at(-1) ?? assert.fail());
   };
   for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
   let last = Promise.resolve();
   const replica = {
     core: { configuration: { members: [] } },
-    propose(pair: LogDecision, settle: (outcome: { readonly kind: 'applied'; readonly index: number }) => void) {
-      last = last.then(() => propose(pair)).then(() => settle({ kind: 'applied', index: given.entries.length }));
+    propose(decision: LogDecision, settle: (outcome: { readonly kind: 'applied'; readonly index: number }) => void) {
+      last = last.then(() => propose(decision)).then(() => settle({ kind: 'applied', index: given.entries.length }));
     },
   };
   await enforceRetention(

@@ -86,8 +86,8 @@ test('a run that fired under the old time zone rules is not repeated on the same
       lastScheduledAtMs: newMs + slowerMs,
       nextAtMs: newMs + slowerMs + day,
     };
-    const pair = replanAfterTzdataChange(fired, schedulePlanner);
-    const event = pair?.events[0];
+    const decision = replanAfterTzdataChange(fired, schedulePlanner);
+    const event = decision?.events[0];
     assert.equal(event?.type === 'TaskReplanned' && event.nextAtMs, newMs + day, String(slowerMs));
     assert.equal(planner.nextFireMs(fired.definition.schedule, newMs + slowerMs), newMs + slowerMs + day);
   }

@@ -66,7 +66,7 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
     log: { lastIndex: 0 },
     commitIndex: 0,
   } as unknown as RaftCore;
-  let proposed: { readonly pair: LogDecision; readonly settle: (outcome: ProposeOutcome) => void }[] = [];
+  let proposed: { readonly decision: LogDecision; readonly settle: (outcome: ProposeOutcome) => void }[] = [];
   let wakes = 0;
   const scheduler = new Scheduler({
     projection: {
@@ -80,7 +80,8 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
       wake() {
         wakes += 1;
       },
-      propose: (pair: LogDecision, settle: (outcome: ProposeOutcome) => void) => proposed.push({ pair, settle }),
+      propose: (decision: LogDecision, settle: (outcome: ProposeOutcome) => void) =>
+        proposed.push({ decision, settle }),
     } as unknown as Replica,
     planner: schedulePlanner,
     clock,
@@ -120,12 +121,12 @@ function createLeader(t: TestContext, featureLevel = FEATURE_LEVELS.preclaims): 
       scheduler.proposeClaims(clock.nowMs());
       const taken = proposed;
       proposed = [];
-      const results = commit(taken.map(({ pair }) => pair));
+      const results = commit(taken.map(({ decision }) => decision));
       for (const [at, { settle }] of taken.entries()) {
         assert.equal(results[at]?.applied, true);
         settle({ kind: 'applied', index: at });
       }
-      return taken.flatMap(({ pair }) => pair.events).filter((event) => event.type === 'ExecutionClaimed');
+      return taken.flatMap(({ decision }) => decision.events).filter((event) => event.type === 'ExecutionClaimed');
     },
   };
 }

@@ -90,8 +90,8 @@ test('if the leader’s response to a task creation is lost, the node determines
   const decided = decideCreate(command, taskId, context);
   assert.ok(decided.ok);
   const { requires, events } = decided.value;
-  const pair = { requires, events: [...events, { type: 'CommandDone', commandId, taskId } as const], by: 'test' };
-  const content: EntryContent = { v: ENTRY_VERSION, atMs: START_MS, pairs: [pair] };
+  const decision = { requires, events: [...events, { type: 'CommandDone', commandId, taskId } as const], by: 'test' };
+  const content: EntryContent = { v: ENTRY_VERSION, atMs: START_MS, pairs: [decision] };
   const log = createRaftLog({
     log: { read: () => [], termAt: () => undefined },
     base: { index: 0, term: 0 },

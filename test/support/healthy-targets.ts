@@ -4,6 +4,6 @@ import type { LogDecision } from '../../src/tasks/log/entry.ts';
 /** Returns the dependencies of a node whose targets never fail. */
 export const createHealthyTargetDeps = () => ({
   health: new TargetHealthTracker(),
-  appendNotifications: (pair: LogDecision) => pair,
+  appendNotifications: (decision: LogDecision) => decision,
   sender: { send() {}, connect() {} },
 });

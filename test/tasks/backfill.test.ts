@@ -75,7 +75,7 @@ test('a backfill can run a due time whose run expired without being sent', () =>
   const context = { nowMs: given.nowMs, aheadMs: 0, planner: schedulePlanner, sender: given.sender };
   const ended = decideExpiry(given.task, undefined, context);
   assert.ok(ended);
-  given.apply(ended.pair);
+  given.apply(ended.decision);
   assert.equal(given.run(1).state, 'failed');
   assert.equal(backfill(given, range(1, 3)), null);
   assert.deepEqual(startRuns(given), [1, 2]);

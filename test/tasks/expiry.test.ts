@@ -12,7 +12,7 @@ function expireIfLate(given: Scenario, run: number | null = null): boolean {
   const { nowMs, sender } = given;
   const context = { nowMs, sender, aheadMs: 0, planner: schedulePlanner };
   const ended = decideExpiry(given.task, run === null ? undefined : given.run(run), context);
-  if (ended !== null) given.apply(ended.pair);
+  if (ended !== null) given.apply(ended.decision);
   return ended !== null;
 }
 const stateOf = (given: Scenario, run: number) => {

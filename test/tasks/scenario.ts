@@ -121,34 +121,34 @@ export class Scenario {
     const schedulingSinceMs = this.schedulingSinceMs ?? nowMs;
     const context = { nowMs, aheadMs, planner: schedulePlanner, sender, schedulingSinceMs, level };
     const decided = decideClaim(this.task, context);
-    return decided.ok ? decided.value.pair : null;
+    return decided.ok ? decided.value.decision : null;
   }
 
   claim(aheadMs = 0): LogDecision | null {
-    const pair = this.decideClaim(aheadMs);
-    if (pair !== null) this.apply(pair);
-    return pair;
+    const decision = this.decideClaim(aheadMs);
+    if (decision !== null) this.apply(decision);
+    return decision;
   }
 
   /** Skips the due times that the task's misfire or overlap policy excludes. */
   skipDueTimes(): LogDecision | null {
-    const pair = decideSkipDueTimes(this.task, {
+    const decision = decideSkipDueTimes(this.task, {
       nowMs: this.nowMs,
       schedulingSinceMs: this.schedulingSinceMs ?? this.nowMs,
       planner: schedulePlanner,
       level: this.version,
     });
-    if (pair !== null) this.apply(pair);
-    return pair;
+    if (decision !== null) this.apply(decision);
+    return decision;
   }
 
   /** Skips a missed run if the task's misfire policy excludes it. */
   skipMissedRun(run: number): LogDecision | null {
     const schedulingSinceMs = this.schedulingSinceMs ?? this.nowMs;
     const context = { nowMs: this.nowMs, schedulingSinceMs, planner: schedulePlanner, level: this.version };
-    const pair = decideSkipMissedRun(this.task, this.run(run), context);
-    if (pair !== null) this.apply(pair);
-    return pair;
+    const decision = decideSkipMissedRun(this.task, this.run(run), context);
+    if (decision !== null) this.apply(decision);
+    return decision;
   }
 
   claimAttempt(run: number): LogDecision | null {
@@ -235,5 +235,5 @@ export const errorOutcome = (sent: boolean): AttemptOutcome => ({
   endedAtMs: START_MS + 5,
 });
 
-export const eventTypesOf = (pair: LogDecision | null): readonly TaskEvent['type'][] =>
-  pair?.events.map(({ type }) => type) ?? [];
+export const eventTypesOf = (decision: LogDecision | null): readonly TaskEvent['type'][] =>
+  decision?.events.map(({ type }) => type) ?? [];

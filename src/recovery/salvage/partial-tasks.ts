@@ -39,10 +39,10 @@ interface SalvagedCreation {
 export function salvageTaskCreations(text: string): readonly SalvagedCreation[] {
   const written = Number(/^\{"v":(\d+),/.exec(text)?.[1] ?? ENTRY_VERSION);
   const v = Math.min(written, ENTRY_VERSION);
-  const pairs = text.replace(/^.*?"pairs":\[/s, '').split(/,(?=\{"(?:created|claimed|succeeded|requires)":)/);
-  return pairs.flatMap((pair, at) => {
+  const decisions = text.replace(/^.*?"pairs":\[/s, '').split(/,(?=\{"(?:created|claimed|succeeded|requires)":)/);
+  return decisions.flatMap((decision, at) => {
     // The last decision includes the entry's closing brackets.
-    const json = at === pairs.length - 1 ? pair.replace(/\]\}$/, '') : pair;
+    const json = at === decisions.length - 1 ? decision.replace(/\]\}$/, '') : decision;
     try {
       const decoded = decodeEntry(`{"v":${v},"atMs":0,"pairs":[${json}]}`);
       return decoded.ok ? decoded.value.pairs.flatMap(({ events }) => events.flatMap(salvageCreation)) : [];

@@ -137,7 +137,7 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     const decoded = decodeEntry(entry.data);
     if (!decoded.ok) throw new NewerDataError(`entry ${entry.index} is ${decoded.error}`);
     await load(decoded.value);
-    for (const pair of decoded.value.pairs) await applyDecision(decoded.value, pair);
+    for (const decision of decoded.value.pairs) await applyDecision(decoded.value, decision);
     await advance();
     if (!isExact) for (const taskId of findTaskIds(entry.data)) recordMention({ taskId, name: null });
   }
@@ -153,21 +153,21 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
    */
   async function applyDecision(
     { v, atMs }: { readonly v: number; readonly atMs: number },
-    pair: LogDecision,
+    decision: LogDecision,
   ): Promise<void> {
-    for (const event of pair.events) if (event.type === 'TaskRemoved') removed.add(event.taskId);
+    for (const event of decision.events) if (event.type === 'TaskRemoved') removed.add(event.taskId);
     try {
-      const [result] = applyEntry(entities, { v, atMs, pairs: [pair] });
+      const [result] = applyEntry(entities, { v, atMs, pairs: [decision] });
       if (isExact || result?.applied !== false) return;
       // This failure is legitimate: it rejects a repeated request with an Idempotency-Key.
       if (result.failed.type === 'key-is-free') {
-        for (const event of pair.events) if (event.type === 'TaskCreated') removed.add(event.taskId);
+        for (const event of decision.events) if (event.type === 'TaskCreated') removed.add(event.taskId);
         return;
       }
     } catch {
       isExact = false;
     }
-    for (const event of pair.events) {
+    for (const event of decision.events) {
       if (event.type === 'TaskCreated') await create(event, { doubt: 'change', wrong: [] });
       else if (COMMAND_EVENT_TYPES.has(event.type) && 'taskId' in event) markSuspect(event.taskId);
     }
@@ -206,10 +206,10 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     if (decoded?.ok !== true) return;
     isExact = false;
     await load(decoded.value);
-    for (const pair of decoded.value.pairs) {
-      const event = pair.events.find(({ type }) => type !== 'DueTimesSkipped');
+    for (const decision of decoded.value.pairs) {
+      const event = decision.events.find(({ type }) => type !== 'DueTimesSkipped');
       if (event?.type === 'TaskCreated') await create(event, { doubt: 'change', wrong: [] });
-      else if (event !== undefined && COMMAND_EVENT_TYPES.has(event.type)) await applyDecision(decoded.value, pair);
+      else if (event !== undefined && COMMAND_EVENT_TYPES.has(event.type)) await applyDecision(decoded.value, decision);
     }
     await advance();
   }

@@ -242,9 +242,11 @@ function selectClosedSpans(task: Task, spans: readonly PackedSpan[], writtenMs: 
   return closed.length < PAGE_SPANS_MIN ? [] : closed;
 }
 
+/** Adds a span. A day with more than `SPANS_PER_DAY_MAX` spans loses its exact times and keeps a count per outcome. */
 function addSpan(spans: readonly PackedSpan[], added: PackedSpan): readonly PackedSpan[] {
   const day = dayOf(added[1]);
-  // A repeat is counted apart, so that a backfill stays exact on a day whose first outcomes are only counted.
+  // The limit applies separately to first outcomes and to later ones (`REPEAT`). A backfill therefore keeps its exact
+  // times even if the original runs of that day were reduced to counts.
   const isOfDay = (span: PackedSpan): boolean => isOnDay(span, day) && (span[0] & REPEAT) === (added[0] & REPEAT);
   const isCountedOnly = isOfDay(added) && spans.some((span) => span[0] >= APPROXIMATE && isOfDay(span));
   const merged = isCountedOnly ? [...spans, added] : mergeSpan(spans, added);

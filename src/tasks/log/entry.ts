@@ -30,6 +30,7 @@ export interface EntryContent {
    * to have been wrong (decision 0028).
    */
   readonly atMs: number;
+  /** The decisions. The stored name refers to their two parts: preconditions and events. */
   readonly pairs: readonly LogDecision[];
 }
 

@@ -31,8 +31,8 @@ export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner
     }
     const decided = decideClaim(simulated, { nowMs: atMs, aheadMs: 0, planner, sender: NO_SENDER });
     if (!decided.ok) return;
-    const { claimed, pair } = decided.value;
-    if (pair.events.length > 1) notes = ['misfire: only the latest missed due time is sent'];
+    const { claimed, decision } = decided.value;
+    if (decision.events.length > 1) notes = ['misfire: only the latest missed due time is sent'];
     else if (claimed.scheduledAtMs < nowMs) {
       const when = atMs > nowMs ? 'after the excluded days' : 'as soon as possible';
       notes = [...notes, `this time has passed: it is sent ${when}`];

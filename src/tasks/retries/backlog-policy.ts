@@ -2,6 +2,7 @@ import type { DueTimesSkipped } from '../evolve/event.ts';
 import { describeSkippedRun } from '../evolve/evolve-occurrences.ts';
 import type { Execution } from '../execution.ts';
 import { MISFIRE_AFTER_MS, OUTAGE_FAILS_RUN_AFTER_MS, OUTAGE_WAIT_MAX_MS } from '../limits.ts';
+import type { LogDecision } from '../log/entry.ts';
 import {
   describeSkipped,
   hasReachedMaxRuns,
@@ -147,12 +148,12 @@ function decideDueTime(task: Task, dueAtMs: number, context: BacklogContext): Ba
   const ended = failUnsentRun(task, undefined, context, targetDownCauseOf(context));
   if (ended === null) return PASSES;
   if (failsAtMs === null) return { kind: 'ends', ...ended };
-  const others = ended.pair.events.filter(({ type }) => type !== 'DueTimesSkipped');
+  const runEvents = ended.decision.events.filter(({ type }) => type !== 'DueTimesSkipped');
   const { scheduledAtMs } = ended.run;
   // The failed run records its own outcome.
   const earlier = describeSkipped(task, dueAtMs, scheduledAtMs - 1, context.planner);
   const missed = { ...createSkipEvent(task, dueAtMs, scheduledAtMs, context), ...earlier };
-  return { kind: 'ends', ...ended, pair: { ...ended.pair, events: [missed, ...others] } };
+  return endRunWithEvents(ended, [missed, ...runEvents]);
 }
 
 /**
@@ -187,7 +188,7 @@ function endSupersededRun(task: Task, execution: Execution, given: BacklogContex
   return {
     kind: 'ends',
     run: execution,
-    pair: {
+    decision: {
       requires: [
         { type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 },
         // A claim in flight may use up the last allowed run, which skipping this run would have to restore.
@@ -212,8 +213,14 @@ function failWaitingRun(
 ): BacklogVerdict {
   const ended = failUnsentRun(task, execution, context, targetDownCauseOf(context));
   if (ended === null) return PASSES;
-  return { kind: 'ends', ...ended, pair: { ...ended.pair, events: [...before, ...ended.pair.events] } };
+  return endRunWithEvents(ended, [...before, ...ended.decision.events]);
 }
+
+const endRunWithEvents = ({ run, decision }: RunEndDecision, events: LogDecision['events']): BacklogVerdict => ({
+  kind: 'ends',
+  run,
+  decision: { ...decision, events },
+});
 
 const createSkipEvent = (
   { taskId }: Task,

@@ -53,7 +53,7 @@ export interface ClaimContext {
 type ClaimRejection = 'not-due' | 'busy';
 
 interface DueClaim {
-  readonly pair: LogDecision;
+  readonly decision: LogDecision;
   readonly claimed: ExecutionClaimed;
 }
 
@@ -296,7 +296,7 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
     requires.push({ type: 'executions-open', taskId, runs: started });
     events.unshift({ type: 'ExecutionsWithdrawn', taskId, runs: started, takenThroughMs: null });
   }
-  return ok({ pair: { requires, events, by: 'schedule' }, claimed });
+  return ok({ decision: { requires, events, by: 'schedule' }, claimed });
 }
 
 /** Returns the due time to send next. All earlier due times are skipped. */

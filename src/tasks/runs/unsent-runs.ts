@@ -10,7 +10,7 @@ import { type ClaimContext, decideAttempt, decideClaim } from './claim.ts';
 export type EndedRun = Pick<Execution, 'executionId' | 'run' | 'scheduledAtMs'>;
 
 export interface RunEndDecision {
-  readonly pair: LogDecision;
+  readonly decision: LogDecision;
   readonly run: EndedRun;
 }
 
@@ -31,7 +31,9 @@ export function failUnsentRun(
 ): RunEndDecision | null {
   if (execution === undefined) {
     const claim = decideClaim(task, context);
-    return claim.ok ? appendFailure(claim.value.pair, claim.value.claimed, claim.value.claimed, context, cause) : null;
+    return claim.ok
+      ? appendFailure(claim.value.decision, claim.value.claimed, claim.value.claimed, context, cause)
+      : null;
   }
   const claim = decideAttempt(task, execution, { ...context, isWaitingForTarget: true });
   const attempt = (execution.attempts.at(-1)?.number ?? 0) + 1;
@@ -39,7 +41,7 @@ export function failUnsentRun(
 }
 
 function appendFailure(
-  pair: LogDecision,
+  decision: LogDecision,
   run: EndedRun,
   { taskId, run: number, attempt }: Pick<ExecutionFailed, 'taskId' | 'run' | 'attempt'>,
   { nowMs }: ClaimContext,
@@ -48,9 +50,9 @@ function appendFailure(
   const measured = { startedAtMs: null, endedAtMs: nowMs, status: null, error, excerpt: detail };
   return {
     run,
-    pair: {
-      ...pair,
-      events: [...pair.events, { type: 'ExecutionFailed', taskId, run: number, attempt, ...measured }],
+    decision: {
+      ...decision,
+      events: [...decision.events, { type: 'ExecutionFailed', taskId, run: number, attempt, ...measured }],
     },
   };
 }

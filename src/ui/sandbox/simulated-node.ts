@@ -114,7 +114,7 @@ export class SimulatedNode {
     const decided = execution === undefined ? decideClaim(task, context) : decideAttempt(task, execution, context);
     if (!decided.ok) return;
     const key = `claim ${task.taskId}/${execution?.attempts.at(-1)?.number ?? 0}`;
-    this.#proposeOnce(key, ['pair' in decided.value ? decided.value.pair : decided.value]);
+    this.#proposeOnce(key, ['decision' in decided.value ? decided.value.decision : decided.value]);
   }
 
   #recordContacts(): void {
@@ -171,10 +171,10 @@ export class SimulatedNode {
     return this.#proposeOnce(`outcome ${key}`, decideOutcome(claim.task, claim.execution, outcome, context));
   }
 
-  #proposeOnce(key: string, pairs: readonly LogDecision[]): boolean {
+  #proposeOnce(key: string, decisions: readonly LogDecision[]): boolean {
     if (this.#proposed.has(key)) return false;
     this.#proposed.add(key);
-    this.process.propose(encodeEntry({ v: ENTRY_VERSION, atMs: this.#nowMs, pairs }), ({ kind }) => {
+    this.process.propose(encodeEntry({ v: ENTRY_VERSION, atMs: this.#nowMs, pairs: decisions }), ({ kind }) => {
       if (kind === 'refused') this.#proposed.delete(key);
     });
     return true;
