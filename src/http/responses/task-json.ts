@@ -158,7 +158,8 @@ export function serializeExecutionDetail(
   queued: QueuedStatus | null,
 ): string {
   const sent = task === undefined || execution.attempts.length === 0 ? undefined : sentJson(execution, task);
-  return serializeJson({ ...toExecutionJson(execution, queued), sent, body: optionalRawJson(execution.own?.body) });
+  const body = execution.own && (optionalRawJson(execution.own.body) ?? null);
+  return serializeJson({ ...toExecutionJson(execution, queued), sent, body });
 }
 
 function sentJson(execution: Execution, task: Task): object | null {
