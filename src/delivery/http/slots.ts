@@ -1,3 +1,5 @@
+import { normalizePathIds } from '../../tasks/retries/outage.ts';
+
 /** How a target's slots are divided. The leader applies these rules to claims, and each sender to its requests. */
 interface TargetLoad {
   /** The target's concurrency limit. */
@@ -122,10 +124,12 @@ function setNewest(values: Map<string, number>, key: string, value: number): voi
 function pathFamilyOf(path: string): string | null {
   const start = path.indexOf('/', path.indexOf('//') + 2);
   if (start < 0) return null;
-  const segments = path.slice(start + 1).split('/');
-  const folded = segments.map((segment) => (/^v\d+$|^\D*$/.test(segment) ? segment : '*'));
-  if (folded.includes('*')) return `${path.slice(0, start)}/${folded.join('/')}`;
-  return segments.length > 1 ? path.slice(0, path.lastIndexOf('/') + 1) : null;
+  const [origin, pathname] = [path.slice(0, start), path.slice(start)];
+  const route = normalizePathIds(pathname);
+  // A version such as `/v1` is normalized too, but it must not separate a path from its siblings.
+  const hasId = normalizePathIds(pathname.replace(/\/v\d+(?=\/|$)/g, '')).includes('*');
+  const family = hasId ? route : route.slice(0, route.lastIndexOf('/') + 1);
+  return family === '/' ? null : `${origin}${family}`;
 }
 
 function evictOldest(paths: Map<string, number>): void {

@@ -67,6 +67,10 @@ interface Failure {
 const isVariableSegment = (segment: string): boolean => /[0-9]/.test(segment) || segment.length > LONG_SEGMENT_CHARS;
 const LONG_SEGMENT_CHARS = 24;
 
+/** Replaces the ids in a URL path with `*`. The result is part of target names, which are stored and public. */
+export const normalizePathIds = (pathname: string): string =>
+  pathname.replace(/[^/]+/g, (segment) => (isVariableSegment(segment) ? '*' : segment));
+
 /** The origin of a URL, its route, and the URL without its query. */
 export function parseTargetKeys(url: string): {
   readonly origin: string;
@@ -77,8 +81,7 @@ export function parseTargetKeys(url: string): {
   const receiver = parseReceiverName(url);
   // `URL.origin` is only defined for web schemes, so a receiver's origin is built from its name.
   const origin = receiver === null ? urlOrigin : formatReceiverUrl(receiver);
-  const segments = pathname.split('/').map((segment) => (isVariableSegment(segment) ? '*' : segment));
-  return { origin, path: `${origin}${segments.join('/')}`, location: `${origin}${pathname}` };
+  return { origin, path: `${origin}${normalizePathIds(pathname)}`, location: `${origin}${pathname}` };
 }
 
 /** Whether an outage of `target` makes runs with this URL wait. */
