@@ -6,7 +6,7 @@ import { memberIdOf } from '../raft/quorum.ts';
 import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../raft/types.ts';
 import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
-import { type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import { RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import {
   DRAIN_ANNOUNCE_INTERVAL_MS,
@@ -70,7 +70,7 @@ export class NodeDrainer {
     if (!members.includes(from)) return;
     this.#drainingPeers.set(from, incarnation);
     const { replica, send } = this.#options;
-    send(from, toSizedRpcMessage({ kind: 'retired', lastIndex: replica.core.log.lastIndex }));
+    send(from, toSizedRpcMessage({ kind: RPC_KINDS.drainResponse, lastIndex: replica.core.log.lastIndex }));
   }
 
   /** Records a peer's acknowledgement that this node is shutting down. */
@@ -114,7 +114,7 @@ export class NodeDrainer {
   #announce(): void {
     const { replica, clock, incarnation, send } = this.#options;
     const { configuration, self } = replica.core;
-    const message = toSizedRpcMessage({ kind: 'retiring', incarnation });
+    const message = toSizedRpcMessage({ kind: RPC_KINDS.drainRequest, incarnation });
     for (const member of allMemberIds(configuration)) if (member !== self) send(member, message);
     this.#announcement = clock.setTimer(DRAIN_ANNOUNCE_INTERVAL_MS, () => this.#announce());
   }

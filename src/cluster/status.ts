@@ -8,7 +8,13 @@ import { type RaftRole, roleOf } from '../raft/role.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
-import { type InFlightLimit, type PeerStatus, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import {
+  type InFlightLimit,
+  type PeerStatus,
+  RPC_KINDS,
+  type SizedRpcMessage,
+  toSizedRpcMessage,
+} from '../rpc/messages.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
 import type { Quotas } from '../tasks/cluster/quotas.ts';
@@ -158,11 +164,15 @@ export class PeerStatusTracker {
     if (remoteLeader !== null) {
       this.#advertisedTerm = term;
       if (inFlight !== undefined)
-        send(remoteLeader, toSizedRpcMessage({ kind: 'here', httpUrl: url ?? PLACEHOLDER_URL, inFlight }), isUrgent);
-      else if (url !== null) send(remoteLeader, toSizedRpcMessage({ kind: 'here', httpUrl: url }), false);
+        send(
+          remoteLeader,
+          toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, httpUrl: url ?? PLACEHOLDER_URL, inFlight }),
+          isUrgent,
+        );
+      else if (url !== null) send(remoteLeader, toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, httpUrl: url }), false);
     } else if (core.leading !== null) {
       const members = allMemberIds(core.configuration).map((member) => this.get(member));
-      const message = toSizedRpcMessage({ kind: 'seen', members });
+      const message = toSizedRpcMessage({ kind: RPC_KINDS.peerStatuses, members });
       for (const peer of core.leading.peers.keys()) send(peer, message, false);
     }
   }

@@ -18,7 +18,8 @@ import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { Incarnation, LogIndex, MemberId } from '../raft/types.ts';
 import type { Replica } from '../replication/replica.ts';
-import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import { RPC_KINDS, type RpcMessageOf, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import { PendingRequests } from '../rpc/pending-requests.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
 import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
@@ -98,11 +99,11 @@ interface PeerTracesOptions {
  */
 class PeerTraces {
   readonly #options: PeerTracesOptions;
-  readonly #pending = new Map<number, (page: TracePage | null) => void>();
-  #requestCount = 0;
+  readonly #pending: PendingRequests<TracePage>;
 
   constructor(options: PeerTracesOptions) {
     this.#options = options;
+    this.#pending = new PendingRequests(options.clock);
   }
 
   /** Reads a page of a member's trace. Returns null if the node is not a member or does not respond. */
@@ -112,32 +113,15 @@ class PeerTraces {
     span?: TraceTimeRange,
     query?: TraceQuery,
   ): Promise<TracePage | null> {
-    const { core, clock, send } = this.#options;
+    const { core, send } = this.#options;
     if (core.self.startsWith(`${nodeId}/`)) return this.#readPage(cursor, TRACE_PAGE_BYTES_MAX, span, query);
     const member = allMemberIds(core.configuration).find((one) => one.startsWith(`${nodeId}/`));
     if (member === undefined) return null;
-    this.#requestCount += 1;
-    const requestId = this.#requestCount;
-    const response = await new Promise<TracePage | null>((resolve) => {
-      const timeoutMs = span === undefined ? TRACE_RPC_TIMEOUT_MS : TRACE_HISTORY_RPC_TIMEOUT_MS;
-      const timer = clock.setTimer(timeoutMs, () => settle(null));
-      const settle = (page: TracePage | null): void => {
-        timer.cancel();
-        this.#pending.delete(requestId);
-        resolve(page);
-      };
-      this.#pending.set(requestId, settle);
-      send(
-        member,
-        toSizedRpcMessage({
-          kind: 'trace-asked',
-          askId: requestId,
-          place: cursor,
-          ...(span === undefined ? {} : { span }),
-          ...(query === undefined ? {} : { query }),
-        }),
-      );
-    });
+    const timeoutMs = span === undefined ? TRACE_RPC_TIMEOUT_MS : TRACE_HISTORY_RPC_TIMEOUT_MS;
+    const selection = { place: cursor, ...(span && { span }), ...(query && { query }) };
+    const response = await this.#pending.request(member, timeoutMs, (askId) =>
+      send(member, toSizedRpcMessage({ kind: RPC_KINDS.traceRequest, askId, ...selection })),
+    );
     if (response === null || query === undefined || response.filteredThrough !== undefined) return response;
     // An older peer has ignored the query, so its page is filtered here, after its size limit.
     const { lines, unexamined } = selectRecords(response.lines, query, this.#options.urlOf);
@@ -152,17 +136,13 @@ class PeerTraces {
     };
   }
 
-  handleMessage(from: MemberId, message: Extract<RpcMessage, { readonly kind: 'trace-asked' | 'trace-told' }>): void {
-    if (message.kind === 'trace-told') this.#pending.get(message.askId)?.(message.page);
-    else
-      this.#options.send(
-        from,
-        toSizedRpcMessage({
-          kind: 'trace-told',
-          askId: message.askId,
-          page: this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span, message.query),
-        }),
-      );
+  handleMessage(from: MemberId, message: RpcMessageOf<'traceRequest' | 'traceResponse'>): void {
+    const { askId } = message;
+    if (message.kind === RPC_KINDS.traceResponse) this.#pending.handleResponse(from, askId, message.page);
+    else {
+      const page = this.#readPage(message.place, TRACE_RPC_BYTES_MAX, message.span, message.query);
+      this.#options.send(from, toSizedRpcMessage({ kind: RPC_KINDS.traceResponse, askId, page }));
+    }
   }
 
   #readPage(cursor: TraceCursor | null, bytesMax: number, span?: TraceTimeRange, query?: TraceQuery): TracePage {

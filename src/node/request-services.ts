@@ -11,7 +11,7 @@ import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
-import type { RpcRequest, RpcResponse, SizedRpcMessage } from '../rpc/messages.ts';
+import { RPC_COMMITTED, type RpcRequest, type RpcResponse, type SizedRpcMessage } from '../rpc/messages.ts';
 import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
@@ -286,4 +286,4 @@ export class RequestServices {
   }
 }
 
-const toAckResponse = (isCommitted: boolean): RpcResponse => ({ type: isCommitted ? 'taken' : 'not-leading' });
+const toAckResponse = (isCommitted: boolean): RpcResponse => ({ type: isCommitted ? RPC_COMMITTED : 'not-leading' });

@@ -2,7 +2,8 @@ import type { Clock } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
-import { type RpcMessage, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import { RPC_KINDS, type RpcMessageOf, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
+import { PendingRequests } from '../rpc/pending-requests.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { ActorSnapshot, MemberActors } from '../trace/actor-snapshot.ts';
 import type { ActorRegistry } from './actor-registry.ts';
@@ -18,47 +19,37 @@ interface MemberActorReaderOptions {
   readonly sendNow: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
-type ActorMessage = Extract<RpcMessage, { readonly kind: 'actors-request' | 'actors-response' }>;
-
 /** The request ID of a report that a member sends unrequested. */
 const SHUTDOWN_REPORT_ID = 0;
 
 /** Reads the live actors of any member. It needs no leader, and does not enable tracing. */
 export class MemberActorReader {
   readonly #options: MemberActorReaderOptions;
-  readonly #pending = new Map<number, { readonly member: MemberId; resolve(result: MemberActors): void }>();
+  readonly #pending: PendingRequests<readonly ActorSnapshot[]>;
   /** When each member last requested this node's actors. */
   readonly #readAtMs = new Map<MemberId, number>();
   /** The last report of each member that is shutting down or has stopped. */
   readonly #shutdownReports = new Map<MemberId, readonly ActorSnapshot[]>();
-  #requestCount = 0;
 
   constructor(options: MemberActorReaderOptions) {
     this.#options = options;
+    this.#pending = new PendingRequests(options.clock);
   }
 
   /** Reads the member's own actors or, with `attemptKey`, only the actor of that attempt. */
   async read(nodeId: string, attemptKey: string | null): Promise<MemberActors> {
-    const { core, clock, send } = this.#options;
+    const { core, send } = this.#options;
     if (core.self.startsWith(`${nodeId}/`)) return { status: 'ok', actors: this.#readLocal(attemptKey) };
     const member = allMemberIds(core.configuration).find((id) => id.startsWith(`${nodeId}/`));
     if (member === undefined) return { status: 'unreachable' };
     // An older member would drop the request as malformed, and would appear to be unreachable.
     if (featureLevelOf(core.configuration) < FEATURE_LEVELS.actors) return { status: 'unsupported' };
-    const requestId = ++this.#requestCount;
-    return new Promise((resolvePromise) => {
-      const timer = clock.setTimer(ACTOR_RPC_TIMEOUT_MS, () => {
-        const actors = attemptKey === null ? this.#shutdownReports.get(member) : undefined;
-        resolve({ status: 'unreachable', ...(actors === undefined ? {} : { actors }) });
-      });
-      const resolve = (result: MemberActors): void => {
-        timer.cancel();
-        this.#pending.delete(requestId);
-        resolvePromise(result);
-      };
-      this.#pending.set(requestId, { member, resolve });
-      send(member, toSizedRpcMessage({ kind: 'actors-request', requestId, attemptKey }));
-    });
+    const actors = await this.#pending.request(member, ACTOR_RPC_TIMEOUT_MS, (requestId) =>
+      send(member, toSizedRpcMessage({ kind: RPC_KINDS.actorsRequest, requestId, attemptKey })),
+    );
+    if (actors !== null) return { status: 'ok', actors };
+    const lastReport = attemptKey === null ? this.#shutdownReports.get(member) : undefined;
+    return { status: 'unreachable', ...(lastReport && { actors: lastReport }) };
   }
 
   /** Reports a shutdown step to the members that are reading this node's actors. A shutdown can end between two polls. */
@@ -67,25 +58,24 @@ export class MemberActorReader {
     for (const [member, atMs] of this.#readAtMs) {
       if (clock.monotonicMs() - atMs > ACTOR_READER_TTL_MS) continue;
       const actors = this.#readLocal(null);
-      sendNow(member, toSizedRpcMessage({ kind: 'actors-response', requestId: SHUTDOWN_REPORT_ID, actors }));
+      sendNow(member, toSizedRpcMessage({ kind: RPC_KINDS.actorsResponse, requestId: SHUTDOWN_REPORT_ID, actors }));
     }
     // This step closes the transport.
     if (state === 'disconnecting') this.#readAtMs.clear();
   }
 
-  handleMessage(from: MemberId, message: ActorMessage): void {
+  handleMessage(from: MemberId, message: RpcMessageOf<'actorsRequest' | 'actorsResponse'>): void {
     const { requestId } = message;
-    if (message.kind === 'actors-request') {
+    if (message.kind === RPC_KINDS.actorsRequest) {
       this.#readAtMs.set(from, this.#options.clock.monotonicMs());
       const actors = this.#readLocal(message.attemptKey);
-      this.#options.send(from, toSizedRpcMessage({ kind: 'actors-response', requestId, actors }));
+      this.#options.send(from, toSizedRpcMessage({ kind: RPC_KINDS.actorsResponse, requestId, actors }));
       return;
     }
     const machines = new Set(message.actors.map(({ machine }) => machine));
     if (machines.has('shutdown')) this.#shutdownReports.set(from, message.actors);
     else if (machines.has('node')) this.#shutdownReports.delete(from);
-    const pending = this.#pending.get(requestId);
-    if (pending?.member === from) pending.resolve({ status: 'ok', actors: message.actors });
+    this.#pending.handleResponse(from, requestId, message.actors);
   }
 
   #readLocal(attemptKey: string | null): readonly ActorSnapshot[] {

@@ -7,7 +7,7 @@ import type { NodeEvents } from '../node/dependencies.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { Replica } from '../replication/replica.ts';
-import type { RpcMessage, StateChunkRequest, StateChunkResponse } from '../rpc/messages.ts';
+import { RPC_KINDS, type RpcMessage, type StateChunkRequest, type StateChunkResponse } from '../rpc/messages.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { StateRepairer } from './repair-workspace.ts';
@@ -116,7 +116,7 @@ export class StateRepair {
   }
 
   handleMessage(from: MemberId, message: StateChunkRequest | StateChunkResponse): void {
-    if (message.kind === 'state-told') this.#fetcher.handleResponse(from, message);
+    if (message.kind === RPC_KINDS.stateChunkResponse) this.#fetcher.handleResponse(from, message);
     // Do not serve requests while this state is corrupt: two members that wait for each other would never try a third.
     else if (this.#repair === null) void this.#provider.handleRequest(from, message);
   }

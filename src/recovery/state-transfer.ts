@@ -6,7 +6,7 @@ import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, configurationAt } from '../raft/membership.ts';
 import type { SnapshotMetadata } from '../raft/messages.ts';
 import type { LogIndex, MemberId } from '../raft/types.ts';
-import type { RpcMessage, StateChunkRequest, StateChunkResponse } from '../rpc/messages.ts';
+import { RPC_KINDS, type RpcMessage, type StateChunkRequest, type StateChunkResponse } from '../rpc/messages.ts';
 import { createPartialSnapshot, type PartialSnapshot } from '../store/snapshots/file-snapshot-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import { verifyInBackground } from '../store/state/projection-verify.ts';
@@ -83,7 +83,7 @@ export class StateFetcher {
     let offset = 0;
     let lastResponseAtMs = clock.monotonicMs();
     while (!signal.aborted && clock.monotonicMs() - lastResponseAtMs < STATE_TRANSFER_TIMEOUT_MS) {
-      const response = await this.#request(from, { kind: 'state-asked', snapshotId, offset, fromIndex });
+      const response = await this.#request(from, { kind: RPC_KINDS.stateChunkRequest, snapshotId, offset, fromIndex });
       if (response === null || signal.aborted) continue;
       lastResponseAtMs = clock.monotonicMs();
       if (response.piece === null) {
@@ -155,12 +155,12 @@ export class StateProvider {
       const piece = await snapshots.read(head.snapshotId, at, STATE_CHUNK_BYTES).catch(() => null);
       if (piece !== null) {
         const data = Buffer.from(piece.data).toString('base64');
-        send(from, { kind: 'state-told', piece: { head, offset: at, data, checksum: piece.checksum } });
+        send(from, { kind: RPC_KINDS.stateChunkResponse, piece: { head, offset: at, data, checksum: piece.checksum } });
         return;
       }
     }
     if (!this.#isSnapshotting && clock.monotonicMs() < this.#notBeforeMs) return;
-    send(from, { kind: 'state-told', piece: null });
+    send(from, { kind: RPC_KINDS.stateChunkResponse, piece: null });
     if (!this.#isSnapshotting) await this.#takeSnapshot();
   }
 

@@ -13,7 +13,8 @@ import {
 } from './limits.ts';
 import {
   estimateJsonBytes,
-  type RpcMessage,
+  RPC_KINDS,
+  type RpcMessageOf,
   type RpcRequest,
   type RpcResponse,
   type SizedRpcMessage,
@@ -37,7 +38,7 @@ export type RpcResult =
   | { readonly kind: 'overloaded' };
 
 interface PendingRpc {
-  readonly message: Extract<RpcMessage, { kind: 'ask' }>;
+  readonly message: RpcMessageOf<'leaderRequest'>;
   readonly bytes: number;
   readonly result: Promise<RpcResult>;
   readonly settle: (result: RpcResult) => void;
@@ -69,7 +70,7 @@ export class LeaderClient {
     const inFlight = this.#pending.get(rpcId);
     if (inFlight !== undefined) return inFlight.result;
     // The size is computed with the largest possible term.
-    const longest = { kind: 'ask', askId: rpcId, ask: call, term: Number.MAX_SAFE_INTEGER } as const;
+    const longest = { kind: RPC_KINDS.leaderRequest, askId: rpcId, ask: call, term: Number.MAX_SAFE_INTEGER } as const;
     const { bytes } = toSizedRpcMessage(longest);
     if (this.#pending.size >= RPCS_PENDING_MAX || this.#pendingBytes + bytes > RPCS_PENDING_BYTES_MAX) {
       return Promise.resolve({ kind: 'overloaded' });
@@ -99,7 +100,7 @@ export class LeaderClient {
     return this.#leadership.remoteLeader !== null && this.#leadership.term === this.#bulkSupportTerm;
   }
 
-  handleResponse({ askId, answer, term }: Extract<RpcMessage, { kind: 'answer' }>): void {
+  handleResponse({ askId, answer, term }: RpcMessageOf<'leaderResponse'>): void {
     if (answer.type === 'submitted' && answer.takesMany === true) this.#bulkSupportTerm = term;
     // If the responder is not the leader, the RPC stays pending for the next leader. An earlier leader's response is
     // ignored once the request has gone to a later leader, which may still execute it.
@@ -161,7 +162,7 @@ interface LeaderRpcServerOptions {
   readonly failed: (from: MemberId, error: unknown) => void;
 }
 
-type RpcRequestMessage = Extract<RpcMessage, { kind: 'ask' }>;
+type RpcRequestMessage = RpcMessageOf<'leaderRequest'>;
 
 /**
  * Serves the RPCs of other nodes on the leader, and deduplicates them. A duplicate of a request in flight shares its
@@ -187,7 +188,7 @@ export class LeaderRpcServer {
     const { askId, ask, term } = message;
     const { leadership, handle, send, failed } = this.#options;
     const reply = (response: RpcResponse): void =>
-      send(from, toSizedRpcMessage({ kind: 'answer', askId, answer: response, term }));
+      send(from, toSizedRpcMessage({ kind: RPC_KINDS.leaderResponse, askId, answer: response, term }));
     if (leadership.term === term && leadership.isStartingTerm) {
       this.#defer(from, message);
       return;

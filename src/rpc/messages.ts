@@ -81,6 +81,9 @@ export interface InFlightLimit {
   readonly incarnation: number;
 }
 
+/** The wire name of the response that a request is committed, now or earlier. */
+export const RPC_COMMITTED = 'taken';
+
 export type RpcResponse =
   /** `takesMany` advertises support for `submit-many`. Leaders of earlier versions omit it. */
   | { readonly type: 'submitted'; readonly outcome: SubmitOutcome; readonly takesMany?: true }
@@ -88,9 +91,27 @@ export type RpcResponse =
   | { readonly type: 'operated'; readonly outcome: OperationOutcome }
   | { readonly type: 'targets'; readonly seen: TargetStatusList }
   | { readonly type: 'queued'; readonly result: QueueQueryResult }
-  /** The request is committed, now or earlier. */
-  | { readonly type: 'taken' }
+  | { readonly type: typeof RPC_COMMITTED }
   | { readonly type: 'not-leading' };
+
+/** The wire names of the messages. Released versions use them, so they cannot change. */
+export const RPC_KINDS = {
+  nodeStatus: 'here',
+  peerStatuses: 'seen',
+  leaderRequest: 'ask',
+  leaderResponse: 'answer',
+  connectedWorkers: 'receiving',
+  drainRequest: 'retiring',
+  drainResponse: 'retired',
+  traceRequest: 'trace-asked',
+  traceResponse: 'trace-told',
+  actorsRequest: 'actors-request',
+  actorsResponse: 'actors-response',
+  stateChunkRequest: 'state-asked',
+  stateChunkResponse: 'state-told',
+} as const;
+
+export type RpcMessageOf<Name extends keyof typeof RPC_KINDS> = Extract<RpcMessage, { kind: (typeof RPC_KINDS)[Name] }>;
 
 /**
  * A message between nodes that is not part of Raft. `term` is the term of the addressed leader. No other leader
@@ -98,35 +119,53 @@ export type RpcResponse =
  */
 export type RpcMessage =
   /** Versions without the setting `max_in_flight` neither send nor read `inFlight`. */
-  | { readonly kind: 'here'; readonly httpUrl: string; readonly inFlight?: InFlightLimit }
-  | { readonly kind: 'seen'; readonly members: readonly PeerStatus[] }
-  | { readonly kind: 'ask'; readonly askId: CommandId; readonly ask: RpcRequest; readonly term: Term }
-  | { readonly kind: 'answer'; readonly askId: CommandId; readonly answer: RpcResponse; readonly term: Term }
-  /** The workers that are connected to the sender's current incarnation. */
-  | { readonly kind: 'receiving'; readonly programs: ConnectedWorkers; readonly incarnation: number }
-  /** Announces that this incarnation of the sender is shutting down. */
-  | { readonly kind: 'retiring'; readonly incarnation: number }
-  /** Acknowledges `retiring`. The log has no claim for the draining node after `lastIndex`. */
-  | { readonly kind: 'retired'; readonly lastIndex: LogIndex }
-  /** A request for the recipient's trace. `trace-told` is the response. */
+  | { readonly kind: typeof RPC_KINDS.nodeStatus; readonly httpUrl: string; readonly inFlight?: InFlightLimit }
+  | { readonly kind: typeof RPC_KINDS.peerStatuses; readonly members: readonly PeerStatus[] }
   | {
-      readonly kind: 'trace-asked';
+      readonly kind: typeof RPC_KINDS.leaderRequest;
+      readonly askId: CommandId;
+      readonly ask: RpcRequest;
+      readonly term: Term;
+    }
+  | {
+      readonly kind: typeof RPC_KINDS.leaderResponse;
+      readonly askId: CommandId;
+      readonly answer: RpcResponse;
+      readonly term: Term;
+    }
+  /** The workers that are connected to the sender's current incarnation. */
+  | {
+      readonly kind: typeof RPC_KINDS.connectedWorkers;
+      readonly programs: ConnectedWorkers;
+      readonly incarnation: number;
+    }
+  /** Announces that this incarnation of the sender is shutting down. */
+  | { readonly kind: typeof RPC_KINDS.drainRequest; readonly incarnation: number }
+  /** Acknowledges `drainRequest`. The log has no claim for the draining node after `lastIndex`. */
+  | { readonly kind: typeof RPC_KINDS.drainResponse; readonly lastIndex: LogIndex }
+  /** A request for the recipient's trace, from the cursor `place`. */
+  | {
+      readonly kind: typeof RPC_KINDS.traceRequest;
       readonly askId: number;
       readonly place: TraceCursor | null;
       readonly span?: TraceTimeRange;
       readonly query?: TraceQuery;
     }
-  | { readonly kind: 'trace-told'; readonly askId: number; readonly page: TracePage }
+  | { readonly kind: typeof RPC_KINDS.traceResponse; readonly askId: number; readonly page: TracePage }
   /** A request for the recipient's own actors or, with `attemptKey`, for the actor of an attempt that it sends. */
-  | { readonly kind: 'actors-request'; readonly requestId: number; readonly attemptKey: string | null }
-  | { readonly kind: 'actors-response'; readonly requestId: number; readonly actors: readonly ActorSnapshot[] }
+  | { readonly kind: typeof RPC_KINDS.actorsRequest; readonly requestId: number; readonly attemptKey: string | null }
+  | {
+      readonly kind: typeof RPC_KINDS.actorsResponse;
+      readonly requestId: number;
+      readonly actors: readonly ActorSnapshot[];
+    }
   | PollMessage
   | StateChunkRequest
   | StateChunkResponse;
 
 /** Requests a chunk of a peer's state, because the sender's state and its last snapshot are corrupt. */
 export interface StateChunkRequest {
-  readonly kind: 'state-asked';
+  readonly kind: typeof RPC_KINDS.stateChunkRequest;
   /** The snapshot that the requester has partly received, or null if it has none. */
   readonly snapshotId: string | null;
   readonly offset: number;
@@ -135,7 +174,7 @@ export interface StateChunkRequest {
 }
 /** A chunk of a state snapshot. `piece` is null while the snapshot is being created. */
 export interface StateChunkResponse {
-  readonly kind: 'state-told';
+  readonly kind: typeof RPC_KINDS.stateChunkResponse;
   readonly piece: {
     readonly head: SnapshotMetadata;
     readonly offset: number;
@@ -161,7 +200,7 @@ const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
   'operated',
   'queued',
   'targets',
-  'taken',
+  RPC_COMMITTED,
   'not-leading',
 ]);
 
@@ -171,61 +210,70 @@ const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
  */
 export function parseRpcMessage(rpcMessage: unknown): RpcMessage | null {
   if (typeof rpcMessage !== 'object' || rpcMessage === null) return null;
-  const { kind, askId, ask, answer, term, httpUrl, members, incarnation, lastIndex, place, page } =
-    rpcMessage as Readonly<Record<string, unknown>>;
-  if (isPollMessage(rpcMessage)) return rpcMessage;
-  if (kind === 'trace-asked') {
-    const { span = { fromMs: 0, untilMs: 0 }, query = {} } = rpcMessage as Readonly<Record<string, unknown>>;
-    const isValid = (place === null || isTraceCursor(place)) && hasIntegerFields(span, ['fromMs', 'untilMs']);
-    return Number.isSafeInteger(askId) && isValid && isTraceQuery(query) ? (rpcMessage as RpcMessage) : null;
-  }
-  if (kind === 'trace-told')
-    return Number.isSafeInteger(askId) && isTracePage(page) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'actors-request' || kind === 'actors-response')
-    return isActorMessage(rpcMessage) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'state-asked') return isStateChunkRequest(rpcMessage) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'state-told') return isStateChunkResponse(rpcMessage) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'receiving') {
-    const { programs } = rpcMessage as { readonly programs?: object };
-    const isValid = Object.values(programs ?? {}).every((program) => hasIntegerFields(program, ['places', 'sinceMs']));
-    return typeof programs === 'object' && isValid && Number.isSafeInteger(incarnation)
-      ? (rpcMessage as RpcMessage)
-      : null;
-  }
-  if (kind === 'retiring') return Number.isSafeInteger(incarnation) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'retired') return Number.isSafeInteger(lastIndex) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'here') return isUrl(httpUrl) && hasValidLimit(rpcMessage) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'seen') return Array.isArray(members) && members.every(isPeerStatus) ? (rpcMessage as RpcMessage) : null;
-  if (typeof askId !== 'string' || askId === '' || !Number.isSafeInteger(term)) return null;
-  if (kind === 'ask') return hasTypeIn(ask, REQUEST_TYPES) ? (rpcMessage as RpcMessage) : null;
-  if (kind === 'answer') return hasTypeIn(answer, RESPONSE_TYPES) ? (rpcMessage as RpcMessage) : null;
-  return null;
+  return isPollMessage(rpcMessage) || hasValidEnvelope(rpcMessage as Fields) ? (rpcMessage as RpcMessage) : null;
 }
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function hasValidEnvelope(message: Fields): boolean {
+  switch (message.kind) {
+    case RPC_KINDS.nodeStatus:
+      return isUrl(message.httpUrl) && hasValidLimit(message);
+    case RPC_KINDS.peerStatuses:
+      return Array.isArray(message.members) && message.members.every(isPeerStatus);
+    case RPC_KINDS.leaderRequest:
+      return hasIdAndTerm(message) && hasTypeIn(message.ask, REQUEST_TYPES);
+    case RPC_KINDS.leaderResponse:
+      return hasIdAndTerm(message) && hasTypeIn(message.answer, RESPONSE_TYPES);
+    case RPC_KINDS.connectedWorkers:
+      return Number.isSafeInteger(message.incarnation) && isConnectedWorkers(message.programs);
+    case RPC_KINDS.drainRequest:
+      return Number.isSafeInteger(message.incarnation);
+    case RPC_KINDS.drainResponse:
+      return Number.isSafeInteger(message.lastIndex);
+    case RPC_KINDS.traceRequest:
+      return isTraceRequest(message);
+    case RPC_KINDS.traceResponse:
+      return Number.isSafeInteger(message.askId) && isTracePage(message.page);
+    case RPC_KINDS.actorsRequest:
+    case RPC_KINDS.actorsResponse:
+      return isActorMessage(message);
+    case RPC_KINDS.stateChunkRequest:
+      return isStateChunkRequest(message);
+    case RPC_KINDS.stateChunkResponse:
+      return isStateChunkResponse(message);
+    default:
+      return false;
+  }
+}
+
+const hasIdAndTerm = ({ askId, term }: Fields): boolean =>
+  typeof askId === 'string' && askId !== '' && Number.isSafeInteger(term);
+
+const isConnectedWorkers = (value: unknown): boolean =>
+  typeof value === 'object' &&
+  Object.values(value ?? {}).every((workers) => hasIntegerFields(workers, ['places', 'sinceMs']));
 
 /** Accepts only HTTP(S), because users see this URL and may open it. */
 const isUrl = (value: unknown): boolean =>
   typeof value === 'string' && value.length <= HTTP_URL_CHARS_MAX && /^https?:$/.test(URL.parse(value)?.protocol ?? '');
 
-const hasIntegerFields = (value: unknown, names: readonly string[]): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' &&
-  value !== null &&
-  names.every((name) => Number.isSafeInteger((value as Readonly<Record<string, unknown>>)[name]));
+const hasIntegerFields = (value: unknown, names: readonly string[]): value is Fields =>
+  typeof value === 'object' && value !== null && names.every((name) => Number.isSafeInteger((value as Fields)[name]));
 
 function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
   return inFlight === undefined || (hasIntegerFields(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
 }
 
-const isTraceCursor = (value: unknown): boolean => hasIntegerFields(value, ['epoch', 'line']);
+const isTraceRequest = ({ askId, place: cursor, span, query = {} }: Fields): boolean =>
+  Number.isSafeInteger(askId) &&
+  (cursor === null || hasIntegerFields(cursor, ['epoch', 'line'])) &&
+  (span === undefined || hasIntegerFields(span, ['fromMs', 'untilMs'])) &&
+  isTraceQuery(query);
 
 function isTraceQuery(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
-  const {
-    task = '',
-    run = 1,
-    target = '',
-    machine = '',
-    heartbeats = true,
-  } = value as Readonly<Record<string, unknown>>;
+  const { task = '', run = 1, target = '', machine = '', heartbeats = true } = value as Fields;
   return (
     [task, target, machine].every((text) => typeof text === 'string') &&
     Number.isSafeInteger(run) &&
@@ -242,7 +290,7 @@ const isTracePage = (value: unknown): boolean =>
 function isActorMessage(rpcMessage: object): boolean {
   if (!hasIntegerFields(rpcMessage, ['requestId'])) return false;
   const { kind, attemptKey, actors } = rpcMessage;
-  if (kind === 'actors-request') return attemptKey === null || typeof attemptKey === 'string';
+  if (kind === RPC_KINDS.actorsRequest) return attemptKey === null || typeof attemptKey === 'string';
   const isActor = (actor: Partial<ActorSnapshot> | null): boolean =>
     typeof actor?.machine === 'string' &&
     typeof actor.state === 'string' &&
@@ -272,13 +320,13 @@ function isStateChunkResponse(rpcMessage: object): boolean {
 
 function isPeerStatus(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
-  const { member, httpUrl, matchIndex, lagMs, alive } = value as Readonly<Record<string, unknown>>;
+  const { member, httpUrl, matchIndex, lagMs, alive } = value as Fields;
   const areNumbers = [matchIndex, lagMs].every((number) => number === null || typeof number === 'number');
   return typeof member === 'string' && (httpUrl === null || isUrl(httpUrl)) && areNumbers && typeof alive === 'boolean';
 }
 
 const hasTypeIn = (body: unknown, types: ReadonlySet<unknown>): boolean =>
-  typeof body === 'object' && body !== null && types.has((body as Readonly<Record<string, unknown>>).type);
+  typeof body === 'object' && body !== null && types.has((body as Fields).type);
 
 /**
  * The worst-case size of one character, for estimating batch sizes (invariant I10). Sizes are upper bounds, because

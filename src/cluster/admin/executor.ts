@@ -5,7 +5,7 @@ import { type InstanceId, type LogIndex, type MemberId, memberId, type NodeId } 
 import { proposeAsync } from '../../replication/proposal-queue.ts';
 import type { Replica } from '../../replication/replica.ts';
 import type { LeaderForwarder } from '../../rpc/leader-rpc.ts';
-import type { RpcRequest } from '../../rpc/messages.ts';
+import { RPC_COMMITTED, type RpcRequest } from '../../rpc/messages.ts';
 import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import {
   type AdminOperationOutcome,
@@ -188,7 +188,7 @@ export class OperationResultRecorder {
       rpcId: nextRpcId(),
       body: { type: 'operation-ended', requestId, end, nodeId },
       runLocally: () => this.#record(requestId, end, nodeId),
-      parseResponse: ({ type }) => (type === 'taken' ? { outcome: 'recorded' } : null),
+      parseResponse: ({ type }) => (type === RPC_COMMITTED ? { outcome: 'recorded' } : null),
       unavailable: (reason) => ({ outcome: 'unavailable', reason }),
       unknown: () => ({ outcome: 'unknown' }),
     });

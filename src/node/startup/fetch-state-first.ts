@@ -8,7 +8,7 @@ import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import { type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
 import { StateFetcher } from '../../recovery/state-transfer.ts';
-import { parseRpcMessage } from '../../rpc/messages.ts';
+import { parseRpcMessage, RPC_KINDS } from '../../rpc/messages.ts';
 import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
@@ -82,7 +82,7 @@ export async function fetchStateBeforeStart(
   transport.listen({
     received(from, { notes }) {
       for (const message of notes.map(parseRpcMessage))
-        if (message?.kind === 'state-told') fetcher.handleResponse(from, message);
+        if (message?.kind === RPC_KINDS.stateChunkResponse) fetcher.handleResponse(from, message);
     },
     unreachable() {},
     absent() {},

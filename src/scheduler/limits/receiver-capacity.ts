@@ -6,8 +6,7 @@ import type { MemberId } from '../../raft/types.ts';
 import type { LeadershipTracker } from '../../replication/leadership.ts';
 import type { Replica } from '../../replication/replica.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
-import type { ConnectedWorkers } from '../../rpc/messages.ts';
-import { type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';
+import { type ConnectedWorkers, RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 
@@ -64,7 +63,7 @@ export class ReceiverCapacity {
     else if (featureLevelOf(core.configuration) >= FEATURE_LEVELS.receivers)
       send(
         remoteLeader,
-        toSizedRpcMessage({ kind: 'receiving', programs: workers, incarnation: identity.incarnation }),
+        toSizedRpcMessage({ kind: RPC_KINDS.connectedWorkers, programs: workers, incarnation: identity.incarnation }),
         isUrgent,
       );
   }
