@@ -5,9 +5,9 @@ import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../raft/types.ts';
 import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { Replica } from '../replication/replica.ts';
 import { RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
-import type { StateMeta } from '../tasks/entities.ts';
 import {
   DRAIN_ANNOUNCE_INTERVAL_MS,
   DRAIN_PROPAGATION_MS,
@@ -15,21 +15,18 @@ import {
   LEADERSHIP_TRANSFER_TIMEOUT_MS,
 } from './limits.ts';
 
-/**
- * Drains a node: a node that is shutting down, was drained by an operator, or lacks an intact state gives up leadership
- * and gets no more claims. A shutdown is announced repeatedly, because it is not persisted. An operator's drain is
- * recorded in the state.
- */
-interface DrainerOptions {
-  readonly replica: Replica;
-  readonly clock: Clock;
+interface DrainerOptions extends Pick<NodeContext, 'meta' | 'replica' | 'clock'> {
   readonly incarnation: Incarnation;
-  readonly meta: () => StateMeta;
   /** Whether this node's state is corrupt and must be fetched from another member. */
   readonly lacksState: () => boolean;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
 }
 
+/**
+ * Drains a node: a node that is shutting down, was drained by an operator, or lacks an intact state gives up leadership
+ * and gets no more claims. A shutdown is announced repeatedly, because it is not persisted. An operator's drain is
+ * recorded in the state.
+ */
 export class NodeDrainer {
   readonly #options: DrainerOptions;
   readonly #leadershipTransfer: LeadershipTransfer;

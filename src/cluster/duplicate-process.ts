@@ -1,35 +1,28 @@
 import { type Actor, fromCallback } from 'xstate';
 import { fencingMachine } from '../../machines/fencing.ts';
-import type { MachineHost } from '../../machines/host.ts';
 import { createHostedActor, runToCompletion, step } from '../../machines/host.ts';
-import type { Clock } from '../base/clock.ts';
 import { sleep } from '../base/clock.ts';
-import type { NodeDeps, NodeEvents } from '../node/dependencies.ts';
-import type { StateMeta } from '../tasks/entities.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { ClusterEvents } from './events.ts';
 import { DUPLICATE_PROCESS_POLL_INTERVAL_MS } from './limits.ts';
+
+export interface DuplicateProcessMonitorOptions
+  extends Pick<NodeContext, 'identity' | 'meta' | 'clock' | 'machineHost' | 'stopSignal' | 'failed'> {
+  readonly transport: Pick<Transport, 'detectDuplicateProcess'>;
+  /**
+   * Called once. From now on this process must make no promises, and the next incarnation must exceed this one (I8).
+   * Returns false if the node could not persist that its next incarnation must not vote.
+   */
+  readonly fence: (incarnation: number) => boolean;
+  readonly events: Pick<ClusterEvents, 'duplicateProcessDetected' | 'fencingFailed'>;
+}
 
 /**
  * Detects a duplicate process, for fencing: another process has run as this member and sent later messages, either on a
  * copy of the data directory or before an older copy was restored. The peers discard this process's messages as stale,
  * so the node must restart once the duplicate has exited.
  */
-export interface DuplicateProcessMonitorOptions {
-  readonly identity: NodeDeps['identity'];
-  readonly meta: () => StateMeta;
-  readonly transport: Pick<Transport, 'detectDuplicateProcess'>;
-  readonly clock: Clock;
-  readonly machineHost: MachineHost;
-  readonly stopSignal: AbortSignal;
-  readonly failed: (error: Error) => void;
-  /**
-   * Called once. From now on this process must make no promises, and the next incarnation must exceed this one (I8).
-   * Returns false if the node could not persist that its next incarnation must not vote.
-   */
-  readonly fence: (incarnation: number) => boolean;
-  readonly events: Pick<NodeEvents, 'duplicateProcessDetected' | 'fencingFailed'>;
-}
-
 export class DuplicateProcessMonitor {
   readonly #options: DuplicateProcessMonitorOptions;
   /** Null until a duplicate process is detected. */

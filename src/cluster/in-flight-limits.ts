@@ -1,13 +1,13 @@
 import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
-import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
+import type { NodeIdentity } from '../replication/node-context.ts';
 import type { InFlightLimit } from '../rpc/messages.ts';
 
 interface InFlightLimitsOptions {
   readonly core: RaftCore;
-  readonly identity: NodeDeps['identity'];
+  readonly identity: NodeIdentity;
   readonly maxInFlight?: number | undefined;
 }
 

@@ -1,35 +1,26 @@
-import type { Clock, Timer } from '../base/clock.ts';
-import type { NodeDeps, NodeEvents } from '../node/dependencies.ts';
+import type { Timer } from '../base/clock.ts';
 import { greetingOf, type JoinIntent, memberToAdmit, parseDiscoveryMessage } from '../raft/bootstrap.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import type { IndexedConfiguration, NodeId } from '../raft/types.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import { RPC_RETRY_MS } from '../rpc/limits.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
-import type { CommandId } from '../tasks/decide/command.ts';
-import type { StateMeta } from '../tasks/entities.ts';
-import type { Transport } from '../transport/transport.ts';
+import type { ClusterEvents } from './events.ts';
 import { CACHED_JOIN_CHALLENGES_MAX, DISCOVERY_INTERVAL_MS } from './limits.ts';
+
+interface JoinHandlerOptions extends Pick<NodeContext, 'identity' | 'replica' | 'leadership' | 'transport' | 'clock'> {
+  readonly wants: JoinIntent;
+  readonly events: Pick<ClusterEvents, 'memberAdmitted' | 'joinRejected'>;
+}
 
 /**
  * Handles the join protocol. Members respond to discovery requests from nodes with an empty data directory, and the
  * leader admits those nodes as learners or workers. A node that has discovered its cluster keeps requesting to join
  * until it is a member.
  */
-interface JoinHandlerOptions {
-  readonly identity: NodeDeps['identity'];
-  readonly transport: Transport;
-  readonly replica: Replica;
-  readonly leadership: LeadershipTracker;
-  readonly clock: Clock;
-  readonly wants: JoinIntent;
-  readonly events: Pick<NodeEvents, 'memberAdmitted' | 'joinRejected'>;
-}
-
 export class JoinHandler {
   readonly #options: JoinHandlerOptions;
   /** The challenge that this node sends to joining nodes, and the challenges that it received while joining. */
@@ -145,11 +136,8 @@ export class JoinHandler {
   }
 }
 
-interface IncarnationAnnouncerOptions {
-  readonly identity: NodeDeps['identity'];
-  readonly meta: () => StateMeta;
+interface IncarnationAnnouncerOptions extends Pick<NodeContext, 'identity' | 'meta' | 'nextRpcId'> {
   readonly leaderClient: LeaderClient;
-  readonly nextRpcId: () => CommandId;
 }
 
 /** Registers this node's incarnation with the leader, so that the node can be assigned claims (invariant I6). */

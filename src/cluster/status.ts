@@ -1,12 +1,10 @@
-import type { Clock } from '../base/clock.ts';
-import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, isJoint } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import { type RaftRole, roleOf } from '../raft/role.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { NodeContext, NodeIdentity } from '../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import {
   type InFlightLimit,
@@ -18,8 +16,8 @@ import {
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
 import type { Quotas } from '../tasks/cluster/quotas.ts';
-import type { StateMeta } from '../tasks/entities.ts';
 import type { RetentionSettings } from '../tasks/retention/retention-policy.ts';
+import type { ClusterEvents } from './events.ts';
 
 export interface ClusterStatus {
   readonly clusterId: string;
@@ -53,11 +51,8 @@ export interface ClusterStatus {
   }[];
 }
 
-interface StatusSource {
-  readonly core: RaftCore;
-  readonly identity: NodeDeps['identity'];
+interface StatusSource extends Pick<NodeContext, 'identity' | 'core' | 'meta'> {
   readonly replica: { readonly appliedIndex: LogIndex };
-  readonly meta: () => StateMeta;
 }
 
 /** Builds the cluster status from this node's own view and the leader's latest report. */
@@ -101,7 +96,7 @@ export function buildClusterStatus(
 }
 
 /** The status of a node that has not started yet. */
-export const createInitialStatus = ({ nodeId }: Pick<NodeDeps['identity'], 'nodeId'>): ClusterStatus => ({
+export const createInitialStatus = ({ nodeId }: Pick<NodeIdentity, 'nodeId'>): ClusterStatus => ({
   clusterId: '',
   nodeId,
   role: 'learner',
@@ -113,10 +108,7 @@ export const createInitialStatus = ({ nodeId }: Pick<NodeDeps['identity'], 'node
   members: [],
 });
 
-interface PeerStatusesOptions {
-  readonly core: RaftCore;
-  readonly clock: Clock;
-  readonly leadership: LeadershipTracker;
+interface PeerStatusesOptions extends Pick<NodeContext, 'core' | 'leadership' | 'clock'> {
   readonly httpUrl: (() => string | null) | null;
   /** The limit that this node advertises to the leader, if any. */
   readonly inFlight?: InFlightLimit | undefined;
@@ -230,7 +222,7 @@ export class PeerStatusTracker {
 
 interface MembershipNotifierOptions {
   readonly core: Pick<RaftCore, 'configuration' | 'configurations' | 'commitIndex' | 'leading'>;
-  readonly events: { membersChanged(configuration: Configuration): void };
+  readonly events: Pick<ClusterEvents, 'membersChanged'>;
 }
 
 /**

@@ -1,7 +1,8 @@
 import type { Clock, Timer } from '../base/clock.ts';
+import type { CallbackRequest } from '../rpc/callback-request.ts';
 import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../tasks/cluster/named-limits.ts';
 import type { NamedLimit } from '../tasks/cluster/operation.ts';
-import type { CallbackOutcome, CallbackRequest } from './http/callback.ts';
+import type { CallbackOutcome } from './http/callback.ts';
 import type { Sender, WaitListener } from './http/sender.ts';
 import { DUE_POLL_INTERVAL_MS } from './limits.ts';
 

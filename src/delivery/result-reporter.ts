@@ -1,11 +1,8 @@
 import type { Clock, Timer } from '../base/clock.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { ProposeOutcome } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
-import type { Projection } from '../store/state/projection.ts';
-import type { CommandId } from '../tasks/decide/command.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { buildRunEntityRefs } from '../tasks/log/entry.ts';
 import { progressThrottleMs } from '../tasks/runs/job.ts';
@@ -17,20 +14,17 @@ import { formatAttemptKey, type InFlightAttempt, isAttemptOpen } from './in-flig
 import { REPORT_RETRY_MS, RESULT_BATCH_WINDOW_MS } from './limits.ts';
 import type { OutcomeDecider } from './outcome-deciders.ts';
 
-/**
- * The result reporter sends the results of this node's attempts to the leader, and retries until the replicated state
- * shows that the attempt has ended. A failover therefore loses no result (I7).
- */
-export interface ResultReporterOptions {
-  readonly projection: Projection;
-  readonly clock: Clock;
+export interface ResultReporterOptions extends Pick<NodeContext, 'projection' | 'clock' | 'failed'> {
   /**
    * Resolves to true if the leader has accepted the report, and to false after a timeout or a possible leader change.
    */
   readonly report: (report: AttemptReport) => Promise<boolean>;
-  readonly failed: (error: Error) => void;
 }
 
+/**
+ * The result reporter sends the results of this node's attempts to the leader, and retries until the replicated state
+ * shows that the attempt has ended. A failover therefore loses no result (I7).
+ */
 export class ResultReporter {
   readonly #options: ResultReporterOptions;
   readonly #batcher: ResultBatcher;
@@ -163,15 +157,10 @@ export function explainReport(
 export const outcomeFreesSlot = (outcome: AttemptReport['outcome']): boolean =>
   outcome.kind === 'response' ? outcome.isAccepted !== true : outcome.kind === 'error' || outcome.kind === 'withheld';
 
-export interface ResultHandlerOptions {
-  readonly projection: Projection;
-  readonly replica: Replica;
-  readonly clock: Clock;
-  readonly failed: (error: Error) => void;
-  readonly leadership: LeadershipTracker;
+export interface ResultHandlerOptions
+  extends Pick<NodeContext, 'projection' | 'replica' | 'leadership' | 'clock' | 'nextRpcId' | 'failed'> {
   readonly leaderClient: LeaderClient;
   readonly decideResult: OutcomeDecider;
-  readonly nextRpcId: () => CommandId;
   /** Called when the request has ended, so that the next request to the target need not wait for the commit. */
   readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean, nodeId: string) => void;
 }

@@ -1,12 +1,6 @@
 import type { Clock, Timer } from '../base/clock.ts';
 import { SEND_LEASE_MS, SEND_LEASE_RENEW_MS } from './limits.ts';
 
-/**
- * The send lease is a node's time-limited right to send callbacks. A leader that the node cannot reach may have
- * cancelled a claim, so the node sends only for a limited time after it has confirmed the leader. The lease runs from
- * when the confirmation was *requested*, on the monotonic clock. A leader that cancels a claim waits until the node has
- * applied that, or until its lease must have expired (I6).
- */
 interface SendLeaseOptions {
   readonly clock: Clock;
   /** Resolves to whether a majority has confirmed the leader after this was called. */
@@ -15,6 +9,12 @@ interface SendLeaseOptions {
   readonly isSingleNode: () => boolean;
 }
 
+/**
+ * The send lease is a node's time-limited right to send callbacks. A leader that the node cannot reach may have
+ * cancelled a claim, so the node sends only for a limited time after it has confirmed the leader. The lease runs from
+ * when the confirmation was *requested*, on the monotonic clock. A leader that cancels a claim waits until the node has
+ * applied that, or until its lease must have expired (I6).
+ */
 export class SendLease {
   readonly #options: SendLeaseOptions;
   #untilMs = Number.NEGATIVE_INFINITY;

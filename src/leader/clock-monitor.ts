@@ -1,23 +1,16 @@
 import type { Clock } from '../base/clock.ts';
-import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { Replica } from '../replication/replica.ts';
 import { CLOCK_JUMP_MS_MIN } from '../scheduler/limits.ts';
-import type { Projection } from '../store/state/projection.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import type { LeaderEvents } from './events.ts';
 
-/**
- * Monitors the cluster clock. It runs at the start of each turn instead of as a leader service, because a clock jump must
- * precede the claims that follow from it in the log. `replanner.ts` corrects the due times afterwards (decision 0028).
- */
-interface ClockMonitorOptions {
-  readonly projection: Projection;
-  readonly events: Pick<NodeEvents, 'clockJumped' | 'clockImplausible'>;
-  readonly replica: Replica;
-  readonly leadership: LeadershipTracker;
+interface ClockMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership'> {
+  readonly events: Pick<LeaderEvents, 'clockJumped' | 'clockImplausible'>;
   readonly clock: ClusterClock;
 }
 
@@ -32,6 +25,10 @@ function describeClockStep({ fromMs, toMs, isOver }: BackwardClockStep): string 
     : `${what}: due times are being recomputed`;
 }
 
+/**
+ * Monitors the cluster clock. It runs at the start of each turn instead of as a leader service, because a clock jump must
+ * precede the claims that follow from it in the log. `replanner.ts` corrects the due times afterwards (decision 0028).
+ */
 export class ClockMonitor {
   readonly #options: ClockMonitorOptions;
   readonly #jumpDetector: ClockJumpDetector;

@@ -1,13 +1,11 @@
-import type { NodeDeps } from '../node/dependencies.ts';
 import type { LeaderPredecessor } from '../raft/core.ts';
 import { configurationAt, featureLevelOf, isJoint } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import type { Configuration, Member, MemberId } from '../raft/types.ts';
+import type { NodeContext, NodeIdentity } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
-import type { Projection } from '../store/state/projection.ts';
 import type { Election, RecordedMember } from '../tasks/cluster/cluster-history.ts';
 import { diffMembers, findRequester } from '../tasks/cluster/member-changes.ts';
 import type { StateMeta } from '../tasks/entities.ts';
@@ -16,10 +14,7 @@ import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { HISTORY_POLL_INTERVAL_MS, MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
-export interface HistoryRecorderOptions {
-  readonly identity: NodeDeps['identity'];
-  readonly projection: Projection;
-  readonly replica: Replica;
+export interface HistoryRecorderOptions extends Pick<NodeContext, 'identity' | 'projection' | 'replica'> {
   /** Whether the member has announced its shutdown. */
   readonly isDraining: (member: Member) => boolean;
 }
@@ -126,7 +121,7 @@ export class HistoryRecorder implements LeaderService {
 }
 
 function electionOf(
-  { nodeId, instance, incarnation }: NodeDeps['identity'],
+  { nodeId, instance, incarnation }: NodeIdentity,
   { before, wasHandedOver, isGone }: LeaderPredecessor,
   meta: StateMeta,
   previousLeader: { readonly isMember: boolean; readonly isStopping: boolean },

@@ -1,5 +1,4 @@
 import type { Clock } from '../base/clock.ts';
-import type { NodeEvents } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
@@ -17,6 +16,7 @@ import { toNamespacedKey } from '../tasks/namespaced-key.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../tasks/notifications/outage-notification.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../tasks/retries/outage.ts';
 import type { TaskDefinition, TaskId } from '../tasks/task.ts';
+import type { LeaderEvents } from './events.ts';
 import {
   BACKLOG_NOTIFY_AFTER_MS,
   BACKLOG_RECIPIENTS_MAX,
@@ -30,7 +30,7 @@ import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
 interface OutageNotifierOptions {
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly events: Pick<NodeEvents, 'targetsChanged'>;
+  readonly events: Pick<LeaderEvents, 'targetsChanged'>;
   readonly identity: { readonly nodeId: string };
   readonly meta: () => StateMeta;
   readonly notificationFormat: NotificationFormat;

@@ -1,18 +1,14 @@
-import type { Clock } from '../base/clock.ts';
 import { PRECLAIM_POLL_INTERVAL_MS } from '../delivery/limits.ts';
 import { featureLevelOf } from '../raft/membership.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import type { Projection, RunRef } from '../store/state/projection.ts';
+import type { RunRef } from '../store/state/projection.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { decidePreclaimDue } from '../tasks/runs/claim.ts';
 import { PRECLAIM_MARK_DUE_AFTER_MS } from './limits.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
-interface PreclaimMarkerOptions {
-  readonly projection: Projection;
-  readonly replica: Replica;
-  readonly clock: Clock;
+interface PreclaimMarkerOptions extends Pick<NodeContext, 'projection' | 'replica' | 'clock'> {
   readonly scheduler: Pick<Scheduler, 'claimsBetween' | 'senders'>;
 }
 

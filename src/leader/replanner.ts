@@ -1,10 +1,7 @@
-import type { Clock } from '../base/clock.ts';
-import type { ReplanReport } from '../node/dependencies.ts';
 import { featureLevelOf } from '../raft/membership.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
 import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
-import type { Projection } from '../store/state/projection.ts';
 import type { BackwardClockStep } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
@@ -12,7 +9,6 @@ import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../tasks/notifications/monitored-tasks.ts';
 import { decideDeadlineReplan } from '../tasks/notifications/success-deadline.ts';
 import { replanAfterCalendarChange } from '../tasks/occurrences/calendar-change.ts';
-import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import {
   isAffectedByClockStep,
   replanAfterBackwardStep,
@@ -20,14 +16,11 @@ import {
 } from '../tasks/occurrences/replan.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
+import type { ReplanReport } from './events.ts';
 import { REINTERPRETED_SCHEDULES_REPORTED_MAX, REPLAN_EXECUTIONS_PER_TASK_MAX, REPLAN_PAGE_SIZE } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
-interface ReplannerOptions {
-  readonly projection: Projection;
-  readonly replica: Replica;
-  readonly planner: SchedulePlanner;
-  readonly clock: Clock;
+interface ReplannerOptions extends Pick<NodeContext, 'projection' | 'replica' | 'planner' | 'clock'> {
   readonly replanned: (report: ReplanReport) => void;
 }
 

@@ -1,20 +1,13 @@
-import type { Clock } from '../base/clock.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { HOUSEKEEPING_INTERVAL_MS } from '../replication/limits.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
-import type { Projection } from '../store/state/projection.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { isRunConversionComplete, LAST_POSSIBLE_TASK_ID } from '../tasks/retention/run-conversion.ts';
 import { RUN_CONVERSION_BATCH_ROWS } from './limits.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
-interface RunConverterOptions {
-  readonly projection: Projection;
-  readonly replica: Replica;
-  readonly clock: Clock;
-  readonly stopSignal: AbortSignal;
-}
+type RunConverterOptions = Pick<NodeContext, 'projection' | 'replica' | 'clock' | 'stopSignal'>;
 
 /**
  * Leader service that converts stored runs to their compact form, one batch per entry. The progress is replicated

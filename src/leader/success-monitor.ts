@@ -1,8 +1,6 @@
-import type { Clock } from '../base/clock.ts';
 import type { NotificationAppender } from '../delivery/outcome-deciders.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
-import type { Projection } from '../store/state/projection.ts';
 import type { ApplyResult, EntryContent, LogDecision } from '../tasks/log/entry.ts';
 import {
   DEADLINE_ROW_EXPIRY_MAX_MS,
@@ -16,16 +14,11 @@ import {
   decideSuccessDeadline,
   nextDeadlineWatch,
 } from '../tasks/notifications/success-deadline.ts';
-import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { SUCCESS_CHECK_PAGE_SIZE, SUCCESS_CHECK_RETRY_MS, SUCCESS_CHECK_RUNS_MAX } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
-interface SuccessMonitorOptions {
-  readonly clock: Clock;
-  readonly planner: SchedulePlanner;
-  readonly projection: Projection;
-  readonly replica: Replica;
+interface SuccessMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'planner' | 'clock'> {
   readonly appendNotifications: NotificationAppender;
 }
 

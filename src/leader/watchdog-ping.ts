@@ -1,16 +1,16 @@
 import type { Clock } from '../base/clock.ts';
 import type { Sender } from '../delivery/http/sender.ts';
-import type { NodeEvents } from '../node/dependencies.ts';
 import type { Replica } from '../replication/replica.ts';
 import { createProbeRequest } from '../scheduler/breaker/prober.ts';
 import type { SenderPool } from '../scheduler/sender-pool.ts';
+import type { LeaderEvents } from './events.ts';
 import { WATCHDOG_PING_INTERVAL_MS, WATCHDOG_PING_TIMEOUT_MS } from './limits.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
 interface WatchdogPingOptions {
   readonly url: string;
   readonly clock: Clock;
-  readonly events: Pick<NodeEvents, 'watchdogPingChanged'>;
+  readonly events: Pick<LeaderEvents, 'watchdogPingChanged'>;
   readonly replica: Pick<Replica, 'readBarrier'>;
   readonly sender: Sender;
   readonly senders: Pick<SenderPool, 'eligibleCount'>;

@@ -1,20 +1,13 @@
-import type { Clock } from '../base/clock.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { OutageNotifier } from '../leader/outage-notifier.ts';
 import type { ServiceRunner } from '../leader/service-runner.ts';
 import type { SuccessMonitor } from '../leader/success-monitor.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import { lastDuePositionAt, type Projection } from '../store/state/projection.ts';
+import { lastDuePositionAt } from '../store/state/projection.ts';
 
-/** Waits until a node is idle. Used with a manually advanced clock, as in an application's tests. */
-interface IdleWaiterOptions {
-  readonly projection: Projection;
-  readonly replica: Replica;
-  readonly leadership: LeadershipTracker;
-  readonly clock: Clock;
+interface IdleWaiterOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership' | 'clock'> {
   readonly scheduler: Scheduler;
   readonly services: ServiceRunner;
   readonly notifier: OutageNotifier;
@@ -31,6 +24,7 @@ const POLL_INTERVAL_MS = 1;
 const JOB_REPORT_TIMEOUT_MS = 1_000;
 const JOB_SCAN_MAX = 100;
 
+/** Waits until a node is idle. Used with a manually advanced clock, as in an application's tests. */
 export class IdleWaiter {
   readonly #options: IdleWaiterOptions;
   /** The value of `jobActivityCount` at the last timeout. There is nothing to wait for until it changes. */

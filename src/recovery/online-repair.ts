@@ -1,30 +1,23 @@
 import type { Actor } from 'xstate';
-import type { MachineHost } from '../../machines/host.ts';
 import { createHostedActor, runToCompletion, trackSteps } from '../../machines/host.ts';
 import { stateRepairMachine } from '../../machines/state-repair.ts';
-import type { Clock } from '../base/clock.ts';
-import type { NodeEvents } from '../node/dependencies.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type RpcMessage, type StateChunkRequest, type StateChunkResponse } from '../rpc/messages.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
+import type { RecoveryEvents } from './events.ts';
 import type { StateRepairer } from './repair-workspace.ts';
 import { StateFetcher, StateProvider } from './state-transfer.ts';
 
-export interface StateRepairOptions {
-  readonly replica: Replica;
+export interface StateRepairOptions
+  extends Pick<NodeContext, 'replica' | 'clock' | 'machineHost' | 'stopSignal' | 'isSingleNode' | 'failed'> {
   readonly projection: Pick<Projection, 'setRepairHandler'>;
   readonly stateRepairer: StateRepairer | undefined;
   readonly snapshots: Pick<SnapshotStore, 'make' | 'read'>;
-  readonly clock: Clock;
-  readonly machineHost: MachineHost;
-  readonly events: Pick<NodeEvents, 'stateRepair' | 'fetchingState'>;
-  readonly isSingleNode: () => boolean;
-  readonly stopSignal: AbortSignal;
+  readonly events: Pick<RecoveryEvents, 'stateRepair' | 'fetchingState'>;
   readonly send: (to: MemberId, message: RpcMessage) => void;
-  readonly failed: (error: Error) => void;
 }
 
 const LISTED_TASKS_MAX = 10;

@@ -26,10 +26,6 @@ import {
 } from './limits.ts';
 import { type ProposalQueue, type ProposedEntry, toProposeOutcome } from './proposal-queue.ts';
 
-/**
- * Applies committed entries to the state, in log order and exactly once (invariant I4). The applier blocks only while
- * it loads the rows that an entry needs, or while the overlay (the in-memory changes that are not flushed yet) is full.
- */
 interface ApplierOptions {
   readonly core: RaftCore;
   readonly log: LogStore;
@@ -56,6 +52,10 @@ export interface AppliedEntry {
   readonly results: readonly ApplyResult[];
 }
 
+/**
+ * Applies committed entries to the state, in log order and exactly once (invariant I4). The applier blocks only while
+ * it loads the rows that an entry needs, or while the overlay (the in-memory changes that are not flushed yet) is full.
+ */
 export class LogApplier {
   readonly #options: ApplierOptions;
   #index: LogIndex;

@@ -1,8 +1,13 @@
-import type { NodeDeps } from '../node/dependencies.ts';
 import type { RaftInitialState, RaftTimings } from '../raft/ports.ts';
-import { memberId } from '../raft/types.ts';
+import { type IndexedConfiguration, memberId } from '../raft/types.ts';
 import { ENTRY_VERSION } from '../tasks/log/entry-version.ts';
 import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from './limits.ts';
+import type { NodeContext } from './node-context.ts';
+
+interface RaftStartOptions extends Pick<NodeContext, 'identity' | 'log' | 'projection'> {
+  readonly configurations: readonly IndexedConfiguration[];
+  readonly featureLevel?: number;
+}
 
 /** Builds the Raft core's initial state from the persisted log and state. */
 export const readRaftInitialState = ({
@@ -11,7 +16,7 @@ export const readRaftInitialState = ({
   configurations,
   identity,
   featureLevel,
-}: NodeDeps): RaftInitialState => ({
+}: RaftStartOptions): RaftInitialState => ({
   self: memberId(identity.nodeId, identity.instance),
   hardState: log.hardState,
   configurations,

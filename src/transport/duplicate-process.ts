@@ -3,13 +3,6 @@ import type { Clock } from '../base/clock.ts';
 import { isRecord } from './batch-codec.ts';
 import { DUPLICATE_PROBE_TIMEOUT_MS } from './limits.ts';
 
-/**
- * Detects a duplicate process that runs as this same member, for example after a machine was cloned. Both processes
- * would vote under one identity (I8).
- *
- * The probe is published on this node's own subject. A connection does not receive its own messages (`noEcho`), so any
- * response comes from another process. If there is none, the server immediately reports "no responders".
- */
 interface DuplicateProcessDetectorOptions {
   readonly clock: Clock;
   /** Publishes to all subscribers of this node's subject. With a token, the server reports if there are none. */
@@ -24,6 +17,13 @@ interface Probe {
   readonly settle: (exists: boolean) => void;
 }
 
+/**
+ * Detects a duplicate process that runs as this same member, for example after a machine was cloned. Both processes
+ * would vote under one identity (I8).
+ *
+ * The probe is published on this node's own subject. A connection does not receive its own messages (`noEcho`), so any
+ * response comes from another process. If there is none, the server immediately reports "no responders".
+ */
 export class DuplicateProcessDetector {
   readonly #options: DuplicateProcessDetectorOptions;
   #probe: Probe | null = null;

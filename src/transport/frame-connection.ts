@@ -5,7 +5,6 @@ import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, SEND_BUF
 import type { NatsConnectionConfig } from './nats-access.ts';
 import { ReconnectingConnection } from './reconnecting-connection.ts';
 
-/** A NATS connection that carries frames. It reconnects indefinitely, even if the first attempt fails. */
 interface FrameConnectionOptions {
   readonly access: NatsConnectionConfig;
   /** The connection name shown in the server's monitoring. */
@@ -28,6 +27,7 @@ interface FrameConnectionOptions {
 /** The reason why a frame was not sent. */
 type PublishFailure = 'disconnected' | 'too-large' | 'unread';
 
+/** A NATS connection that carries frames. It reconnects indefinitely, even if the first attempt fails. */
 export class FrameConnection {
   readonly #options: FrameConnectionOptions;
   readonly #reconnecting: ReconnectingConnection;

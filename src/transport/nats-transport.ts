@@ -36,10 +36,6 @@ import {
 } from './subjects.ts';
 import type { PeerBatch, Transport, TransportListener } from './transport.ts';
 
-/**
- * The transport over core NATS. It uses two connections, one of them only for snapshot chunks. Every incoming message
- * is validated before it is delivered (invariant I2).
- */
 export interface NatsTransportOptions {
   readonly access: NatsConnectionConfig;
   readonly names: SubjectScope;
@@ -75,6 +71,10 @@ export function createNatsTransport(options: NatsTransportOptions): Transport {
   return new NatsTransport(options);
 }
 
+/**
+ * The transport over core NATS. It uses two connections, one of them only for snapshot chunks. Every incoming message
+ * is validated before it is delivered (invariant I2).
+ */
 class NatsTransport implements Transport {
   readonly #options: NatsTransportOptions;
   readonly #signer: FrameSigner;

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
+import type { CallbackOutcome } from '../../src/delivery/http/callback.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';
 import { createRatePacer } from '../../src/delivery/rate-pacer.ts';
+import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
 import type { NamedLimit } from '../../src/tasks/cluster/operation.ts';
 import { OK_RESPONSE } from '../support/dispatcher-harness.ts';
 import { createSteppedClock, type SteppedClock } from '../support/stepped-clock.ts';

@@ -1,8 +1,9 @@
-import type { CallbackOutcome, CallbackRequest, WithheldReason } from '../../src/delivery/http/callback.ts';
+import type { CallbackOutcome, WithheldReason } from '../../src/delivery/http/callback.ts';
 import { createFairQueue } from '../../src/delivery/http/fair-queue.ts';
 import { SENDER_LIMITS } from '../../src/delivery/http/limits.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';
 import { computeSlotsPerNode } from '../../src/delivery/http/slots.ts';
+import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
 import type { SenderDeps, SentCallback } from '../support/memory-cluster.ts';
 
 export interface ReceivedRequest extends SentCallback {

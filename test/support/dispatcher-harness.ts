@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { Dispatcher, type Lease } from '../../src/delivery/dispatcher.ts';
-import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
+import type { CallbackOutcome } from '../../src/delivery/http/callback.ts';
 import type { Sender, WaitListener } from '../../src/delivery/http/sender.ts';
 import type { Replica } from '../../src/replication/replica.ts';
+import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
 import type { AttemptReport } from '../../src/rpc/messages.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { Projection, RunRef } from '../../src/store/state/projection.ts';

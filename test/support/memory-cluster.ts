@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { refused } from '../../src/base/result.ts';
-import type { CallbackOutcome, CallbackRequest } from '../../src/delivery/http/callback.ts';
+import type { CallbackOutcome } from '../../src/delivery/http/callback.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/delivery/http/secrets.ts';
 import type { Sender, SenderOptions } from '../../src/delivery/http/sender.ts';
 import { Node } from '../../src/node/node.ts';
@@ -15,6 +15,7 @@ import {
   type NodeId,
 } from '../../src/raft/types.ts';
 import { createDeferredLogWriter, type LogWriter } from '../../src/replication/write-queue.ts';
+import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';

@@ -1,4 +1,3 @@
-import type { NodeEvents } from '../../node/dependencies.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
@@ -26,6 +25,7 @@ import { findOperationRecord } from '../../tasks/evolve/evolve-cluster.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
+import type { ClusterEvents } from '../events.ts';
 import {
   AdminExecutor,
   type AdminExecutorOptions,
@@ -53,7 +53,7 @@ export interface LocalOperationOutcome<T> {
  * log, and executes it. A request that is repeated with the same id is not executed twice.
  */
 export interface AdminServiceOptions extends AdminExecutorOptions, OperationResultRecorderOptions {
-  readonly events: Pick<NodeEvents, 'operationStarted' | 'operationFinished'>;
+  readonly events: Pick<ClusterEvents, 'operationStarted' | 'operationFinished'>;
 }
 
 /** The feature level of a new cluster, until its leader knows the feature levels of all members. */

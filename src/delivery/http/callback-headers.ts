@@ -1,6 +1,6 @@
 import { ok, type Result, refused } from '../../base/result.ts';
+import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import { getTraceparent, getTracestate } from '../../tasks/callbacks/trace-context.ts';
-import type { CallbackRequest } from './callback.ts';
 
 export const CALLBACK_HEADERS_MAX = 32;
 const CALLBACK_HEADER_NAME_CHARS_MAX = 128;

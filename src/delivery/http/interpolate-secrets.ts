@@ -1,5 +1,5 @@
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { CallbackRequest } from './callback.ts';
+import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import {
   buildRequestHeaders,
   checkCallbackHeaders,

@@ -23,10 +23,6 @@ import type { SchedulerNode } from '../api.ts';
 import type { NodeEvents } from '../dependencies.ts';
 import { PendingNode } from './pending-node.ts';
 
-/**
- * Starts a member that cannot open its state and has no intact copy of it. The member fetches a peer's state first. It
- * keeps its log, its vote, and everything that it has acknowledged.
- */
 interface FetchStateOptions {
   readonly directory: DataDirectory;
   readonly clock: Clock;
@@ -63,6 +59,10 @@ export function readOtherMembers(directory: DataDirectory): KnownMembers | null 
   }
 }
 
+/**
+ * Starts a member that cannot open its state and has no intact copy of it. The member fetches a peer's state first. It
+ * keeps its log, its vote, and everything that it has acknowledged.
+ */
 export async function fetchStateBeforeStart(
   options: FetchStateOptions,
   { others, fromIndex }: KnownMembers,

@@ -3,11 +3,9 @@ import { systemClock } from '../../base/clock.ts';
 import { createCallbackProxy, type ProxyOptions } from '../../delivery/http/callback-proxy.ts';
 import { scaleSenderLimits } from '../../delivery/http/limits.ts';
 import { ReceiverRegistry } from '../../delivery/http/receivers.ts';
-import type { SecretStore } from '../../delivery/http/secrets.ts';
 import { createSender } from '../../delivery/http/sender.ts';
 import type { SsrfGuard } from '../../delivery/http/ssrf-guard.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
-import type { TraceContextMode } from '../../delivery/trace-context.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { createOnlineBackup } from '../../recovery/online-backup.ts';
 import { createStateRepairer } from '../../recovery/repair-workspace.ts';
@@ -20,14 +18,14 @@ import { isCorruptionError, StorageRefused } from '../../store/log/log-store.ts'
 import { createFileSnapshotStore } from '../../store/snapshots/file-snapshot-store.ts';
 import { snapshotPath } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
-import type { NotificationFormat } from '../../tasks/fields/choices.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { NatsSecretFiles } from '../../transport/credential-reloader.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../transport/nats-access.ts';
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import { noopTransport, type Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
-import { HOUSEKEEPING_INITIAL_DELAY_MS, STOP_TIMEOUT_MS } from '../limits.ts';
+import type { NodeSettings } from '../dependencies.ts';
+import { HOUSEKEEPING_INITIAL_DELAY_MS } from '../limits.ts';
 import { Node } from '../node.ts';
 import { watchSystemTzdata } from '../system-tzdata.ts';
 import { bootstrapOrJoin, type PeeringOptions } from './bootstrap-or-join.ts';
@@ -47,12 +45,10 @@ export { qualifyReceiverName } from '../../tasks/callbacks/receiver.ts';
 export type { NatsConnectionConfig, NatsConnectionEvents, NatsCredential, NatsSecretFiles, PeeringOptions };
 export { ReceiverRegistry };
 
-export interface StartNodeOptions extends OpenStoresOptions {
+export interface StartNodeOptions extends OpenStoresOptions, NodeSettings {
   readonly nodeId: string;
   readonly guard: SsrfGuard;
   readonly userAgent: string;
-  /** The secrets that tasks may reference. */
-  readonly secrets?: SecretStore;
   readonly httpUrl: () => string | null;
   /** The receivers that connect to this node. */
   readonly receivers?: ReceiverRegistry;
@@ -60,29 +56,6 @@ export interface StartNodeOptions extends OpenStoresOptions {
   readonly proxy?: ProxyOptions | null;
   /** How this node connects to its peers. Null for a standalone node. */
   readonly peering: PeeringOptions | null;
-  /** The highest entry version that this node advertises. A lower value makes the node behave like an older version. */
-  readonly featureLevel?: number;
-  /** How long before their due time this node claims runs when it is the leader. */
-  readonly lookAheadMs?: number;
-  /** The timestamp to send to targets, if it should differ from cluster time. */
-  readonly timestampMs?: () => number;
-  /** This node's limit of requests in flight. Absent: FALLBACK_MAX_IN_FLIGHT. */
-  readonly maxInFlight?: number;
-  /** How long a shutdown waits for callbacks in flight. */
-  readonly stopTimeoutMs?: number;
-  readonly isEmbedded?: boolean | undefined;
-  /** The secret that signs the callbacks of tasks without a `signature`. */
-  readonly signature?: string | null;
-  /** Whether a run without a parent starts a trace. Absent: `always`. */
-  readonly traceContext?: TraceContextMode | undefined;
-  /** The URL to call when an execution has failed permanently and its task has no `on_failure`. */
-  readonly onFailureUrl?: string | null;
-  /** The URL to call when a target goes down or recovers. */
-  readonly onTargetUrl?: string | null;
-  /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
-  readonly heartbeatUrl?: string | null;
-  /** The format of the notifications sent to `onFailureUrl` and `onTargetUrl`. */
-  readonly notificationFormat?: NotificationFormat;
 }
 
 /**
@@ -181,7 +154,7 @@ async function loadNatsConnector(
 /** Creates the node's I/O dependencies, then constructs and starts the node. */
 function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, transport: Transport): SchedulerNode {
   const { directory, log, projection, clock } = opened;
-  const { events, guard, userAgent, secrets, httpUrl, peering, receivers, proxy = null } = options;
+  const { events, guard, userAgent, secrets, peering, receivers, proxy = null } = options;
   const { maxInFlight = FALLBACK_MAX_IN_FLIGHT } = options;
   const { path, identity } = directory;
   const { state } = groupPaths(path, RAFT_GROUP_ID);
@@ -205,35 +178,20 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   });
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
   const node = new Node({
+    ...options,
     identity,
     configurations: readRaftConfigurations(log),
     wants: peering?.wants ?? 'found',
-    featureLevel: options.featureLevel ?? ENTRY_VERSION,
-    lookAheadMs: options.lookAheadMs ?? 0,
     maxInFlight,
-    stopTimeoutMs: options.stopTimeoutMs ?? STOP_TIMEOUT_MS,
-    secrets,
-    signature: options.signature ?? null,
-    traceContext: options.traceContext,
-    onFailureUrl: options.onFailureUrl ?? null,
-    onTargetUrl: options.onTargetUrl ?? null,
-    isEmbedded: options.isEmbedded,
-    heartbeatUrl: options.heartbeatUrl ?? null,
-    notificationFormat: options.notificationFormat ?? 'json',
     log,
     write: createDeferredLogWriter(log, transport),
     projection,
     snapshots,
     transport,
     sender,
-    userAgent,
-    timestampMs: options.timestampMs,
-    receivers,
     planner: schedulePlanner,
     clock,
     random: Math.random,
-    httpUrl,
-    events,
     compact: createCompaction({
       log,
       projection,

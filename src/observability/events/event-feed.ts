@@ -18,12 +18,6 @@ import {
   Subscription,
 } from './subscription.ts';
 
-/**
- * Publishes the events of applied entries to subscribers. Followers and the leader publish the same events. The feed
- * stores only a log position per subscriber, so a slow subscriber costs no memory (invariant I10); if compaction passes
- * that position, the subscriber gets a gap. The feed is nearly free without subscribers, and otherwise uses at most
- * FEED_TIME_SLICE_MS of every FEED_PUBLISH_INTERVAL_MS.
- */
 interface EventFeedOptions extends EntryEventCacheOptions {
   readonly clock: Clock;
   /** Returns the index of the last applied entry. */
@@ -58,6 +52,12 @@ export const EMPTY_FEED_COUNTERS: FeedCounters = { subscribers: 0, published: 0,
 /** The feed of a node that has not discovered its cluster yet. It refuses all subscriptions. */
 export const UNAVAILABLE_FEED: EventFeed = { subscribe: () => refused('starting'), counters: EMPTY_FEED_COUNTERS };
 
+/**
+ * Publishes the events of applied entries to subscribers. Followers and the leader publish the same events. The feed
+ * stores only a log position per subscriber, so a slow subscriber costs no memory (invariant I10); if compaction passes
+ * that position, the subscriber gets a gap. The feed is nearly free without subscribers, and otherwise uses at most
+ * FEED_TIME_SLICE_MS of every FEED_PUBLISH_INTERVAL_MS.
+ */
 export class AppliedEventFeed implements EventFeed {
   readonly #options: EventFeedOptions;
   readonly #entries: EntryEventCache;

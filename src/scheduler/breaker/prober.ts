@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
-import type { CallbackOutcome, CallbackRequest } from '../../delivery/http/callback.ts';
+import type { CallbackOutcome } from '../../delivery/http/callback.ts';
 import type { Sender } from '../../delivery/http/sender.ts';
+import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import { HEALTH_CHECK_TIMEOUT_MS, PROBES_IN_FLIGHT_MAX } from '../limits.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 

@@ -30,13 +30,6 @@ import type { NamespaceRouteHealth } from './route.ts';
 import type { AttemptResult, TargetHealthTracker } from './target-health.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
-/**
- * Manages the runs that wait for a target on the leader: retries in the `backoff` queues of their route, however far in
- * the future they are, and runs in the queues of an open circuit breaker.
- *
- * A retry leaves its queue when it is due and the route's retry budget admits it, or earlier when it is woken. Waking
- * moves retries to a `released` queue with slow start, and stops a few seconds after the last success.
- */
 interface RetryQueuesOptions {
   readonly queues: RunQueues;
   readonly health: TargetHealthTracker;
@@ -64,6 +57,13 @@ export interface NotifiableWaitingRun {
 
 const wakeIdOf = ({ namespace, route }: NamespaceRouteHealth): string => `${namespace ?? ''} ${route.origin}`;
 
+/**
+ * Manages the runs that wait for a target on the leader: retries in the `backoff` queues of their route, however far in
+ * the future they are, and runs in the queues of an open circuit breaker.
+ *
+ * A retry leaves its queue when it is due and the route's retry budget admits it, or earlier when it is woken. Waking
+ * moves retries to a `released` queue with slow start, and stops a few seconds after the last success.
+ */
 export class RetryQueues {
   readonly #options: RetryQueuesOptions;
   /**

@@ -1,21 +1,12 @@
 import type { LocalWorkers } from '../../delivery/http/receivers.ts';
-import type { NodeDeps } from '../../node/dependencies.ts';
-import type { RaftCore } from '../../raft/core.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
-import type { LeadershipTracker } from '../../replication/leadership.ts';
-import type { Replica } from '../../replication/replica.ts';
+import type { NodeContext } from '../../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import { type ConnectedWorkers, RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';
-import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 
-interface ReceiverCapacityOptions {
-  readonly core: RaftCore;
-  readonly identity: NodeDeps['identity'];
-  readonly leadership: LeadershipTracker;
-  readonly meta: () => StateMeta;
-  readonly replica: Replica;
+interface ReceiverCapacityOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'leadership'> {
   readonly receivers?: LocalWorkers | undefined;
   /** Unless `isUrgent` is set, the report may be sent along with the next message. */
   readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;

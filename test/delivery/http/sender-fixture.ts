@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../../src/base/clock.ts';
-import type { CallbackOutcome, CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
 import { createSender, type Sender, type SenderOptions } from '../../../src/delivery/http/sender.ts';
 import {
   type CidrList,
@@ -10,6 +10,7 @@ import {
   createSsrfGuard,
   parseCidrs,
 } from '../../../src/delivery/http/ssrf-guard.ts';
+import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 
 export function parseCidrList(...texts: string[]): CidrList {
   const parsed = parseCidrs(texts);

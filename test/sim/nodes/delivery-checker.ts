@@ -1,4 +1,4 @@
-import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { AttemptWithheld, ExecutionDoubted, TaskEvent } from '../../../src/tasks/evolve/event.ts';

@@ -1,8 +1,8 @@
-import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
 import type { Sender } from '../../../src/delivery/http/sender.ts';
 import type { NodeEvents } from '../../../src/node/dependencies.ts';
 import { allMemberIds } from '../../../src/raft/membership.ts';
 import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
+import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { createSimulatedClock } from '../../../src/sim/clock.ts';
 import type { DiskPart } from '../../../src/sim/disk.ts';
 import { createEventQueue, type EventQueue } from '../../../src/sim/event-queue.ts';

@@ -1,4 +1,4 @@
-import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
 import type { NamedLimit } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';

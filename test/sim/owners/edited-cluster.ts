@@ -1,4 +1,4 @@
-import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTestServer, type TestServer } from '../../http/test-server.ts';

@@ -1,4 +1,4 @@
-import type { CallbackRequest } from '../../../src/delivery/http/callback.ts';
+import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { SentCallback } from '../../support/memory-cluster.ts';
