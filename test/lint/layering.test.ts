@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { describe, test } from 'node:test';
 import { PAGES } from '../../src/cli/launch/build.mjs';
 import { findFilesOutsideLayers, findForbiddenImports, findImportCycles, findImpureCalls } from './layering.ts';
-import { IMPORT_EXCEPTIONS } from './layers.ts';
+import { IMPORT_EXCEPTIONS, layerOf } from './layers.ts';
 import { listProjectFiles, readProjectFile } from './project-files.ts';
 import { parseImports } from './source-code.ts';
 
@@ -32,6 +32,7 @@ describe('layering rules', () => {
     );
   });
   test('the import graph has no cycles', () => assertNoProblems(findImportCycles(sources)));
+  test('the layers have no import cycles, even of types', () => assertNoProblems(findImportCycles(sources, layerOf)));
   test('the dashboard build watches every file that the dashboard imports', () => {
     const imported = new Set([...sources.keys()].filter((path) => path.startsWith('src/ui/')));
     for (const path of imported)
@@ -68,7 +69,8 @@ describe('the layering checker', () => {
     ['src/node/a.ts', "import { run } from '../sim/run.ts';", /node may not know sim/],
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],
     ['src/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know leader/],
-    ['src/scheduler/a.ts', "import { a } from '../node/api.ts';", /scheduler may not know node/],
+    ['src/schedule/a.ts', "import type { Task } from '../tasks/task.ts';", /schedule may not know tasks/],
+    ['src/scheduler/a.ts', "import type { A } from '../node/api.ts';", /scheduler may not know node/],
     ['src/base/brand.ts', "import type { Term } from '../raft/types.ts';", /base may not know raft/],
   ];
   for (const [path, source, expectedMessage] of forbidden) {
@@ -80,13 +82,13 @@ describe('the layering checker', () => {
   }
 
   const allowed: readonly (readonly [path: string, source: string])[] = [
-    ['src/raft/a.ts', "import type { Schedule } from '../schedule/types.ts';"],
+    ['src/tasks/a.ts', "import type { Schedule } from '../schedule/types.ts';"],
     ['src/raft/a.ts', "import { createMachine } from 'xstate';\nimport { roles } from '../../machines/raft-role.ts';"],
     ['src/raft/a.ts', "import type { Clock } from '../base/clock.ts';\nimport { ok } from '../base/result.ts';"],
     ['src/raft/a.ts', "// import fs from 'node:fs';\n/* import 'node:fs'; */"],
     ['src/raft/a.ts', 'const example = "import fs from \'node:fs\';";'],
     ['src/store/a.ts', "import Database from 'better-sqlite3';\nimport type { Entry } from '../raft/types.ts';"],
-    ['src/leader/a.ts', "import { b } from '../scheduler/b.ts';\nimport type { A } from '../node/api.ts';"],
+    ['src/leader/a.ts', "import { b } from '../scheduler/b.ts';"],
     ['src/node/a.ts', "import { step } from '../raft/step.ts';\nimport { setTimeout } from 'node:timers/promises';"],
   ];
   for (const [path, source] of allowed) {
@@ -146,6 +148,14 @@ describe('the layering checker', () => {
       ['src/raft/c.ts', "import { b } from './b.ts';"],
     ]);
     assert.deepEqual(findImportCycles(cycle), ['src/raft/b.ts → src/raft/c.ts → src/raft/b.ts']);
+  });
+  test('the import cycle check finds a cycle of layers whose files have none', () => {
+    const files = new Map([
+      ['src/rpc/a.ts', "import './b.ts';\nimport type { C } from '../delivery/http/c.ts';"],
+      ['src/delivery/d.ts', "import { b } from '../rpc/b.ts';"],
+    ]);
+    assertNoProblems(findImportCycles(files));
+    assert.deepEqual(findImportCycles(files, layerOf), ['rpc → delivery → rpc']);
   });
   test('the layering checker finds a file outside every layer', () => {
     assert.deepEqual(findFilesOutsideLayers(['src/utils/a.ts', 'src/stray.ts', 'src/raft/a.ts']), [

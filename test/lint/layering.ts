@@ -5,11 +5,9 @@ import {
   IMPORT_EXCEPTIONS,
   LAYER_RULES,
   layerOf,
-  NODE_INTERFACE_FILES,
   PURE_LAYERS,
   SHARED_LAYERS,
   SUBMODULE_RULES,
-  SUBSYSTEMS,
   submoduleOf,
 } from './layers.ts';
 import { maskSource, parseImports } from './source-code.ts';
@@ -50,7 +48,6 @@ function checkFileImport(path: string, target: string, typeOnly: boolean): strin
   if (targetLayer === undefined) return 'production code imports production code only';
   if (targetLayer === layer) return checkSubmoduleImport(layer, submoduleOf(path), submoduleOf(target), typeOnly);
   if (rule.values.includes(targetLayer)) return undefined;
-  if (typeOnly && SUBSYSTEMS.includes(layer) && NODE_INTERFACE_FILES.includes(target)) return undefined;
   if (!rule.types.includes(targetLayer)) return `${layer} may not know ${targetLayer}`;
   return typeOnly ? undefined : `${layer} may import types of ${targetLayer} only`;
 }
@@ -126,14 +123,20 @@ export function findImpureCalls(sources: SourcesByPath): string[] {
 
 /**
  * Reports each import cycle once. Type imports count too, because files that need each other's types belong together.
+ * `groupOf` merges files into one vertex, such as their layer. `IMPORT_EXCEPTIONS` cannot allow a cycle.
  */
-export function findImportCycles(sources: SourcesByPath): string[] {
-  const edges = new Map<string, string[]>();
+export function findImportCycles(
+  sources: SourcesByPath,
+  groupOf: (path: string) => string | undefined = (path) => path,
+): string[] {
+  const edges = new Map<string, Set<string>>();
   for (const [path, source] of sources) {
-    const targets = parseImports(source)
-      .filter(({ specifier }) => specifier.startsWith('.'))
-      .map(({ specifier }) => posix.join(posix.dirname(path), specifier));
-    edges.set(path, targets);
+    const from = groupOf(path);
+    if (from === undefined) continue;
+    for (const { specifier } of parseImports(source)) {
+      const to = specifier.startsWith('.') ? groupOf(posix.join(posix.dirname(path), specifier)) : undefined;
+      if (to !== undefined && to !== from) edges.set(from, (edges.get(from) ?? new Set<string>()).add(to));
+    }
   }
   const cycles: string[] = [];
   const done = new Set<string>();

@@ -31,18 +31,15 @@ export const SUBSYSTEMS = [
   'node',
 ];
 
-/** The interfaces that a node offers and needs. Every subsystem may import types from these files. */
-export const NODE_INTERFACE_FILES = ['src/node/api.ts', 'src/node/dependencies.ts'];
-
 /** The rule for every directory of production code. */
 export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   base: { values: [], types: [], packages: [] },
   collections: { values: [], types: [], packages: [] },
   text: { values: [], types: [], packages: [] },
   machines: { values: [], types: [], packages: ['xstate'] },
-  raft: { values: ['machines'], types: ['schedule'], packages: ['xstate'] },
+  raft: { values: ['machines'], types: [], packages: ['xstate'] },
   tasks: { values: ['machines'], types: ['schedule'], packages: ['immer'] },
-  schedule: { values: ['machines'], types: ['raft', 'tasks'], packages: ['cron-parser'] },
+  schedule: { values: ['machines'], types: [], packages: ['cron-parser'] },
   trace: { values: ['machines', 'raft', 'tasks'], types: ['schedule'], packages: ['xstate'] },
   store: { values: [], types: PURE, packages: 'any' },
   transport: { values: [], types: PURE, packages: 'any' },
@@ -127,7 +124,6 @@ export const CLOCK_FILE = 'src/base/clock.ts';
  */
 export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/* → src/tasks/fields/stored-fields.ts': 'a row stores the task fields in the order of their table',
-  'src/rpc/poll-messages.ts → src/delivery/http/callback.ts': 'the reply to a poll carries callback requests',
   'src/store/state/* → src/tasks/occurrences/due-times.ts': 'the due index orders tasks by their next due time',
   'src/store/state/* → src/tasks/callbacks/target-filter.ts':
     'the file and the overlay match targets with one predicate',
