@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Timer } from '../base/clock.ts';
 import { sleep } from '../base/clock.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
@@ -6,7 +6,6 @@ import { memberIdOf } from '../raft/quorum.ts';
 import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../raft/types.ts';
 import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
 import type { NodeContext } from '../replication/node-context.ts';
-import type { Replica } from '../replication/replica.ts';
 import { RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import {
   DRAIN_ANNOUNCE_INTERVAL_MS,
@@ -121,9 +120,7 @@ export class NodeDrainer {
   }
 }
 
-interface LeadershipTransferOptions {
-  readonly replica: Replica;
-  readonly clock: Clock;
+interface LeadershipTransferOptions extends Pick<NodeContext, 'replica' | 'clock'> {
   /** Whether this node must give up leadership. */
   readonly shouldTransfer: () => boolean;
   /** Whether a member is eligible to lead. A draining member would transfer leadership again immediately. */

@@ -1,13 +1,10 @@
 import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
-import type { NodeIdentity } from '../replication/node-context.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { InFlightLimit } from '../rpc/messages.ts';
 
-interface InFlightLimitsOptions {
-  readonly core: RaftCore;
-  readonly identity: NodeIdentity;
+interface InFlightLimitsOptions extends Pick<NodeContext, 'identity' | 'core'> {
   readonly maxInFlight?: number | undefined;
 }
 

@@ -1,7 +1,6 @@
 import type { Clock } from '../base/clock.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
-import type { StateMeta } from '../tasks/entities.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
@@ -15,16 +14,13 @@ import type { EndedRun } from '../tasks/runs/unsent-runs.ts';
 import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
 import type { SecretStore } from './http/secrets.ts';
 
-interface DeciderOptions {
-  readonly core: RaftCore;
+interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: () => number;
-  readonly meta: () => StateMeta;
   readonly group: number;
   readonly isEmbedded?: boolean | undefined;
   readonly secrets?: SecretStore | undefined;
   readonly onFailureUrl?: string | null;
-  readonly onTargetUrl?: string | null;
   readonly notificationFormat?: NotificationFormat;
   readonly health: { viewOf(definition: Task['definition']): TargetHealthView };
 }

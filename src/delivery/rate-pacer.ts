@@ -160,9 +160,6 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners, returnToken
     get inFlight() {
       return [...queues.values()].reduce((sum, { waiting }) => sum + waiting.size, sender.inFlight);
     },
-    get counts() {
-      return sender.counts;
-    },
     get busiest() {
       return sender.busiest;
     },

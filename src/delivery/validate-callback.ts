@@ -1,4 +1,5 @@
 import { type Clock, systemClock } from '../base/clock.ts';
+import type { FieldValidators } from '../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
 import { validateSecretReferences } from './http/interpolate-secrets.ts';
@@ -12,15 +13,7 @@ export { parseSigningKeys } from './http/signatures.ts';
 export { isLoopback, parseCidrs } from './http/ssrf-guard.ts';
 
 /** Validates callbacks when a task is created. */
-export interface CallbackRules {
-  /** Returns why the URL is rejected, for example a forbidden address, or null if it is valid. */
-  validateUrl(url: string): string | null;
-  /** Returns the validation errors of the headers. Paths are JSON Pointers inside the headers object. */
-  validateHeaders(
-    headers: Readonly<Record<string, string>>,
-  ): readonly { readonly path: string; readonly message: string }[];
-  /** Returns why the named secret cannot sign callbacks, or null if it can. */
-  validateSignature(secret: string): string | null;
+export interface CallbackRules extends Omit<FieldValidators, 'readInstant'> {
   /** Returns the rules for the tasks of a namespace. Absent if the rules do not depend on the namespace. */
   forNamespace?(namespace: string | undefined): CallbackRules;
 }

@@ -1,11 +1,8 @@
-import type { Clock } from '../base/clock.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
-import type { Replica } from '../replication/replica.ts';
 import { CLOCK_JUMP_MS_MIN } from '../scheduler/limits.ts';
-import type { BackwardClockStep, ClockJump, StateMeta } from '../tasks/entities.ts';
+import type { BackwardClockStep, ClockJump } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { LeaderEvents } from './events.ts';
 
@@ -35,15 +32,8 @@ export class ClockMonitor {
   #isImplausible = false;
 
   constructor(options: ClockMonitorOptions) {
-    const { projection, events, clock, replica, leadership } = options;
     this.#options = options;
-    this.#jumpDetector = new ClockJumpDetector({
-      clock,
-      replica,
-      leadership,
-      meta: () => projection.entities.meta(),
-      onJump: (jump, wasObserved) => events.clockJumped(jump, wasObserved),
-    });
+    this.#jumpDetector = new ClockJumpDetector(options);
   }
 
   /** Whether every clock jump is recorded in the log and all due times are corrected. Only then are ages reliable. */
@@ -82,25 +72,12 @@ export class ClockMonitor {
   }
 }
 
-interface ClockJumpDetectorOptions {
-  /** The cluster clock. */
-  readonly clock: Clock;
-  readonly meta: () => StateMeta;
-  readonly replica: Pick<Replica, 'propose' | 'core'>;
-  readonly leadership: Pick<LeadershipTracker, 'leader' | 'isStartingTerm' | 'mayDecide'>;
-  /**
-   * Called when the clock has jumped. `wasObserved` is true if this node was running at the time; otherwise the clock
-   * may have been wrong earlier.
-   */
-  readonly onJump: (jump: ClockJump, wasObserved: boolean) => void;
-}
-
 /**
  * Detects jumps by comparing cluster time with the monotonic clock, and with the log after a start. The leader records
  * each jump in the log (0028).
  */
 class ClockJumpDetector {
-  readonly #options: ClockJumpDetectorOptions;
+  readonly #options: ClockMonitorOptions;
   /** Cluster time at the last poll. After a start, it is initialized from the log. */
   #lastClusterMs: number;
   #lastMonotonicMs: number;
@@ -108,9 +85,9 @@ class ClockJumpDetector {
   #isProposing = false;
   #isReliable = false;
 
-  constructor(options: ClockJumpDetectorOptions) {
+  constructor(options: ClockMonitorOptions) {
     this.#options = options;
-    this.#lastClusterMs = options.meta().logTimeMs;
+    this.#lastClusterMs = options.projection.entities.meta().logTimeMs;
     this.#lastMonotonicMs = options.clock.monotonicMs();
   }
 
@@ -145,7 +122,7 @@ class ClockJumpDetector {
   }
 
   #detectJump(nowMs: number): ClockJump | null {
-    const { logTimeMs } = this.#options.meta();
+    const { logTimeMs } = this.#options.projection.entities.meta();
     if (logTimeMs === 0) return null;
     const elapsedMs = this.#options.clock.monotonicMs() - this.#lastMonotonicMs;
     const fromMs = Math.max(logTimeMs, Math.floor(this.#lastClusterMs + elapsedMs));
@@ -160,7 +137,7 @@ class ClockJumpDetector {
     this.#options.replica.propose(decision, ({ kind }) => {
       this.#isProposing = false;
       if (kind !== 'applied') return;
-      this.#options.onJump(jump, this.#wasObserved);
+      this.#options.events.clockJumped(jump, this.#wasObserved);
       this.#recordSample(jump.toMs);
     });
   }

@@ -1,18 +1,15 @@
 import { featureLevelOf } from '../raft/membership.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
-import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { Outage } from '../tasks/retries/outage.ts';
 import { OBSERVED_OUTAGES_MAX, OBSERVED_TARGET_CHARS_MAX, OUTAGE_POLL_INTERVAL_MS } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
-interface OutageRecorderOptions {
+interface OutageRecorderOptions extends Pick<NodeContext, 'meta' | 'replica'> {
   readonly identity: { readonly nodeId: string };
-  readonly meta: () => StateMeta;
   readonly health: Pick<TargetHealthTracker, 'isLeading' | 'outages'>;
-  readonly replica: Replica;
 }
 
 const idOf = ({ target, sinceMs }: Outage): string => `${sinceMs} ${target}`;

@@ -13,7 +13,7 @@ interface WatchdogPingOptions {
   readonly events: Pick<LeaderEvents, 'watchdogPingChanged'>;
   readonly replica: Pick<Replica, 'readBarrier'>;
   readonly sender: Sender;
-  readonly senders: Pick<SenderPool, 'eligibleCount'>;
+  readonly senders: Pick<SenderPool, 'eligible'>;
 }
 
 /**
@@ -34,7 +34,7 @@ export class WatchdogPing implements LeaderService {
   run(signal: AbortSignal): NextDelayMs {
     const { url, replica, senders } = this.#options;
     // No ping is sent while scheduling is paused or all nodes are drained.
-    if (senders.eligibleCount === 0) return 0;
+    if (senders.eligible.length === 0) return 0;
     // Confirm leadership first: a leader without a quorum cannot send callbacks either.
     void replica.readBarrier().then((isLeader) => {
       if (isLeader && !signal.aborted) this.#ping(url);

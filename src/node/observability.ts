@@ -1,4 +1,3 @@
-import type { Clock } from '../base/clock.ts';
 import { CalendarUsageTracker } from '../observability/calendar-usage.ts';
 import { AppliedEventFeed } from '../observability/events/event-feed.ts';
 import {
@@ -14,10 +13,9 @@ import { StatisticsCollector } from '../observability/statistics.ts';
 import { TaskWatchers } from '../observability/task-watchers.ts';
 import type { RecordSelector } from '../observability/trace-history.ts';
 import type { Tracer } from '../observability/tracer.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import type { Incarnation, LogIndex, MemberId } from '../raft/types.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type RpcMessageOf, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import { PendingRequests } from '../rpc/pending-requests.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
@@ -26,12 +24,9 @@ import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
 import { isHeartbeatStep } from '../trace/step-kinds.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import { selectRecords, type TaskUrlLookup, type TraceQuery } from '../trace/trace-query.ts';
-import type { NodeDeps } from './dependencies.ts';
 
-interface ObservabilityOptions extends Pick<NodeDeps, 'identity' | 'log' | 'projection'> {
-  readonly core: RaftCore;
-  readonly clock: Clock;
-  readonly replica: Replica;
+interface ObservabilityOptions
+  extends Pick<NodeContext, 'identity' | 'core' | 'log' | 'projection' | 'replica' | 'clock'> {
   readonly health: TargetHealthTracker;
   readonly tracer: Tracer;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
@@ -83,9 +78,7 @@ export class Observability {
   }
 }
 
-interface PeerTracesOptions {
-  readonly core: RaftCore;
-  readonly clock: Clock;
+interface PeerTracesOptions extends Pick<NodeContext, 'core' | 'clock'> {
   readonly tracer: Tracer;
   readonly incarnation: Incarnation;
   readonly urlOf: TaskUrlLookup;

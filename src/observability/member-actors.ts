@@ -1,7 +1,6 @@
-import type { Clock } from '../base/clock.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { allMemberIds, featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type RpcMessageOf, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import { PendingRequests } from '../rpc/pending-requests.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
@@ -9,9 +8,7 @@ import type { ActorSnapshot, MemberActors } from '../trace/actor-snapshot.ts';
 import type { ActorRegistry } from './actor-registry.ts';
 import { ACTOR_READER_TTL_MS, ACTOR_RPC_TIMEOUT_MS } from './limits.ts';
 
-interface MemberActorReaderOptions {
-  readonly core: RaftCore;
-  readonly clock: Clock;
+interface MemberActorReaderOptions extends Pick<NodeContext, 'core' | 'clock'> {
   readonly registry: ActorRegistry;
   /** Returns the state of an attempt that this node is sending, or null. */
   readonly attemptStateOf: (key: string) => string | null;

@@ -1,11 +1,12 @@
 import type { LeaderState, RaftCore } from './core.ts';
 import type { StepEffects } from './effects.ts';
-import { heartbeatIntervalMs } from './heartbeat-interval.ts';
 import {
   APPEND_BYTES_MAX,
   APPEND_ENTRIES_MAX,
   APPENDS_PER_TURN_MAX,
   CONFLICT_STEPS_MAX,
+  IDLE_AFTER_HEARTBEATS,
+  IDLE_HEARTBEAT_FACTOR,
   REMOVED_PEER_GRACE_TIMEOUTS,
   RESEND_AFTER_HEARTBEATS,
 } from './limits.ts';
@@ -294,4 +295,15 @@ export function committableIndex(
     return hasIntactLog(leading, core, voter) ? (leading.peers.get(voter)?.matchIndex ?? 0) : 0;
   });
   return reached >= leading.termStartIndex ? reached : 0;
+}
+
+/**
+ * The interval between heartbeat rounds. In an idle cluster, heartbeats are three quarters of a node's work and nothing
+ * waits for them, so the interval is longer. Appends, commits and reads send their own messages. A new entry also
+ * brings the next round forward (see `append` in `effects.ts`).
+ */
+function heartbeatIntervalMs(core: Readonly<RaftCore>, leading: Readonly<LeaderState>): number {
+  const { heartbeatMs } = core.timings;
+  const isIdle = core.monotonicMs - leading.appendedAtMs >= IDLE_AFTER_HEARTBEATS * heartbeatMs;
+  return isIdle ? IDLE_HEARTBEAT_FACTOR * heartbeatMs : heartbeatMs;
 }

@@ -216,12 +216,7 @@ export class NewerEntryError extends InvariantBroken {
   }
 }
 
-interface CommittedEntryReaderOptions {
-  readonly core: RaftCore;
-  readonly log: LogStore;
-  readonly projection: Projection;
-  readonly proposals: ProposalQueue;
-}
+type CommittedEntryReaderOptions = Pick<ApplierOptions, 'core' | 'log' | 'projection' | 'proposals'>;
 
 /**
  * Reads committed entries from memory, or from the log one page at a time. It also determines the rows that later

@@ -481,11 +481,7 @@ export class TurnScheduler {
   }
 }
 
-interface TickerOptions {
-  readonly core: Readonly<RaftCore>;
-  readonly clock: Clock;
-  readonly random: () => number;
-}
+type TickerOptions = Pick<ReplicaOptions, 'core' | 'clock' | 'random'>;
 
 const LAG_BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 

@@ -339,10 +339,8 @@ function createRecordingSender(
   latencyMs: (request: CallbackRequest) => number,
 ): Sender {
   let closed = false;
-  const counts = { sending: 0, waiting: 0, targets: 0, connections: 0, idleConnections: 0 };
   return {
     inFlight: 0,
-    counts,
     busiest: [],
     send(request, mayStillSend, settled) {
       setImmediate(() => {

@@ -1,9 +1,11 @@
+import { isUtf8 } from 'node:buffer';
 import type { Dispatcher } from 'undici';
 import { transition } from 'xstate';
 import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } from '../../../machines/attempt.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
+import { RESULT_BYTES_MAX } from '../../tasks/limits.ts';
 import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from './callback.ts';
 import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
 import { buildRequestHeaders } from './callback-headers.ts';
@@ -20,7 +22,6 @@ import {
   SUCCESS_EXCERPT_BYTES_MAX,
   truncateToBytes,
 } from './response.ts';
-import { RESULT_HEADER, ResultReader } from './result-reader.ts';
 import type { SecretStore } from './secrets.ts';
 
 export interface AttemptTransition {
@@ -402,3 +403,27 @@ function transitionsFrom(state: AttemptState): Transitions {
 /** Returns null if the machine does not accept the event in this state. */
 export const nextAttemptState = (state: AttemptState, event: AttemptEvent['type']): AttemptState | null =>
   TRANSITION_TABLE[state][event] ?? null;
+
+/** A 2xx response with this header and the value `json` has the run's result as its body. */
+const RESULT_HEADER = 'xcron-result';
+
+/** Collects a response body as a result. It keeps one byte above the limit, so that the leader rejects a larger one. */
+class ResultReader {
+  readonly #chunks: Buffer[] = [];
+  #remaining = RESULT_BYTES_MAX + 1;
+
+  append(chunk: Buffer): void {
+    if (this.#remaining === 0) return;
+    // undici reuses the memory of its chunks, so the bytes are copied.
+    const kept = Buffer.from(chunk.subarray(0, this.#remaining));
+    this.#chunks.push(kept);
+    this.#remaining -= kept.length;
+  }
+
+  /** Returns null for an empty body. A body that is not UTF-8 becomes the empty string, which is not valid JSON. */
+  text(): string | null {
+    const bytes = Buffer.concat(this.#chunks);
+    if (bytes.length === 0) return null;
+    return this.#remaining === 0 || isUtf8(bytes) ? bytes.toString('utf8') : '';
+  }
+}

@@ -53,8 +53,6 @@ export interface Sender {
   connect(url: string, done: (isReachable: boolean) => void): void;
   /** The number of accepted attempts without an outcome, both in flight and queued. */
   readonly inFlight: number;
-  /** For metrics and tests. `targets` and `connections` reveal leaks. */
-  readonly counts: SenderCounts;
   /** Statistics of the targets that have recently had the most requests. */
   readonly busiest: readonly TargetRequestStats[];
   /**
@@ -73,6 +71,7 @@ export interface Sender {
   close(graceMs: number): Promise<void>;
 }
 
+/** `targets` and `connections` reveal leaks. */
 interface SenderCounts {
   readonly sending: number;
   readonly waiting: number;
@@ -129,7 +128,7 @@ interface AcceptedAttempt {
   attempt: Attempt | null;
 }
 
-export function createSender(options: SenderOptions): Sender {
+export function createSender(options: SenderOptions): Sender & { readonly counts: SenderCounts } {
   const { clock, sharedBy = () => 1, targets = () => undefined, secrets = EMPTY_SECRET_STORE, receivers } = options;
   const lookupsMax = computeDnsLookupConcurrency(process.env.UV_THREADPOOL_SIZE);
   const limits = validateSenderLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });

@@ -1,8 +1,10 @@
 import { isReceiverUrl, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import type { RecordedOutage, StateMeta } from '../../tasks/entities.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import {
+  classifyTargetFailure,
   type FailureKind,
   isGatewayError,
   isPathOfOrigin,
@@ -550,3 +552,27 @@ export class TargetHealthTracker {
 /** The breaker of `at_most_once` runs is reported as part of its route. */
 const isListed = (target: TrackedTarget): boolean =>
   !(target instanceof CircuitBreaker) || target.kind.type !== 'at_most_once';
+
+const SUCCESS: AttemptResult = { kind: 'success', reason: '' };
+
+/**
+ * Classifies an event for target health tracking. Returns null if the event ends no request, or the request was never
+ * sent.
+ */
+export function classifyAttemptEvent(event: TaskEvent): AttemptResult | null {
+  switch (event.type) {
+    case 'ExecutionSucceeded':
+      return SUCCESS;
+    case 'JobAwaited':
+      return event.accepted === undefined ? null : SUCCESS;
+    case 'AttemptFailed':
+    case 'ExecutionFailed':
+    case 'ExecutionDoubted': {
+      const failure = { status: null, ...event };
+      const kind = classifyTargetFailure(failure) ?? (failure.status === null ? null : 'response');
+      return kind === null ? null : { kind, reason: String(failure.status ?? failure.error) };
+    }
+    default:
+      return null;
+  }
+}

@@ -11,6 +11,7 @@ export type TypedJsonSchema<T> = Readonly<Record<string, unknown>> & { readonly 
  */
 export interface FieldValidators {
   validateUrl(url: string): string | null;
+  /** Paths are JSON Pointers inside the headers object. */
   validateHeaders(
     headers: Readonly<Record<string, string>>,
   ): readonly { readonly path: string; readonly message: string }[];

@@ -2,7 +2,7 @@ import { unreachable } from '../../base/invariant.ts';
 import { isReceiverUrl } from '../callbacks/receiver.ts';
 import type { AttemptMeasurement, TaskEvent } from '../evolve/event.ts';
 import type { Execution } from '../execution.ts';
-import { NO_FREE_SLOT_RETRY_MS, RETRY_AFTER_MAX_MS } from '../limits.ts';
+import { NO_FREE_SLOT_RETRY_MS, RESULT_BYTES_MAX, RETRY_AFTER_MAX_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { isTargetFailure } from '../retries/outage.ts';
@@ -12,7 +12,6 @@ import { createJobAwaited } from './job.ts';
 import { decideLostAttempt } from './lost-attempts.ts';
 import { isPreclaimed } from './preclaim.ts';
 import { withdrawIfReplaced } from './replaced-runs.ts';
-import { RESULT_INVALID_ERROR, validateResult } from './run-result.ts';
 import { capWaits, type StoredWait, type WithheldCause } from './waits.ts';
 
 /** The result of an attempt, as observed by its sender. */
@@ -168,4 +167,19 @@ function toSuccessEvent(
   return problem === null
     ? { type: 'ExecutionSucceeded', ...measured, output }
     : { type: 'ExecutionFailed', ...measured, status: null, error: RESULT_INVALID_ERROR, excerpt: problem };
+}
+
+/** The error of a run whose target succeeded with a result that cannot be stored. */
+const RESULT_INVALID_ERROR = 'result_invalid';
+
+/** Returns why the JSON text from a worker or a response body cannot be stored as a result, or null if it can. */
+function validateResult(text: string): string | null {
+  if (new TextEncoder().encode(text).length > RESULT_BYTES_MAX)
+    return `the target succeeded, but its result has more than ${RESULT_BYTES_MAX} bytes`;
+  try {
+    JSON.parse(text);
+    return null;
+  } catch {
+    return 'the target succeeded, but its result is not valid JSON';
+  }
 }

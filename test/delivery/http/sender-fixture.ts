@@ -49,7 +49,10 @@ export function createCallbackRequest(url: string, overrides: Partial<CallbackRe
   };
 }
 
-export function createTestSender(t: TestContext, options: Partial<SenderOptions> = {}): Sender {
+export function createTestSender(
+  t: TestContext,
+  options: Partial<SenderOptions> = {},
+): ReturnType<typeof createSender> {
   const sender = createSender({
     clock: systemClock,
     guard: createLoopbackGuard(),

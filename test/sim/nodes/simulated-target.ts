@@ -34,7 +34,6 @@ export class SimulatedTarget {
     nowMs: () => number,
     workers: LocalWorkers,
   ): Sender {
-    const counts = { sending: 0, waiting: 0, targets: 0, connections: 0, idleConnections: 0 };
     let inFlight = 0;
     let isClosed = false;
     let drained: (() => void) | null = null;
@@ -46,7 +45,6 @@ export class SimulatedTarget {
       get inFlight() {
         return inFlight;
       },
-      counts,
       busiest: [],
       send: (request, mayStillSend, onDone) => {
         inFlight += 1;
