@@ -12,10 +12,6 @@ import { getMaxPayloadWarning } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { DISCOVERY_INTERVAL_MS } from './limits.ts';
 
-/**
- * Cluster discovery for a node with an empty data directory. The node either bootstraps a new cluster with its listed
- * peers, or finds an existing one.
- */
 interface DiscoveryOptions {
   readonly self: { readonly nodeId: NodeId; readonly instance: InstanceId };
   /** The value of `--peers`. Used only if the data directory is empty. */
@@ -43,6 +39,10 @@ export interface Discovery {
   stop(): void;
 }
 
+/**
+ * Cluster discovery for a node with an empty data directory. The node either bootstraps a new cluster with its listed
+ * peers, or finds an existing one.
+ */
 export function discoverCluster(options: DiscoveryOptions): Discovery {
   const { self, peers, wants, transport, clock, digest, onWaiting } = options;
   const bootstrap = startBootstrap(self, peers, wants);

@@ -3,7 +3,14 @@ import { sleep } from '../base/clock.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
-import type { Incarnation, LogIndex, Member, MemberId, NodeId } from '../raft/types.ts';
+import {
+  extractNodeId,
+  type Incarnation,
+  type LogIndex,
+  type Member,
+  type MemberId,
+  type NodeId,
+} from '../raft/types.ts';
 import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
@@ -46,7 +53,7 @@ export class NodeDrainer {
     this.#leadershipTransfer = new LeadershipTransfer({
       replica,
       clock,
-      shouldTransfer: () => this.#announcement !== null || lacksState() || this.#isDrained(self.split('/')[0] ?? ''),
+      shouldTransfer: () => this.#announcement !== null || lacksState() || this.#isDrained(extractNodeId(self)),
       mayLead: (member) => !this.isDraining(member) && !this.#isDrained(member.nodeId),
     });
   }

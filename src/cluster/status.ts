@@ -3,8 +3,8 @@ import { allMemberIds, isJoint } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import { type RaftRole, roleOf } from '../raft/role.ts';
-import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
-import type { NodeContext, NodeIdentity } from '../replication/node-context.ts';
+import { type Configuration, extractNodeId, type LogIndex, type MemberId, type Term } from '../raft/types.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import {
   type InFlightLimit,
@@ -14,6 +14,7 @@ import {
   toSizedRpcMessage,
 } from '../rpc/messages.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
+import type { NodeIdentity } from '../store/data-directory.ts';
 import type { NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
 import type { Quotas } from '../tasks/cluster/quotas.ts';
 import type { RetentionSettings } from '../tasks/retention/retention-policy.ts';
@@ -68,7 +69,7 @@ export function buildClusterStatus(
     nodeId: identity.nodeId,
     role,
     term,
-    leaderId: leader === null ? null : (leader.split('/')[0] ?? null),
+    leaderId: leader === null ? null : extractNodeId(leader),
     commitIndex: core.commitIndex,
     appliedIndex: replica.appliedIndex,
     schedulingPaused: schedulingPaused === true,

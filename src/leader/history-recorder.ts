@@ -2,10 +2,11 @@ import type { LeaderPredecessor } from '../raft/core.ts';
 import { configurationAt, featureLevelOf, isJoint } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
-import type { Configuration, Member, MemberId } from '../raft/types.ts';
-import type { NodeContext, NodeIdentity } from '../replication/node-context.ts';
+import { type Configuration, extractNodeId, type Member, type MemberId } from '../raft/types.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
+import type { NodeIdentity } from '../store/data-directory.ts';
 import type { Election, RecordedMember } from '../tasks/cluster/cluster-history.ts';
 import { diffMembers, findRequester } from '../tasks/cluster/member-changes.ts';
 import type { StateMeta } from '../tasks/entities.ts';
@@ -134,7 +135,7 @@ function electionOf(
     const isReelected = isSameIncarnation && last?.type === 'leader' && last.nodeId === nodeId;
     return isReelected ? { before: nodeId, cause: 'silent', by: null } : { before, cause: 'none_known', by: null };
   }
-  const name = before.split('/')[0] ?? '';
+  const name = extractNodeId(before);
   if (!previousLeader.isMember)
     return { before: name, cause: 'removed', by: findRequester(meta, 'remove-member', name) };
   if (!wasHandedOver) return { before: name, cause: isGone ? 'process_ended' : 'silent', by: null };

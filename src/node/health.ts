@@ -1,6 +1,7 @@
-import { extractNodeId, type FailureDetector } from '../cluster/peers.ts';
+import type { FailureDetector } from '../cluster/peers.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
+import { extractNodeId } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { UnavailableReason } from '../rpc/outcomes.ts';
 import type { Consistency } from '../service/queries.ts';

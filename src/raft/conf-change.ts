@@ -10,7 +10,7 @@ import {
   isJoint,
   leaveJoint,
 } from './membership.ts';
-import type { ChangeOutcome, Input } from './ports.ts';
+import type { ChangeOutcome, InputOf } from './ports.ts';
 import { isRecentlyActive, type Progress } from './progress.ts';
 import { isVoter, memberIdOf } from './quorum.ts';
 import type { RaftRole } from './role.ts';
@@ -20,8 +20,6 @@ import type { Configuration, NodeId } from './types.ts';
  * Membership changes by joint consensus (paper §6, thesis §4): when the leader may start one, and what happens when a
  * configuration commits. At most one change is in progress at a time.
  */
-
-type InputOf<T extends Input['type']> = Extract<Input, { readonly type: T }>;
 
 export function changeMembers(ctx: StepEffects, { changeId, change }: InputOf<'change-members'>): void {
   const refuse = (reason: string): void => finishChange(ctx, changeId, { kind: 'refused', reason });

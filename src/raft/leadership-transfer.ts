@@ -1,7 +1,7 @@
 import type { LeaderState, PendingTransfer } from './core.ts';
 import type { StepEffects } from './effects.ts';
 import { isJoint } from './membership.ts';
-import type { Input, TransferOutcome } from './ports.ts';
+import type { InputOf, TransferOutcome } from './ports.ts';
 import { isRecentlyActive } from './progress.ts';
 import { isVoter, memberIdOf } from './quorum.ts';
 import type { MemberId } from './types.ts';
@@ -10,8 +10,6 @@ import type { MemberId } from './types.ts';
  * Leadership transfer (thesis §3.10). The leader pauses writes until the transferee has the whole log, and then sends
  * it `timeout-now` to make it campaign immediately.
  */
-
-type InputOf<T extends Input['type']> = Extract<Input, { readonly type: T }>;
 
 export function startTransfer(ctx: StepEffects, { transferId, to }: InputOf<'transfer'>): void {
   const { core } = ctx;

@@ -202,3 +202,5 @@ export interface RaftTimings {
   readonly electionTimeoutMinMs: number;
   readonly electionTimeoutMaxMs: number;
 }
+
+export type InputOf<T extends Input['type']> = Extract<Input, { readonly type: T }>;

@@ -1,7 +1,7 @@
 import type { StepEffects } from './effects.ts';
 import { commitTo, finishRecovery } from './follower.ts';
 import type { MessageOf, SnapshotMetadata } from './messages.ts';
-import type { Input } from './ports.ts';
+import type { InputOf } from './ports.ts';
 import { resetTo, termAt } from './raft-log.ts';
 import type { MemberId } from './types.ts';
 
@@ -9,8 +9,6 @@ import type { MemberId } from './types.ts';
  * The follower's side of InstallSnapshot (paper §7). Chunks are written as they arrive, but only the complete snapshot
  * takes effect.
  */
-
-type InputOf<T extends Input['type']> = Extract<Input, { readonly type: T }>;
 
 export function onSnapshotChunk(ctx: StepEffects, message: MessageOf<'snapshot-chunk'>): void {
   const { core } = ctx;

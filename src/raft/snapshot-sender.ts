@@ -3,7 +3,7 @@ import type { StepEffects } from './effects.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT, SNAPSHOT_RETRY_MS } from './limits.ts';
 import { configurationAt } from './membership.ts';
 import type { MessageOf } from './messages.ts';
-import type { Input } from './ports.ts';
+import type { InputOf } from './ports.ts';
 import { becomeProbe, recordContact, type SnapshotProgress } from './progress.ts';
 import type { MemberId } from './types.ts';
 
@@ -11,8 +11,6 @@ import type { MemberId } from './types.ts';
  * The leader's side of InstallSnapshot (paper §7). It sends a few chunks at a time, resuming from the receiver's
  * offset.
  */
-
-type InputOf<T extends Input['type']> = Extract<Input, { readonly type: T }>;
 
 export function onSnapshotCreated(ctx: StepEffects, leading: LeaderState, { head }: InputOf<'snapshot-made'>): void {
   const placed = head === null ? undefined : configurationAt(ctx.core.configurations, head.index);

@@ -1,7 +1,7 @@
 import type { MachineHost } from '../../machines/host.ts';
 import type { Clock } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
-import type { ClusterId, Incarnation, InstanceId, NodeId } from '../raft/types.ts';
+import type { NodeIdentity } from '../store/data-directory.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { CommandId } from '../tasks/decide/command.ts';
@@ -10,18 +10,6 @@ import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { LeadershipTracker } from './leadership.ts';
 import type { Replica } from './replica.ts';
-
-export interface NodeIdentity {
-  readonly clusterId: ClusterId;
-  readonly nodeId: NodeId;
-  readonly instance: InstanceId;
-  readonly incarnation: Incarnation;
-  /**
-   * The incarnation in which this node became the only member of a new cluster that was created from another
-   * cluster's state.
-   */
-  readonly aloneFrom?: Incarnation;
-}
 
 /** The dependencies that most subsystems of a running node share. Each class picks the ones that it uses. */
 export interface NodeContext {

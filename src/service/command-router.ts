@@ -37,7 +37,6 @@ export interface RequestContext {
   readonly requestId?: CommandId | null;
 }
 
-/** Accepts a client's write on any node and routes it to the leader. */
 interface CommandRouterOptions {
   readonly clock: Clock;
   readonly commandHandler: CommandHandler;
@@ -62,6 +61,7 @@ interface CommandRouterOptions {
   ) => Promise<SubmitOutcome | null>;
 }
 
+/** Accepts a client's write on any node and routes it to the leader. */
 export class CommandRouter {
   readonly #options: CommandRouterOptions;
 

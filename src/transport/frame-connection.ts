@@ -1,25 +1,16 @@
 import type { NatsConnection } from 'nats';
-import type { Clock } from '../base/clock.ts';
 import { canFragment, FrameReassembler, fragmentFrame } from './fragments.ts';
 import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, SEND_BUFFER_BYTES_MAX } from './limits.ts';
-import type { NatsConnectionConfig } from './nats-access.ts';
-import { ReconnectingConnection } from './reconnecting-connection.ts';
+import { ReconnectingConnection, type ReconnectingOptions } from './reconnecting-connection.ts';
 
-interface FrameConnectionOptions {
-  readonly access: NatsConnectionConfig;
-  /** The connection name shown in the server's monitoring. */
-  readonly name: string;
+interface FrameConnectionOptions
+  extends Pick<ReconnectingOptions, 'access' | 'name' | 'clock' | 'refused' | 'permitted'> {
   readonly pingIntervalMs: number;
-  readonly clock: Clock;
   readonly subjects: readonly string[];
   readonly onMessage: (subject: string, data: Uint8Array) => void;
   readonly connected: (server: string) => void;
   /** The connection was lost, possibly along with recently sent messages. */
   readonly disconnected: (disconnectReason: string) => void;
-  /** The server's permissions denied a publish or a subscription. */
-  readonly refused: (what: string) => void;
-  /** A previously denied operation is now permitted. */
-  readonly permitted: (what: string) => void;
   /** A message handler threw. That is a bug, and the node should stop. */
   readonly failed: (error: Error) => void;
 }

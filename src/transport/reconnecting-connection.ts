@@ -10,7 +10,7 @@ import {
 } from './limits.ts';
 import { buildConnectionOptions, extractServerHost, type NatsConnectionConfig } from './nats-access.ts';
 
-interface ReconnectingOptions {
+export interface ReconnectingOptions {
   readonly access: NatsConnectionConfig;
   /** The connection name shown in the server's monitoring. */
   readonly name: string;

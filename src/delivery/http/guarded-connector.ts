@@ -22,6 +22,17 @@ export type GuardedConnector = (
   callback: buildConnector.Callback,
 ) => PendingConnection;
 
+export interface ConnectorOptions {
+  readonly clock: Clock;
+  readonly guard: SsrfGuard;
+  /** Without a proxy, targets are called directly. */
+  readonly proxy?: CallbackProxy | null;
+  /** Replaces the system's resolver. */
+  readonly lookup?: DnsLookup;
+  /** Replaces the environment variables of the process that name trusted certificate authorities. */
+  readonly environment?: CaCertificateEnvVars;
+}
+
 /**
  * Creates an undici connector that applies the SSRF guard three times. First to the host itself: an IP address is never
  * resolved, so a check during DNS lookup alone would miss it. Then to each address that a name resolves to. Finally to
@@ -31,14 +42,7 @@ export type GuardedConnector = (
  *
  * The connector has no deadline. The attempt has one, and calls `abort`.
  */
-export function createGuardedConnector(options: {
-  readonly clock: Clock;
-  readonly guard: SsrfGuard;
-  readonly lookupsMax: number;
-  readonly lookup?: DnsLookup;
-  readonly environment?: CaCertificateEnvVars;
-  readonly proxy?: CallbackProxy | null;
-}): GuardedConnector {
+export function createGuardedConnector(options: ConnectorOptions & { readonly lookupsMax: number }): GuardedConnector {
   const { clock, guard, proxy = null } = options;
   const resolve = createGuardedLookup(
     createSharedDnsLookup({

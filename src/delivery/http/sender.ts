@@ -1,5 +1,5 @@
 import type { AttemptState } from '../../../machines/attempt.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { Timer } from '../../base/clock.ts';
 import { invariant } from '../../base/invariant.ts';
 import { YoungGenerationMap } from '../../collections/young-map.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
@@ -7,20 +7,16 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { StoredWait } from '../../tasks/runs/waits.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
 import { TargetRequestCounter, type TargetRequestStats } from './busiest-targets.ts';
-import type { CaCertificateEnvVars } from './ca-certificates.ts';
 import type { CallbackOutcome, WithheldReason } from './callback.ts';
-import type { CallbackProxy } from './callback-proxy.ts';
 import { type CallbackUrl, createCachingUrlParser } from './callback-url.ts';
 import { createConnectionPools } from './connection-pools.ts';
 import { createConnectionProbes } from './connection-probes.ts';
-import type { DnsLookup } from './dns-lookup.ts';
 import { createFairQueue } from './fair-queue.ts';
-import { createGuardedConnector } from './guarded-connector.ts';
+import { type ConnectorOptions, createGuardedConnector } from './guarded-connector.ts';
 import { computeDnsLookupConcurrency, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
 import type { ReceiverRegistry } from './receivers.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from './secrets.ts';
 import { computeSlotsPerNode, PathLatencyTracker } from './slots.ts';
-import type { SsrfGuard } from './ssrf-guard.ts';
 
 /**
  * The HTTP sender. It accepts attempts, queues them fairly per target, enforces the concurrency limits, and runs each
@@ -80,9 +76,7 @@ interface SenderCounts {
   readonly idleConnections: number;
 }
 
-export interface SenderOptions {
-  readonly clock: Clock;
-  readonly guard: SsrfGuard;
+export interface SenderOptions extends ConnectorOptions {
   readonly limits?: Partial<SenderLimits>;
   /**
    * The number of nodes that send to the same targets. `perTargetMax` applies to all of them
@@ -104,12 +98,6 @@ export interface SenderOptions {
   readonly broken?: (error: unknown) => void;
   /** Called for each state transition of an attempt, for the debugger. */
   readonly onTransition?: (transition: AttemptTransition) => void;
-  /** Without a proxy, targets are called directly. */
-  readonly proxy?: CallbackProxy | null;
-  /** Replaces the system's resolver. */
-  readonly lookup?: DnsLookup;
-  /** Replaces the environment variables of the process that name trusted certificate authorities. */
-  readonly environment?: CaCertificateEnvVars;
 }
 
 interface AcceptedAttempt {

@@ -6,7 +6,7 @@ import { StatisticsCollector } from '../../observability/statistics.ts';
 import { Tracer } from '../../observability/tracer.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
-import { type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
+import { extractNodeId, type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
 import { StateFetcher } from '../../recovery/state-transfer.ts';
 import { parseRpcMessage, RPC_KINDS } from '../../rpc/messages.ts';
 import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
@@ -103,7 +103,7 @@ export async function fetchStateBeforeStart(
     return restart();
   }
   events.fetchingState(why);
-  const names = others.map((one) => one.split('/')[0]).join(', ');
+  const names = others.map(extractNodeId).join(', ');
   const node = new PendingNode({
     startedNode: fetchAndRestart(),
     cancel: () => stopping.abort(),

@@ -21,6 +21,7 @@ import { newerFormatError, STORE_FORMAT_VERSION } from '../../store/store-format
 import { EMPTY_META, type IdempotencyRecord, type StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';
+import { tryParseJson } from '../../text/try-parse-json.ts';
 import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
 import { findFreePages, readPageRows } from './sqlite-rows.ts';
 import { type Corruption, listStateLosses, type StateLoss } from './state-losses.ts';
@@ -292,7 +293,7 @@ function revisionOf(kind: Kind, document: string): number {
 /** The applied index is stored in several fields without a checksum, so the majority value is used. */
 function readPosition(metaValues: ReadonlyMap<string, string>): Pick<SalvagedState, 'index' | 'lastIncluded'> {
   const fieldOf = (name: string, field: string): number => {
-    const found = tryParseJson(metaValues.get(name))?.[field];
+    const found = parseFields(metaValues.get(name))?.[field];
     return isNonNegativeInteger(found) ? found : Number.NaN;
   };
   const indexes = [
@@ -304,15 +305,11 @@ function readPosition(metaValues: ReadonlyMap<string, string>): Pick<SalvagedSta
   const votes = (index: number): number => indexes.filter((other) => other === index).length;
   const index = indexes.toSorted((a, b) => votes(b) - votes(a) || a - b)[0] ?? 0;
   const end = metaValues.get('last_included');
-  return { index, lastIncluded: tryParseJson(end) === undefined ? null : parseLastIncluded(end, index) };
+  return { index, lastIncluded: parseFields(end) === undefined ? null : parseLastIncluded(end, index) };
 }
 
-function tryParseJson(text: string | undefined): Readonly<Record<string, unknown>> | undefined {
-  try {
-    return (JSON.parse(text ?? '') as Readonly<Record<string, unknown>> | null) ?? undefined;
-  } catch {
-    return undefined;
-  }
+function parseFields(text: string | undefined): Readonly<Record<string, unknown>> | undefined {
+  return (tryParseJson(text ?? '') as Readonly<Record<string, unknown>> | null) ?? undefined;
 }
 
 function parseMeta(text: string): StateMeta | null {
@@ -330,7 +327,7 @@ function parseMeta(text: string): StateMeta | null {
 }
 
 function parseTaskCount(text: string | undefined): number | null {
-  const counts = Object.values(tryParseJson(text)?.tasks ?? {});
+  const counts = Object.values(parseFields(text)?.tasks ?? {});
   return counts.length > 0 && counts.every(isNonNegativeInteger) ? counts.reduce((sum, count) => sum + count, 0) : null;
 }
 

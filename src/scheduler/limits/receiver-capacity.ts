@@ -1,6 +1,6 @@
 import type { LocalWorkers } from '../../delivery/http/receivers.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
-import type { MemberId } from '../../raft/types.ts';
+import { extractNodeId, type MemberId } from '../../raft/types.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import { type ConnectedWorkers, RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';
@@ -64,13 +64,13 @@ export class ReceiverCapacity {
    * eligible for claims.
    */
   onReport(from: MemberId, report: CapacityReport): void {
-    this.#reports.set(nodeIdOf(from), report);
+    this.#reports.set(extractNodeId(from), report);
     this.onChanged();
   }
 
   #workersOf(nodeId: string): ConnectedWorkers {
     const { core, receivers, meta } = this.#options;
-    if (nodeId === nodeIdOf(core.self)) return receivers?.workers ?? {};
+    if (nodeId === extractNodeId(core.self)) return receivers?.workers ?? {};
     const report = this.#reports.get(nodeId);
     return report?.incarnation === meta().nodes[nodeId]?.incarnation ? (report?.programs ?? {}) : {};
   }
@@ -89,10 +89,8 @@ export class ReceiverCapacity {
   /** Returns the concurrency of the workers with this name at one node. */
   slotsAt(nodeId: string, receiver: string): number {
     const { core, receivers } = this.#options;
-    return nodeId === nodeIdOf(core.self)
+    return nodeId === extractNodeId(core.self)
       ? (receivers?.slotsOf(receiver) ?? 0)
       : (this.#workersOf(nodeId)[receiver]?.places ?? 0);
   }
 }
-
-const nodeIdOf = (member: MemberId): string => member.split('/')[0] ?? '';

@@ -231,7 +231,7 @@ export interface AttemptClaimed extends Claim {
   readonly type: 'AttemptClaimed';
 }
 
-interface AttemptRef {
+export interface AttemptRef {
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;

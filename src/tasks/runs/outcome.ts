@@ -1,6 +1,7 @@
 import { unreachable } from '../../base/invariant.ts';
+import { tryParseJson } from '../../text/try-parse-json.ts';
 import { isReceiverUrl } from '../callbacks/receiver.ts';
-import type { AttemptMeasurement, TaskEvent } from '../evolve/event.ts';
+import type { AttemptMeasurement, AttemptRef, TaskEvent } from '../evolve/event.ts';
 import type { Execution } from '../execution.ts';
 import { NO_FREE_SLOT_RETRY_MS, RESULT_BYTES_MAX, RETRY_AFTER_MAX_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
@@ -95,8 +96,6 @@ function senderWaitsOf(execution: Execution, outcome: AttemptOutcome, { nowMs, l
   return waits.length === 0 ? null : { waits };
 }
 
-type AttemptRef = { readonly taskId: Task['taskId']; readonly run: number; readonly attempt: number };
-
 function toOutcomeEvent(
   task: Task,
   execution: Execution,
@@ -176,10 +175,5 @@ const RESULT_INVALID_ERROR = 'result_invalid';
 function validateResult(text: string): string | null {
   if (new TextEncoder().encode(text).length > RESULT_BYTES_MAX)
     return `the target succeeded, but its result has more than ${RESULT_BYTES_MAX} bytes`;
-  try {
-    JSON.parse(text);
-    return null;
-  } catch {
-    return 'the target succeeded, but its result is not valid JSON';
-  }
+  return tryParseJson(text) === undefined ? 'the target succeeded, but its result is not valid JSON' : null;
 }
